@@ -137,9 +137,9 @@ void job_checker::read_anew() {
     for (const auto& r : job.owed) {
       if (r.by_hand) continue;
       if (r.what == machine::outcome::failed)
-        a.failed.emplace(std::pair(r.scheduled, r.attempt), world_.now());
+        a.failed.emplace(owed_key_of(r, r.attempt), world_.now());
       else
-        a.lost.emplace(std::pair(r.scheduled, r.attempt), r.what != machine::outcome::lost);
+        a.lost.emplace(owed_key_of(r, r.attempt), r.what != machine::outcome::lost);
     }
     accounts_.emplace(id, std::move(a));
   }
@@ -227,7 +227,7 @@ void job_checker::waits(const machine::job_run_record& r) {
   const auto a = accounts_.find(r.job);
   if (a == accounts_.end() || r.by_hand) return;
   accounted(a->second, r, log_.state().globals().last_stamp);
-  a->second.lost.emplace(std::pair(r.scheduled, 0), true);
+  a->second.lost.emplace(owed_key_of(r, 0), true);
   if (!waits_for_end(a->second.config)) fail(r.job, r.scheduled, "waits, and its job does not want that");
 }
 
@@ -239,7 +239,7 @@ void job_checker::changed(const std::string& id, log_index index, wall_time stam
   if (fresh) a.since = machine::fence_of(grant_id(index.value));
   // What the old version owes waits for a node that can run it.
   for (const auto& r : job.owed)
-    if (r.attempt == 0 && !r.by_hand && a.lost.try_emplace({r.scheduled, 0}, true).second) accounted(a, r, stamp);
+    if (r.attempt == 0 && !r.by_hand && a.lost.try_emplace(owed_key_of(r, 0), true).second) accounted(a, r, stamp);
   // Of a zone that the leader does not have it knows one time only.
   const bool known = a.rules == 0 || !world_.zones_were_missing();
   if (a.due && *a.due <= stamp && !a.set_back && known) fail(id, *a.due, "is missed when the job is replaced");
@@ -279,10 +279,10 @@ void job_checker::fired(const machine::job_run_record& r, const committed_log::i
   const auto found = accounts_.find(r.job);
   if (found == accounts_.end()) return fail(r.job, r.scheduled, "fires, and there is no such job");
   auto& a = found->second;
-  const std::pair before(r.scheduled, r.attempt - 1);
+  const auto before = owed_key_of(r, r.attempt - 1);
   const bool owed = r.by_hand || a.lost.erase(before) != 0 || a.failed.erase(before) != 0;
   if (!owed && r.attempt == 1)
-    accounted(a, r, log_.state().globals().last_stamp);
+    accounted(a, r, log_.state().globals().last_stamp, r.what && replaces(item, r.job));
   else if (!owed && a.config.retries == 0)
     fail(r.job, r.scheduled, fmt::format("attempt {} follows no lost one", r.attempt));
   if (!owed && !r.what && is_one_by_one(a.config)) {
@@ -303,21 +303,20 @@ void job_checker::drop_refused(const std::string& job, account& a) const {
       a.config.on_misfire == machine::misfire_policy::fire_all)
     return;
   std::erase_if(a.lost, [&](const auto& x) {
-    const auto& [scheduled, attempt] = x.first;
-    return x.second && attempt > 1 && std::ranges::none_of(now->second.owed, [&](const auto& r) {
-             return r.scheduled == scheduled && r.attempt == attempt;
-           });
+    const auto is_it = [&](const auto& r) { return owed_key_of(r, r.attempt) == x.first; };
+    return x.second && std::get<std::uint32_t>(x.first) > 1 && std::ranges::none_of(now->second.owed, is_it);
   });
 }
 
-void job_checker::accounted(account& a, const machine::job_run_record& r, wall_time now) {
+void job_checker::accounted(account& a, const machine::job_run_record& r, wall_time now, bool replaced) {
   const auto& when = times_of(a.config);
   const auto stamp = now - delay(r.job, a);
   if (a.set_back) return;
   if (r.version != a.version || !a.due || r.scheduled < *a.due)
     return fail(r.job, r.scheduled, "fires again, or is of another version");
-  // Of a job that is replaced, what only waited for its share of the jitter is owed, too: the newest for all.
-  const bool waited = r.attempt == 0 && r.scheduled > stamp;
+  // Of a job that is replaced, what only waited for its share of the jitter is owed, too: the newest for all. It is
+  // skipped when the job owes as much as it may.
+  const bool waited = (r.attempt == 0 || replaced) && r.scheduled > stamp;
   const auto latest = waited ? now : r.what || log_.state().globals().level < 2 ? stamp : stamp + most_ahead;
   if (r.scheduled > latest) fail(r.job, r.scheduled, "fires early");
   const auto due = *a.due;
@@ -440,10 +439,11 @@ void job_checker::finished(const machine::job_run_record& r, const std::set<sess
     executing_.erase(r.fence);
   const bool wanted = given_back || (r.what == machine::outcome::lost && a.config.rerun_if_lost);
   if (r.by_hand || r.cancelled || r.attempt >= most_attempts || !may_owe(r, a)) return;
-  if (wanted) a.lost.emplace(std::pair(r.scheduled, r.attempt), given_back);
-  const bool newer_waits = std::ranges::any_of(a.lost, [](const auto& x) { return x.first.second == 0; });
+  if (wanted) a.lost.emplace(owed_key_of(r, r.attempt), given_back);
+  const bool newer_waits =
+      std::ranges::any_of(a.lost, [](const auto& x) { return std::get<std::uint32_t>(x.first) == 0; });
   if (r.what == machine::outcome::failed && r.retry < a.config.retries && !(waits_for_end(a.config) && newer_waits))
-    a.failed.emplace(std::pair(r.scheduled, r.attempt), world_.now());
+    a.failed.emplace(owed_key_of(r, r.attempt), world_.now());
 }
 
 bool job_checker::makes_up(wall_time until) const {
@@ -460,10 +460,11 @@ std::string job_checker::unrepeated() const {
     if (is_one_by_one(a.config) && world_.now() - a.claimed < 5s) continue;
     for (const auto& [run, when] : a.failed)
       if (world_.now() - when > 25s)
-        return fmt::format("{} at {} failed and is not started again", id, run.first.time_since_epoch().count());
-    if (!a.lost.empty() && !makes_up(a.lost.begin()->first.first))
+        return fmt::format("{} at {} failed and is not started again", id,
+                           std::get<time>(run).time_since_epoch().count());
+    if (!a.lost.empty() && !makes_up(std::get<time>(a.lost.begin()->first)))
       return fmt::format("{} at {} was lost and is not started again", id,
-                         a.lost.begin()->first.first.time_since_epoch().count());
+                         std::get<time>(a.lost.begin()->first).time_since_epoch().count());
   }
   return {};
 }

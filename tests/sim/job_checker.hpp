@@ -42,18 +42,23 @@ class job_checker {
 
  private:
   using time = wall_time;
+  /// Scheduled time, attempt, version: after the log's time was set back two versions may owe the same time.
+  using owed_key = std::tuple<time, std::uint32_t, std::uint64_t>;
+  static owed_key owed_key_of(const machine::job_run_record& r, std::uint32_t attempt) {
+    return {r.scheduled, attempt, r.version};
+  }
   struct account {
     std::uint64_t version = 0;
     machine::job_config config;
-    std::uint64_t since = 0;                                ///< the fence before that of its first run
-    std::optional<time> due{};                              ///< the first scheduled time that nothing is known of
-    std::uint32_t rules = 0;                                ///< of its zone, by which that was worked out
-    std::optional<time> last{};                             ///< the newest time that something is known of
-    std::set<std::uint64_t> running{};                      ///< fences
-    std::map<std::pair<time, std::uint32_t>, bool> lost{};  ///< (scheduled, attempt) to be started again; given back?
-    std::map<std::pair<time, std::uint32_t>, virtual_time> failed{};  ///< the same, of runs that failed just then
-    virtual_time claimed{};                                           ///< when a run of it was, the last time
-    time claimed_time{};                                              ///< and of what time it is
+    std::uint64_t since = 0;                    ///< the fence before that of its first run
+    std::optional<time> due{};                  ///< the first scheduled time that nothing is known of
+    std::uint32_t rules = 0;                    ///< of its zone, by which that was worked out
+    std::optional<time> last{};                 ///< the newest time that something is known of
+    std::set<std::uint64_t> running{};          ///< fences
+    std::map<owed_key, bool> lost{};            ///< to be started again; given back?
+    std::map<owed_key, virtual_time> failed{};  ///< the same, of runs that failed just then
+    virtual_time claimed{};                     ///< when a run of it was, the last time
+    time claimed_time{};                        ///< and of what time it is
     bool set_back = false;  ///< the log's time was: which of its times were claimed before, the machine knows
   };
   bool may_owe(const machine::job_run_record&, const account&) const;
@@ -81,7 +86,7 @@ class job_checker {
   void retimed(const machine::retimed_job&, time stamp);
   bool is_old(const committed_log::item&, const machine::job_run_record&) const;
   void fired(const machine::job_run_record&, const committed_log::item&);
-  void accounted(account&, const machine::job_run_record&, time stamp);
+  void accounted(account&, const machine::job_run_record&, time stamp, bool replaced = false);
   void waits(const machine::job_run_record&);
   void judge_record(const account&, const machine::job_run_record&, const committed_log::item&);
   void judge_claim(const account&, const machine::job_run_record&, const committed_log::item&);
