@@ -2,6 +2,7 @@
 examples = [
   'embed_min',
   'search_service',
+  'session_store',
 ]
 if have_libcoterie
   foreach name : examples

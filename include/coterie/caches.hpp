@@ -47,6 +47,13 @@ struct cache_settings {
   friend bool operator==(const cache_settings&, const cache_settings&) = default;
 };
 
+/// What one entry has of its own. A function of the host says it of each value that is loaded, put or copied.
+struct entry_terms {
+  /// Since it was loaded or put. What cache_settings says holds, too: the first end counts.
+  std::optional<ms> expire_after{};
+  std::vector<std::string> marks{};  ///< for cache::remove_marked, as "space 42"
+};
+
 /// What happened in a cache of this node since it was created.
 struct cache_stats {
   std::uint64_t hits = 0, misses = 0;
@@ -94,6 +101,7 @@ class [[gnu::visibility("default")]] cache_core {
   bool remove_if(const std::string& key, const value& expected);
   bool remove(const std::string& key);
   void remove_all();
+  void remove_marked(std::string_view mark);
   void invalidate_and_wait(const std::string& key, ms timeout);
   void invalidate_and_wait(const std::string& key, ms timeout, std::error_code&);
   void invalidate_and_wait(const held_lock&, const std::string& key, ms timeout);
@@ -121,6 +129,8 @@ struct cache_types {
   void (*encode)(const void* value, bytes& out) = nullptr;
   cache_core::value (*decode)(std::span<const std::byte>) = nullptr;
 };
+
+using terms_function = std::function<entry_terms(const std::string& key, const void* value)>;
 
 template <class K>
 std::string encode_key(const K& key) {
@@ -226,6 +236,9 @@ class cache {
   }
   /// Forgets everything, everywhere.
   void remove_all() { core_.remove_all(); }
+  /// As remove, for all entries with that mark (entry_terms), which has 1 to 255 bytes of printable UTF-8 (bad_name).
+  /// A cache by_copy forgets everything, and so does a node whose cache knows no marks.
+  void remove_marked(std::string_view mark) { core_.remove_marked(mark); }
   /// remove, and returns once every live node has applied it. Fails with indeterminate when that takes longer, and with
   /// limit when 65 536 calls wait for this node already (both go on by themselves), in_callback.
   void invalidate_and_wait(const K& key, ms timeout = ms(5'000)) {
@@ -309,6 +322,7 @@ class local_cache {
     return was_here;
   }
   void remove_all() { core_.remove_all(); }
+  void remove_marked(std::string_view mark) { core_.remove_marked(mark); }
   std::vector<K> keys() const {
     std::vector<K> r;
     for (const auto& at : core_.keys())
@@ -375,11 +389,12 @@ class [[gnu::visibility("default")]] cache_manager {
   /// loader runs on the thread that gets, several at a time for different keys, and may wait. Unless it is local the
   /// name is the same cache on every node. Fails with exists when it is there with other types or settings, bad_name,
   /// limit (1 024 caches), closed, in_callback. `weigher`: for cache_settings::max_weight; a value weighs 1 at least.
-  /// `S`: for cache_settings::by_copy.
+  /// `terms` gives each entry an expiry of its own, or marks. `S`: for cache_settings::by_copy.
   template <class K, class V, class S = default_serializer<V>>
   requires serializer_for<default_serializer<K>, K> cache<K, V> get(
       std::string_view name, std::function<V(const K&)> loader, cache_settings settings = {},
-      std::function<std::uint64_t(const K&, const V&)> weigher = {}) {
+      std::function<std::uint64_t(const K&, const V&)> weigher = {},
+      std::function<entry_terms(const K&, const V&)> terms = {}) {
     const auto load = std::make_shared<const std::function<V(const K&)>>(std::move(loader));
     detail::cache_types t{typeid(cache<K, V>), load, [load](const std::string& key, const detail::cache_core::value&) {
                             return std::make_shared<const V>((*load)(detail::decode_key<K>(key)));
@@ -395,12 +410,18 @@ class [[gnu::visibility("default")]] cache_manager {
         return std::make_shared<const V>(S().decode(in));
       };
     }
-    return cache<K, V>(open(name, std::move(t), settings));
+    detail::terms_function of_entry;
+    if (terms)
+      of_entry = [f = std::move(terms)](const std::string& key, const void* v) {
+        return f(detail::decode_key<K>(key), *static_cast<const V*>(v));
+      };
+    return cache<K, V>(open(name, std::move(t), settings, std::move(of_entry)));
   }
   /// One of this node alone, for keys without a serializer; cache_settings::local is set.
   template <hashable K, class V>
   local_cache<K, V> local(std::string_view name, std::function<V(const K&)> loader, cache_settings settings = {},
-                          std::function<std::uint64_t(const K&, const V&)> weigher = {}) {
+                          std::function<std::uint64_t(const K&, const V&)> weigher = {},
+                          std::function<entry_terms(const K&, const V&)> terms = {}) {
     using entry = typename local_cache<K, V>::entry;
     const auto load = std::make_shared<const std::function<V(const K&)>>(std::move(loader));
     detail::cache_types t{typeid(local_cache<K, V>), load,
@@ -414,7 +435,13 @@ class [[gnu::visibility("default")]] cache_manager {
         return w(e.key, e.value);
       };
     settings.local = true;
-    return local_cache<K, V>(open(name, std::move(t), settings));
+    detail::terms_function of_entry;
+    if (terms)
+      of_entry = [f = std::move(terms)](const std::string&, const void* v) {
+        const auto& e = *static_cast<const entry*>(v);
+        return f(e.key, e.value);
+      };
+    return local_cache<K, V>(open(name, std::move(t), settings, std::move(of_entry)));
   }
   /// The same as get for a single value.
   template <class V>
@@ -436,6 +463,7 @@ class [[gnu::visibility("default")]] cache_manager {
   friend struct detail::maker;
   explicit cache_manager(std::shared_ptr<impl>) noexcept;
   detail::cache_core open(std::string_view name, detail::cache_types, const cache_settings&);
+  detail::cache_core open(std::string_view name, detail::cache_types, const cache_settings&, detail::terms_function);
   std::shared_ptr<impl> impl_;
 };
 

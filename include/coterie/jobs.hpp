@@ -129,6 +129,11 @@ struct job_config {
 struct job_terms {
   std::map<std::string, std::string> tags{};  ///< only nodes with all of these run it; up to 16
   ms keep = std::chrono::hours(7 * 24);       ///< a job that never runs again is removed so long after its last run
+  /// It runs after each success of that job, which need not be there yet. Then job_config::when may be left as it is.
+  std::string after{};
+  /// A runner that is called when a time of the job has failed, was lost or found no node, and is not tried again. Its
+  /// parameters are `job`, `outcome`, `message`, `scheduled` (ms since 1970), `attempt`, and `run` (for output()).
+  std::string on_failure{};
 };
 
 /// One run, as its runner sees it.
@@ -247,6 +252,9 @@ class [[gnu::visibility("default")]] job_service {
   /// One job; nothing = there is none. Linearizable, as the others below. This node's own jobs come before the others.
   std::optional<job_details> details(std::string_view id) const;
   std::optional<job_details> details(std::string_view id, std::error_code&) const;
+  /// When its last run ended that had success; nothing = none had. Fails with not_found.
+  std::optional<wall_time> last_success(std::string_view id) const;
+  std::optional<wall_time> last_success(std::string_view id, std::error_code&) const;
   /// All jobs, or those of one runner, by id.
   std::vector<job_details> jobs(std::string_view runner = {}) const;
   std::vector<job_details> jobs(std::string_view runner, std::error_code&) const;

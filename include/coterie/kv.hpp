@@ -1,4 +1,4 @@
-// The kv store: small values by key, the same on all nodes, each change at one moment for everybody. docs/kv.md.
+// The kv store: values by key, the same on all nodes, each change at one moment for everybody. docs/kv.md.
 #pragma once
 
 #include <cstdint>
@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "coterie/common.hpp"
@@ -15,7 +16,9 @@ namespace coterie {
 
 namespace detail {
 class node_core;
-}
+class kv_reader;
+struct kv_steps;
+}  // namespace detail
 
 /// A value as it stood. Revisions rise with each change of the kv store, whatever its key.
 struct kv_entry {
@@ -46,7 +49,7 @@ struct kv_change {
   enum class kind {
     put,
     removed,
-    ended,  ///< removed, since the session of its node ended
+    ended,  ///< removed, since the session of its node ended, or its time came
     /// Changes were missed, for this node was away, or the callback fell behind by 10 000 of them or 64 MiB. It is the
     /// last call: list again, and watch from there.
     missed,
@@ -54,24 +57,107 @@ struct kv_change {
   kind what = kind::put;
   std::string key, value;
   std::uint64_t revision = 0;
+  bool more = false;  ///< further changes of this revision follow: they were one step
+};
+
+/// Conditions and changes for kv_store::change: up to 1 000 together, with 8 MiB. Each change sees those before it.
+class kv_step {
+ public:
+  /// Only while the key has this revision; 0 = while there is none.
+  kv_step& if_revision(std::string_view key, std::uint64_t revision) {
+    conditions_.push_back({std::string(key), revision});
+    return *this;
+  }
+  /// Only while that lock is held by that fence; else the step fails with lock_lost.
+  kv_step& only_with(held_lock lock) {
+    lock_ = std::move(lock);
+    return *this;
+  }
+  /// These are as the functions of kv_store. A span of 0 is for ever.
+  kv_step& put(std::string_view key, std::string_view value, ms lasts = {}) {
+    return with({action::put, std::string(key), std::string(value), 0, lasts});
+  }
+  kv_step& add(std::string_view key, std::int64_t amount, ms lasts = {}) {
+    return with({action::add, std::string(key), {}, amount, lasts});
+  }
+  kv_step& touch(std::string_view key, ms lasts) { return with({action::touch, std::string(key), {}, 0, lasts}); }
+  kv_step& remove(std::string_view key) { return with({action::remove, std::string(key), {}, 0, {}}); }
+  /// Up to 10 000 keys in all; with more the step fails with limit.
+  kv_step& remove_all(std::string_view prefix) { return with({action::remove_all, std::string(prefix), {}, 0, {}}); }
+
+ private:
+  friend struct detail::kv_steps;
+  enum class action { put, add, touch, remove, remove_all };
+  struct condition {
+    std::string key;
+    std::uint64_t revision;
+  };
+  struct change {
+    action what;
+    std::string key, value;
+    std::int64_t amount;
+    ms lasts;
+  };
+  kv_step& with(change c) {
+    changes_.push_back(std::move(c));
+    return *this;
+  }
+  std::vector<condition> conditions_;
+  std::vector<change> changes_;
+  std::optional<held_lock> lock_;
+};
+
+/// A list that is read a page at a time. All pages show the kv store as it stood when the first was read. For one
+/// thread at a time.
+class [[gnu::visibility("default")]] kv_pages {
+ public:
+  /// By key; empty = there are no more. Fails with retention_gap when a minute has passed since the page before, and
+  /// with limit when 32 lists are being read on this node.
+  [[nodiscard("it is not given again")]] std::vector<kv_entry> next();
+  [[nodiscard("it is not given again")]] std::vector<kv_entry> next(std::error_code&);
+  /// What the pages show, and where to watch from; 0 before the first of them.
+  std::uint64_t revision() const noexcept;
+
+ private:
+  friend struct detail::maker;
+  explicit kv_pages(std::shared_ptr<detail::kv_reader>) noexcept;
+  std::shared_ptr<detail::kv_reader> reader_;
 };
 
 /// The kv store. Thread-safe. All functions wait for a majority, and fail with no_quorum, timeout or indeterminate in
 /// the time of node_options::call_timeout, with closed (what was under way then may have happened), and with
-/// in_callback. Keys have 1 to 255 bytes of printable UTF-8 (bad_name), values up to 65 536 bytes (limit); all together
-/// take up to 64 MiB, with 128 bytes for each (limit).
+/// in_callback. Keys have 1 to 255 bytes of printable UTF-8 (bad_name), values up to 1 MiB; there may be 2 million,
+/// with 8 GiB together (limit). docs/kv.md says what holds while members are of an earlier version.
 class [[gnu::visibility("default")]] kv_store {
  public:
   /// As it stands now: what was acknowledged to anybody before the call is seen. Nothing = there is none.
   std::optional<kv_entry> get(std::string_view key) const;
   std::optional<kv_entry> get(std::string_view key, std::error_code&) const;
-  /// All whose keys begin with the prefix.
+  /// All whose keys begin with the prefix, in memory at once.
   kv_list list(std::string_view prefix = {}) const;
   kv_list list(std::string_view prefix, std::error_code&) const;
+  /// The same in pages of up to so many entries (1 to 1 000), or about 8 MiB. Does not wait.
+  [[nodiscard("nothing is read before next()")]] kv_pages pages(std::string_view prefix = {}, std::size_t size = 1'000)
+      const;
+  /// How long the value lasts yet; nothing = for ever. Fails with not_found.
+  std::optional<ms> time_left(std::string_view key) const;
+  std::optional<ms> time_left(std::string_view key, std::error_code&) const;
 
   /// Returns its revision. After indeterminate it may be there, or come yet.
   std::uint64_t put(std::string_view key, std::string_view value, const kv_options& = {});
   std::uint64_t put(std::string_view key, std::string_view value, const kv_options&, std::error_code&);
+  /// The same for a value that ends after that time, of 1 ms to ten years (bad_argument). A later put says anew how
+  /// long it lasts.
+  std::uint64_t put_for(std::string_view key, std::string_view value, ms lasts, const kv_options& = {});
+  std::uint64_t put_for(std::string_view key, std::string_view value, ms lasts, const kv_options&, std::error_code&);
+  /// The value lasts so long from now on; 0 = for ever. It keeps its revision, and watches are not told. False: there
+  /// is none.
+  bool touch(std::string_view key, ms lasts);
+  bool touch(std::string_view key, ms lasts, std::error_code&);
+  /// Adds to a decimal number of 64 bits, or to 0 when there is none, and returns the sum. A key that this makes ends
+  /// after `lasts` (0 = never); one that was there keeps its end. Fails with bad_argument for another value.
+  std::int64_t add(std::string_view key, std::int64_t amount = 1, ms lasts = {});
+  std::int64_t add(std::string_view key, std::int64_t amount, ms lasts, std::error_code&);
   /// Only while the key has this revision (0 = while there is none): returns the new one, or nothing when it has
   /// another.
   [[nodiscard("nothing: it was not put")]] std::optional<std::uint64_t> compare_and_set(
@@ -86,6 +172,14 @@ class [[gnu::visibility("default")]] kv_store {
                                                                      const std::optional<held_lock>& only_with = {});
   [[nodiscard("false: it was not removed")]] bool compare_and_remove(
       std::string_view key, std::uint64_t revision, const std::optional<held_lock>& only_with, std::error_code&);
+  /// All keys that begin with the prefix, which is not empty; returns how many. Up to 10 000 go in one step, more in
+  /// several. After a failure some may be gone.
+  std::uint64_t remove_all(std::string_view prefix);
+  std::uint64_t remove_all(std::string_view prefix, std::error_code&);
+  /// All changes at one moment and under one revision, which is returned; nothing when a condition does not hold.
+  [[nodiscard("nothing: a condition did not hold")]] std::optional<std::uint64_t> change(const kv_step&);
+  [[nodiscard("nothing: a condition did not hold")]] std::optional<std::uint64_t> change(const kv_step&,
+                                                                                         std::error_code&);
 
   using handler = std::function<void(const kv_change&)>;
   /// Each change of a key, once and in the order of revisions: those after a revision, as of list() or get(), or from

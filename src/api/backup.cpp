@@ -52,7 +52,7 @@ class building {
       auto r = wire::decode_record(key, value);
       if (!r)
         return fail(errc::bad_argument, "a record of the state does not decode: it is of a newer version, or damaged");
-      memory_.push_back(std::move(*r));
+      if (!std::holds_alternative<machine::kv_record>(*r)) memory_.push_back(std::move(*r));
     }
     return store_->install_chunk(part);
   }
@@ -80,6 +80,7 @@ class building {
     return restored{c.cluster, found->state.acceptor.id.str(), from.index.value, from.warning};
   }
 
+  /// Without the kv store, which a new cluster takes as it is.
   machine::machine memory() const {
     machine::machine m;
     m.restore(memory_);

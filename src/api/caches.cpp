@@ -32,12 +32,13 @@ constexpr ms ever = std::chrono::years(100);  // a clock of nanoseconds counts n
 
 /// A cache whose entries do not expire, and that goes by nobody's word, needs no clock. One whose entries live for a
 /// second or longer has the kernel's of a few milliseconds' steps: reading it takes a sixth of the time.
-clock_reading clock_for(const cache_settings& s) {
+clock_reading clock_for(const cache_settings& s, bool has_terms) {
   constexpr ms long_life{1'000};
   const auto shortest = std::min({s.expire_after_access.value_or(ms::max()), s.expire_after_write.value_or(ms::max()),
                                   s.refresh_after_write.value_or(ms::max())});
   if (shortest < long_life) return std::chrono::steady_clock::now;
-  if (shortest == ms::max() && (s.local || s.serve_unverified)) return [] { return cache_contents::time{}; };
+  if (shortest == ms::max() && !has_terms && (s.local || s.serve_unverified))
+    return [] { return cache_contents::time{}; };
   return runtime::contact_page::now;
 }
 
@@ -134,13 +135,14 @@ struct cache_threads {
 
 struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   impl(std::shared_ptr<node_core> n, cache_threads t, std::string the_name, cache_types the_types,
-       const cache_settings& s, std::optional<node_id> copies_as)
+       const cache_settings& s, terms_function the_terms, std::optional<node_id> copies_as)
       : node(std::move(n)),
         threads(std::move(t)),
         name(std::move(the_name)),
         types(std::move(the_types)),
         settings(s),
-        now(clock_for(s)),
+        terms_of(std::move(the_terms)),
+        now(clock_for(s, terms_of != nullptr)),
         activation(node->life.activations()),
         contents(options(), [this](local::cache_contents::happening h) {
           if (!events.empty()) events.emit({static_cast<int>(h.what), std::move(h.key), h.remote});
@@ -151,6 +153,13 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   cache_contents::options options() {
     auto o = contents_options(settings);
     o.weigh = types.weigh;
+    if (terms_of)
+      o.terms_of = [this](const std::string& key, const void* v) {
+        auto given = terms_of(key, v);
+        cache_contents::terms own{{}, std::move(given.marks)};
+        if (given.expire_after) own.lasts = std::clamp(*given.expire_after, ms(0), ever);
+        return own;
+      };
     o.refresh = [this](const std::string& key) {
       const auto again = [self = shared_from_this(), key] {
         self->contents.refresh(
@@ -169,7 +178,9 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   /// destroys what they put here.
   void on_invalidation(const wire::invalidation_out& i) {
     ++invalidations_in;
-    if (copies ? copies->hear(i, contents) : contents.forget(i.key, i.remote))
+    if (copies           ? copies->hear(i, contents)
+        : i.mark.empty() ? contents.forget(i.key, i.remote)
+                         : contents.forget_marked(i.mark, i.remote))
       threads.cleaner->post([self = shared_from_this()] { self->tidy(); });
   }
   /// While nobody here would know of an invalidation, nothing is kept.
@@ -231,9 +242,11 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   result<void> tell(std::optional<std::string> key, bool wait, std::optional<wire::cache_copy> copy = {},
                     std::optional<ms> patience = {}) {
     if (settings.local) return {};
+    return tell({name, std::move(key), wait, call.load().value, std::move(copy)}, patience);
+  }
+  result<void> tell(wire::invalidate_cache request, std::optional<ms> patience) {
     ++invalidations_out;
-    wire::invalidate_cache request{name, std::move(key), wait, call.load().value, std::move(copy)};
-    if (!wait) {
+    if (!request.wait) {
       if (request.copy && request.copy->value) {
         if (node->calls.tell(request)) return {};
         request.copy->value.reset();  // too much is on its way
@@ -281,6 +294,7 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   const std::string name;
   const cache_types types;
   const cache_settings settings;
+  const terms_function terms_of;
   const clock_reading now;
   const bool needs_contact = !settings.local && !settings.serve_unverified;  // others may invalidate what it has
   const cache_contents::span staleness = std::min(settings.max_staleness, ever);
@@ -351,6 +365,18 @@ void cache_core::remove_all() {
   runtime::or_throw(impl_->usable({}));
   auto copy = impl_->clear();
   runtime::or_throw(impl_->tell(std::nullopt, impl_->settings.synchronous, std::move(copy)));
+}
+
+// A copy that is on its way may have the mark, and only a removal of everything is put in order with those.
+void cache_core::remove_marked(std::string_view mark) {
+  runtime::or_throw(machine::check_name("mark", mark));
+  auto& c = *impl_;
+  if (c.copies) return remove_all();
+  runtime::or_throw(c.usable({}));
+  const wire::invalidate_cache request{c.name, {}, c.settings.synchronous, c.call.load().value,
+                                       {},     {}, std::string(mark)};
+  c.contents.remove_marked(request.mark);
+  if (!c.settings.local) runtime::or_throw(c.tell(request, {}));
 }
 
 namespace {
@@ -438,7 +464,8 @@ constexpr ms patience_at_end{5'000};      // for those under way
 struct cache_manager::impl {
   explicit impl(std::shared_ptr<detail::node_core> n) : node(std::move(n)) {}
 
-  result<cache_ptr> open(std::string_view name, detail::cache_types types, cache_settings s) {
+  result<cache_ptr> open(std::string_view name, detail::cache_types types, cache_settings s,
+                         detail::terms_function terms) {
     s.local |= node->local_caches_only;
     if (auto ok = machine::check_name("cache", name); !ok) return tl::unexpected(ok.error());
     if (auto ok = detail::check(name, types, s); !ok) return tl::unexpected(ok.error());
@@ -446,7 +473,7 @@ struct cache_manager::impl {
     if (const auto it = caches.find(name); it != caches.end()) {
       if (it->second->types.type != types.type)
         return fail(errc::exists, fmt::format("cache {} has other types in this process", name));
-      if (it->second->settings != s)
+      if (it->second->settings != s || (terms && !it->second->terms_of))
         return fail(errc::exists, fmt::format("cache {} has other settings in this process", name));
       return it->second;
     }
@@ -456,9 +483,10 @@ struct cache_manager::impl {
       if (!status) return tl::unexpected(status.error());
       copies_as = status->self;
     }
-    const bool unbounded = detail::is_unbounded(types, s);
-    auto c = std::make_shared<detail::cache_core::impl>(node, threads_for(s), std::string(name), std::move(types), s,
-                                                        copies_as);
+    const bool unbounded = !terms && detail::is_unbounded(types, s);
+    const bool expires = terms || s.expire_after_access || s.expire_after_write;
+    auto c = std::make_shared<detail::cache_core::impl>(node, threads_for(s, expires), std::string(name),
+                                                        std::move(types), s, std::move(terms), copies_as);
     if (!s.local) {
       // Before the first load, so that no invalidation can be missed.
       auto stream = node->calls.open(wire::register_cache{.cache = c->name,
@@ -476,14 +504,12 @@ struct cache_manager::impl {
       node->calls.submit(wire::register_cache{.cache = c->name, .unbounded = true, .local = true});
     }
     caches.emplace(c->name, c);
-    if (expires(s)) c->threads.cleaner->post([c] { c->drop_expired(); });
+    if (expires) c->threads.cleaner->post([c] { c->drop_expired(); });
     return c;
   }
 
-  static bool expires(const cache_settings& s) { return s.expire_after_access || s.expire_after_write; }
-
-  detail::cache_threads threads_for(const cache_settings& s) {
-    if ((!s.local || expires(s)) && !threads.cleaner) {
+  detail::cache_threads threads_for(const cache_settings& s, bool expires) {
+    if ((!s.local || expires) && !threads.cleaner) {
       threads.cleaner = std::make_shared<runtime::callback_thread>("coterie-caches");
       node->on_close([t = threads.cleaner] { t->stop(); });
     }
@@ -510,7 +536,11 @@ struct cache_manager::impl {
 cache_manager::cache_manager(std::shared_ptr<impl> i) noexcept : impl_(std::move(i)) {}
 
 detail::cache_core cache_manager::open(std::string_view name, detail::cache_types types, const cache_settings& s) {
-  return detail::cache_core(runtime::or_throw(impl_->open(name, std::move(types), s)));
+  return open(name, std::move(types), s, {});
+}
+detail::cache_core cache_manager::open(std::string_view name, detail::cache_types types, const cache_settings& s,
+                                       detail::terms_function terms) {
+  return detail::cache_core(runtime::or_throw(impl_->open(name, std::move(types), s, std::move(terms))));
 }
 
 void cache_manager::flush_all() {

@@ -114,9 +114,8 @@ job_details details_of(const wire::job_info& i) {
 
 run_details details_of(wire::run_out&& x) {
   auto& r = x.run;
-  return {r.scheduled,       r.started,   r.took,    from_machine(r.what),
-          r.attempt,         r.coalesced, r.fence,   std::move(r.message),
-          std::move(x.node), r.number,    r.by_hand, r.output > 0};
+  return {r.scheduled,          r.started,         r.took,   from_machine(r.what),    r.attempt,   r.coalesced, r.fence,
+          std::move(r.message), std::move(x.node), r.number, r.by_hand && !r.follows, r.output > 0};
 }
 
 }  // namespace coterie::detail

@@ -93,8 +93,15 @@ class runner_entry final : public subscription_state, public std::enable_shared_
   }
 
   void begin(const wire::run_job& r) {
-    job_run run{r.run.job,   r.run.scheduled, {}, r.run.attempt, r.run.coalesced,
-                r.run.fence, r.params,        {}, r.run.by_hand};
+    job_run run{r.run.job,
+                r.run.scheduled,
+                {},
+                r.run.attempt,
+                r.run.coalesced,
+                r.run.fence,
+                r.params,
+                {},
+                r.run.by_hand && !r.run.follows};
     {
       std::unique_lock lock(mutex_);
       if (closed_) {
@@ -206,12 +213,15 @@ result<subscription> add_runner(job_core& c, std::string_view key, job_service::
 
 result<wire::job_added> add_job(job_core& c, std::string_view id, const job_config& config, const job_terms& terms,
                                 if_exists how) {
-  if (auto ok = calendar::validate(to_machine(config.when)); !ok) return tl::unexpected(ok.error());
   wire::add_job add;
   add.job.id = id;
   add.job.config = to_machine(config);
   add.job.config.tags = terms.tags;
   add.job.config.keep = terms.keep;
+  add.job.config.after = terms.after;
+  add.job.config.on_failure = terms.on_failure;
+  if (has_times(add.job.config))
+    if (auto ok = calendar::validate(add.job.config.when); !ok) return tl::unexpected(ok.error());
   add.job.replace = how == if_exists::replace;
   add.local = config.mode == run_mode::local;
   return c.node->calls.ask<wire::job_added>(std::move(add));
@@ -230,6 +240,13 @@ result<bool> add_named(job_core& c, std::string_view id, const job_config& confi
 
 result<std::string> add_generated(job_core& c, const job_config& config, const job_terms& terms) {
   return add_job(c, {}, config, terms, if_exists::keep).map([](const wire::job_added& a) { return a.id; });
+}
+
+result<std::optional<wall_time>> success_of(job_core& c, std::string_view id) {
+  if (auto ok = machine::check_name("job", id); !ok) return tl::unexpected(ok.error());
+  return c.node->calls.ask<wire::job_list>(wire::list_jobs{std::string(id), ""}).map([](const wire::job_list& l) {
+    return machine::last_success(l.jobs.front().job);
+  });
 }
 
 result<void> set_places(job_core& c, std::size_t n) {
@@ -401,6 +418,12 @@ std::optional<job_details> job_service::details(std::string_view id) const {
 }
 std::optional<job_details> job_service::details(std::string_view id, std::error_code& ec) const {
   return or_code(detail::find_job(*core_, id), ec);
+}
+std::optional<wall_time> job_service::last_success(std::string_view id) const {
+  return or_throw(detail::success_of(*core_, id));
+}
+std::optional<wall_time> job_service::last_success(std::string_view id, std::error_code& ec) const {
+  return or_code(detail::success_of(*core_, id), ec);
 }
 std::vector<job_details> job_service::jobs(std::string_view of) const {
   return or_throw(detail::list_jobs(*core_, {}, of));

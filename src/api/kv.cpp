@@ -1,6 +1,10 @@
 // The kv store behind the public API.
+#include <algorithm>
+#include <array>
 #include <mutex>
 #include <utility>
+
+#include <fmt/format.h>
 
 #include "api/core/node_core.hpp"
 
@@ -17,13 +21,15 @@ std::optional<machine::lock_guard> guard_of(const std::optional<held_lock>& l) {
   return l ? std::optional(machine::lock_guard{l->name, l->fence}) : std::nullopt;
 }
 
-kv_entry from_wire(wire::kv_info&& v) { return {std::move(v.key), std::move(v.value), v.revision, std::move(v.node)}; }
+kv_entry kv_entry_of(wire::kv_info&& v) {
+  return {std::move(v.key), std::move(v.value), v.revision, std::move(v.node)};
+}
 
 result<std::optional<kv_entry>> value_of(node_core& n, std::string_view key) {
   auto l = n.calls.ask<wire::kv_list>(wire::get_kv{std::string(key)});
   if (!l) return tl::unexpected(std::move(l.error()));
   if (l->values.empty()) return std::nullopt;
-  return from_wire(std::move(l->values.front()));
+  return kv_entry_of(std::move(l->values.front()));
 }
 
 result<kv_list> values_of(node_core& n, std::string_view prefix) {
@@ -33,23 +39,23 @@ result<kv_list> values_of(node_core& n, std::string_view prefix) {
   if (!l) return tl::unexpected(std::move(l.error()));
   kv_list out{{}, l->revision};
   out.entries.reserve(l->values.size());
-  for (auto& v : l->values) out.entries.push_back(from_wire(std::move(v)));
+  for (auto& v : l->values) out.entries.push_back(kv_entry_of(std::move(v)));
   return out;
 }
 
-result<wire::kv_set> change(node_core& n, std::string_view key, std::optional<std::string> value,
-                            std::optional<std::uint64_t> expected, const kv_options& o) {
+result<wire::kv_set> change_one(node_core& n, std::string_view key, std::optional<std::string> value,
+                                std::optional<std::uint64_t> expected, const kv_options& o) {
   return n.calls.ask<wire::kv_set>(
       wire::set_kv{{std::string(key), std::move(value), o.ends_with_node, expected, guard_of(o.only_with)}});
 }
 
 result<std::uint64_t> put_value(node_core& n, std::string_view key, std::string_view value, const kv_options& o) {
-  return change(n, key, std::string(value), {}, o).map([](const auto& s) { return s.revision; });
+  return change_one(n, key, std::string(value), {}, o).map([](const auto& s) { return s.revision; });
 }
 
 result<std::optional<std::uint64_t>> compare_and_put(node_core& n, std::string_view key, std::uint64_t revision,
                                                      std::string_view value, const kv_options& o) {
-  return change(n, key, std::string(value), revision, o).map([](const auto& s) {
+  return change_one(n, key, std::string(value), revision, o).map([](const auto& s) {
     return s.changed ? std::optional(s.revision) : std::nullopt;
   });
 }
@@ -58,7 +64,50 @@ result<bool> remove_value(node_core& n, std::string_view key, std::optional<std:
                           const std::optional<held_lock>& only_with) {
   kv_options o;
   o.only_with = only_with;
-  return change(n, key, std::nullopt, expected, o).map([](const auto& s) { return s.changed; });
+  return change_one(n, key, std::nullopt, expected, o).map([](const auto& s) { return s.changed; });
+}
+
+result<std::optional<ms>> time_left_of(node_core& n, std::string_view key) {
+  const auto l = n.calls.ask<wire::kv_list>(wire::get_kv{std::string(key), false, true});
+  if (!l) return tl::unexpected(l.error());
+  if (l->values.empty()) return fail(errc::not_found, fmt::format("there is no key '{}'", key));
+  const auto left = l->values.front().left;
+  return left == ms(0) ? std::nullopt : std::optional(left);
+}
+
+result<wire::kv_stepped> do_op(node_core& n, machine::kv_op op, const std::optional<held_lock>& only_with = {}) {
+  wire::step_kv s{{{}, {}, guard_of(only_with)}};
+  s.step.ops.push_back(std::move(op));
+  return n.calls.ask<wire::kv_stepped>(std::move(s));
+}
+
+result<std::uint64_t> put_with_end(node_core& n, std::string_view key, std::string_view value, ms lasts,
+                                   const kv_options& o) {
+  if (lasts <= ms(0)) return fail(errc::bad_argument, fmt::format("a value can't last for {} ms", lasts.count()));
+  return do_op(n, {machine::kv_action::put, std::string(key), std::string(value), 0, lasts, o.ends_with_node},
+               o.only_with)
+      .map([](const wire::kv_stepped& s) { return s.revision; });
+}
+
+result<bool> touch_value(node_core& n, std::string_view key, ms lasts) {
+  return do_op(n, {machine::kv_action::touch, std::string(key), {}, 0, lasts}).map([](const wire::kv_stepped& s) {
+    return s.gives != 0;
+  });
+}
+
+result<std::int64_t> add_to(node_core& n, std::string_view key, std::int64_t amount, ms lasts) {
+  return do_op(n, {machine::kv_action::add, std::string(key), {}, amount, lasts}).map([](const wire::kv_stepped& s) {
+    return s.gives;
+  });
+}
+
+result<std::uint64_t> remove_values(node_core& n, std::string_view prefix) {
+  for (std::uint64_t all = 0;;) {
+    const auto s = do_op(n, {machine::kv_action::remove_some, std::string(prefix)});
+    if (!s) return tl::unexpected(s.error());
+    all += static_cast<std::uint64_t>(s->gives);
+    if (!s->more) return all;
+  }
 }
 
 /// Passes changes on, and ends with one that says so when some would be left out.
@@ -95,7 +144,7 @@ class kv_watch final : public detail::subscription_state, public std::enable_sha
     if (!has_room(size)) return miss();
     const auto what = c.value ? kind::put : c.ended ? kind::ended : kind::removed;
     calls_->post([self = shared_from_this(), size,
-                  x = kv_change{what, c.key, c.value.value_or(""), c.revision}] { self->tell(x, size); },
+                  x = kv_change{what, c.key, c.value.value_or(""), c.revision, c.more}] { self->tell(x, size); },
                  size);
   }
   bool has_room(std::size_t size) {
@@ -143,6 +192,61 @@ subscription begin_watch(const std::shared_ptr<node_core>& n, wire::watch_kv w, 
 
 }  // namespace
 
+struct detail::kv_steps {
+  static machine::kv_action action_of(kv_step::action a) {
+    using machine::kv_action;
+    constexpr std::array actions{kv_action::put, kv_action::add, kv_action::touch, kv_action::remove,
+                                 kv_action::remove_all};
+    return actions.at(static_cast<std::size_t>(a));
+  }
+  static result<std::optional<std::uint64_t>> take(node_core& n, const kv_step& step) {
+    wire::step_kv s{{{}, {}, guard_of(step.lock_)}};
+    for (const auto& c : step.conditions_) s.step.conditions.push_back({c.key, c.revision});
+    for (const auto& c : step.changes_) s.step.ops.push_back({action_of(c.what), c.key, c.value, c.amount, c.lasts});
+    return n.calls.ask<wire::kv_stepped>(std::move(s)).map([](const wire::kv_stepped& x) {
+      return x.done ? std::optional(x.revision) : std::nullopt;
+    });
+  }
+};
+
+/// A view of the node's disk, from the first page until the last.
+class detail::kv_reader {
+ public:
+  kv_reader(std::shared_ptr<node_core> n, wire::page_kv first) : node_(std::move(n)), next_(std::move(first)) {}
+  kv_reader(const kv_reader&) = delete;
+  kv_reader& operator=(const kv_reader&) = delete;
+  ~kv_reader() {
+    if (next_.view != 0 && !is_over_)
+      runtime::guarded({}, "", [&] { node_->calls.submit(wire::close_pages{next_.view}); });
+  }
+
+  result<std::vector<kv_entry>> next() {
+    std::vector<kv_entry> page;
+    if (is_over_) return page;
+    auto l = node_->calls.ask<wire::kv_list>(next_);
+    if (!l) return tl::unexpected(std::move(l.error()));
+    revision_ = l->revision;
+    is_over_ = !l->more;
+    next_.view = l->view;
+    if (l->more) next_.part.after = l->values.back().key;
+    page.reserve(l->values.size());
+    for (auto& v : l->values) page.push_back(kv_entry_of(std::move(v)));
+    return page;
+  }
+  std::uint64_t revision() const noexcept { return revision_; }
+
+ private:
+  const std::shared_ptr<node_core> node_;
+  wire::page_kv next_;
+  std::uint64_t revision_ = 0;
+  bool is_over_ = false;
+};
+
+kv_pages::kv_pages(std::shared_ptr<detail::kv_reader> r) noexcept : reader_(std::move(r)) {}
+std::vector<kv_entry> kv_pages::next() { return or_throw(reader_->next()); }
+std::vector<kv_entry> kv_pages::next(std::error_code& ec) { return or_code(reader_->next(), ec); }
+std::uint64_t kv_pages::revision() const noexcept { return reader_->revision(); }
+
 kv_store::kv_store(std::shared_ptr<detail::node_core> c) noexcept : core_(std::move(c)) {}
 
 std::optional<kv_entry> kv_store::get(std::string_view key) const { return or_throw(value_of(*core_, key)); }
@@ -152,6 +256,15 @@ std::optional<kv_entry> kv_store::get(std::string_view key, std::error_code& ec)
 kv_list kv_store::list(std::string_view prefix) const { return or_throw(values_of(*core_, prefix)); }
 kv_list kv_store::list(std::string_view prefix, std::error_code& ec) const {
   return or_code(values_of(*core_, prefix), ec);
+}
+kv_pages kv_store::pages(std::string_view prefix, std::size_t size) const {
+  const auto most = static_cast<std::uint32_t>(std::clamp<std::size_t>(size, 1, 1'000));
+  return detail::made<kv_pages>(
+      std::make_shared<detail::kv_reader>(core_, wire::page_kv{std::string(prefix), 0, {{}, most}}));
+}
+std::optional<ms> kv_store::time_left(std::string_view key) const { return or_throw(time_left_of(*core_, key)); }
+std::optional<ms> kv_store::time_left(std::string_view key, std::error_code& ec) const {
+  return or_code(time_left_of(*core_, key), ec);
 }
 
 std::uint64_t kv_store::put(std::string_view key, std::string_view value, const kv_options& o) {
@@ -182,6 +295,33 @@ bool kv_store::compare_and_remove(std::string_view key, std::uint64_t revision,
 bool kv_store::compare_and_remove(std::string_view key, std::uint64_t revision,
                                   const std::optional<held_lock>& only_with, std::error_code& ec) {
   return or_code(remove_value(*core_, key, revision, only_with), ec);
+}
+std::uint64_t kv_store::put_for(std::string_view key, std::string_view value, ms lasts, const kv_options& o) {
+  return or_throw(put_with_end(*core_, key, value, lasts, o));
+}
+std::uint64_t kv_store::put_for(std::string_view key, std::string_view value, ms lasts, const kv_options& o,
+                                std::error_code& ec) {
+  return or_code(put_with_end(*core_, key, value, lasts, o), ec);
+}
+bool kv_store::touch(std::string_view key, ms lasts) { return or_throw(touch_value(*core_, key, lasts)); }
+bool kv_store::touch(std::string_view key, ms lasts, std::error_code& ec) {
+  return or_code(touch_value(*core_, key, lasts), ec);
+}
+std::int64_t kv_store::add(std::string_view key, std::int64_t amount, ms lasts) {
+  return or_throw(add_to(*core_, key, amount, lasts));
+}
+std::int64_t kv_store::add(std::string_view key, std::int64_t amount, ms lasts, std::error_code& ec) {
+  return or_code(add_to(*core_, key, amount, lasts), ec);
+}
+std::uint64_t kv_store::remove_all(std::string_view prefix) { return or_throw(remove_values(*core_, prefix)); }
+std::uint64_t kv_store::remove_all(std::string_view prefix, std::error_code& ec) {
+  return or_code(remove_values(*core_, prefix), ec);
+}
+std::optional<std::uint64_t> kv_store::change(const kv_step& step) {
+  return or_throw(detail::kv_steps::take(*core_, step));
+}
+std::optional<std::uint64_t> kv_store::change(const kv_step& step, std::error_code& ec) {
+  return or_code(detail::kv_steps::take(*core_, step), ec);
 }
 
 subscription kv_store::watch(std::string_view key, std::optional<std::uint64_t> after, handler f, executor e) {

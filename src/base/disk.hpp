@@ -34,6 +34,12 @@ struct op {
 using batch = std::vector<op>;
 using item = std::pair<bytes, bytes>;
 
+/// The first key that is larger.
+inline bytes key_behind(bytes key) {
+  key.push_back(std::byte{0});
+  return key;
+}
+
 inline op put(space in, bytes key, shared_bytes value) {
   return {op::kind::put, in, std::move(key), std::move(value), {}};
 }

@@ -62,6 +62,14 @@ inline constexpr feature_level cut_off_runs = 4;
 inline constexpr feature_level forgotten_jobs = 4;
 /// Queues.
 inline constexpr feature_level queues = 4;
+/// Values of the kv store are on the disk, and may be long.
+inline constexpr feature_level kv_on_disk = 4;
+/// The kv store has steps, counters, and values that end at a time.
+inline constexpr feature_level kv_steps = 4;
+/// What changed while a state was sent follows it.
+inline constexpr feature_level state_passes = 4;
+/// A job follows another's success, a runner is told of its failure, and its last success is known.
+inline constexpr feature_level job_outcomes = 4;
 }  // namespace level_with
 
 }  // namespace coterie

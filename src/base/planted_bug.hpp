@@ -39,9 +39,12 @@ enum class planted_bug : std::uint8_t {
   stale_load,                 ///< machine: cards of a queue are loaded though some have left the disk since
   open_group,                 ///< machine: an entry that failed lets the next of its group pass
   eager_worker,               ///< engine: the entries of a worker that was killed go to others at once
+  late_end,         ///< engine: a read is confirmed though the log does not say yet that a value's end has come
+  half_step,        ///< machine: a step that fails keeps the changes before the one that could not be made
+  forgotten_erase,  ///< engine: what was erased while a state was sent stays in it
 };
 
-inline constexpr std::array<std::string_view, 29> planted_bug_names{"none",
+inline constexpr std::array<std::string_view, 32> planted_bug_names{"none",
                                                                     "double_vote",
                                                                     "commit_old_term",
                                                                     "early_ack",
@@ -69,6 +72,9 @@ inline constexpr std::array<std::string_view, 29> planted_bug_names{"none",
                                                                     "short_memory",
                                                                     "stale_load",
                                                                     "open_group",
-                                                                    "eager_worker"};
+                                                                    "eager_worker",
+                                                                    "late_end",
+                                                                    "half_step",
+                                                                    "forgotten_erase"};
 
 }  // namespace coterie

@@ -31,4 +31,6 @@ engine::view engine::look() const {
           n.session.validity()};
 }
 
+wall_time engine::lived() const { return node_->replica ? node_->replica->lived() : wall_time(); }
+
 }  // namespace coterie::engine

@@ -41,6 +41,8 @@ class engine {
     lease validity;
   };
   view look() const;
+  /// As replica::lived(); zero before the cluster is formed.
+  wall_time lived() const;
 
  private:
   std::unique_ptr<node> node_;

@@ -76,8 +76,9 @@ struct options {
   std::size_t max_calls = 65'536, max_inflight_requests = 4'096;
   std::size_t compact_after_entries = 25'000, compact_after_bytes = 16u << 20, keep_entries = 10'000;
   std::size_t snapshot_chunk_bytes = 256u << 10;
-  std::size_t snapshot_rate = 256u << 20;  ///< bytes a second that a node sends of the state, to all who need it
-  std::size_t max_events = 4'096;          ///< ring of recent events for event streams
+  std::size_t recent_value_bytes = 64u << 20;  ///< long values of the kv store that are kept in memory, too
+  std::size_t snapshot_rate = 256u << 20;      ///< bytes a second that a node sends of the state, to all who need it
+  std::size_t max_events = 4'096;              ///< ring of recent events for event streams
   message_rules messages;
   std::size_t max_cached = 65'536;  ///< bytes of a cache's key that others forget, and of a value that travels
   std::size_t invalidation_ring = 4'096;

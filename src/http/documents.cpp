@@ -44,11 +44,13 @@ std::string human(wall_time t) {
 }
 
 std::string words_of(const machine::job_config& c) {
-  const auto& w = c.when;
-  if (const auto* i = std::get_if<1>(&w)) return "every " + human(i->every);
-  if (const auto* x = std::get_if<0>(&w)) return x->expression;
-  const auto& at = std::get<2>(w).at;
-  return at ? "at " + human(*at) : "once";
+  const auto times = [&w = c.when]() -> std::string {
+    if (const auto* i = std::get_if<1>(&w)) return "every " + human(i->every);
+    if (const auto* x = std::get_if<0>(&w)) return x->expression;
+    const auto& at = std::get<2>(w).at;
+    return at ? "at " + human(*at) : "once";
+  }();
+  return c.after.empty() ? times : times + (times.empty() ? "after " : ", and after ") + c.after;
 }
 
 std::vector<std::string> names_of_counter(std::string_view counted) {
@@ -144,6 +146,9 @@ json to_json(const wire::job_info& i) {
           {"runnable", i.runnable},
           {"waiting", i.waiting},
           {"tags", j.config.tags},
+          {"after", or_null(j.config.after)},
+          {"on_failure", or_null(j.config.on_failure)},
+          {"last_success", json_of(last_success(j))},
           {"version", j.version}};
 }
 

@@ -87,6 +87,16 @@ void add_queue(families& f, const wire::queue_info& q) {
   f.total("queue_expired", "Entries whose turn came after their end", q.totals.expired, l);
 }
 
+// Prometheus has a label `job` of its own.
+void add_job(families& f, const wire::job_success& j) {
+  using seconds = std::chrono::duration<double>;
+  const labels l{{"job_id", j.id}};
+  f.gauge("job_last_success_timestamp_seconds", "When a run last ended well; 0 = none did",
+          seconds(j.last.time_since_epoch()).count(), l);
+  f.gauge("job_last_success_age_seconds", "How long that is ago, or else since the job was made",
+          seconds(j.age).count(), l);
+}
+
 // Among the counters of the status, though they fall as well.
 constexpr const char* other_plugins = "setup.other_components";
 constexpr const char* other_home = "setup.other_shared_home";
@@ -95,7 +105,7 @@ constexpr const char* longest_turn = "loop.longest_turn_us";
 }  // namespace
 
 std::string metrics(const wire::status_info& s, const wire::member_list& all,
-                    const std::vector<wire::queue_info>& queues) {
+                    const std::vector<wire::queue_info>& queues, const std::vector<wire::job_success>& jobs) {
   families f;
   f.gauge("node_info", "Always 1; the labels say which node this is", 1,
           {{"node", s.node}, {"cluster", s.cluster}, {"version", s.version}});
@@ -136,6 +146,7 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all,
     f.gauge("round_trip_seconds", "To another member, measured", *m->rtt_ms / 1e3, {{"member", name}});
   f.gauge("longest_turn_seconds", "The longest turn of the node's loop", present(longest_turn) / 1e6);
   for (const auto& q : queues) add_queue(f, q);
+  for (const auto& j : jobs) add_job(f, j);
   for (const auto name : counter_names) f.counter(name, 0);
   for (const auto& [part, name] : bare_counter_names) f.counter(name, 0);
   for (const auto& [name, n] : s.counters)

@@ -10,6 +10,7 @@ namespace coterie::http {
 
 inline constexpr const char* metrics_type = "text/plain; version=0.0.4; charset=utf-8";
 
-std::string metrics(const wire::status_info&, const wire::member_list&, const std::vector<wire::queue_info>& = {});
+std::string metrics(const wire::status_info&, const wire::member_list&, const std::vector<wire::queue_info>& = {},
+                    const std::vector<wire::job_success>& = {});
 
 }  // namespace coterie::http

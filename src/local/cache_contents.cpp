@@ -13,15 +13,16 @@ constexpr int swept_a_write = 16;
 constexpr int swept_at_once = 256;  // where nothing is written
 constexpr std::size_t destroyed_at_once = 20'000;
 constexpr int tries_before_sleep = 100;
-constexpr std::size_t most_apart = 32'768;  // entries, that need 128 bytes more for each lane
-constexpr std::size_t max_orders = 1'024;   // more keys to forget: everything
+constexpr std::size_t most_apart = 32'768;      // entries, that need 128 bytes more for each lane
+constexpr std::size_t max_orders = 1'024;       // more keys to forget: everything
+constexpr std::size_t most_removed_marks = 64;  // during one load; of more it is not kept
 constexpr std::uint64_t heaviest = 0xffff'ffff;
 }  // namespace
 
 cache_contents::cache_contents(options o, on_change f)
     : opt_(std::move(o)),
       changed_(std::move(f)),
-      ages_(opt_.expire_after_access || opt_.expire_after_write || opt_.refresh_after_write),
+      ages_(opt_.expire_after_access || opt_.expire_after_write || opt_.refresh_after_write || opt_.terms_of),
       lanes_(opt_.processor, opt_.barrier) {
   if (opt_.max_entries) eviction_.emplace(*opt_.max_entries);
   if (opt_.max_weight) eviction_.emplace(*opt_.max_weight, true);
@@ -42,7 +43,8 @@ cache_contents::guard::guard(cache_contents& c) : of_(c), lock_(c.mutex_, std::d
 
 bool cache_contents::expired(const entry& e, time now) const {
   return (opt_.expire_after_access && now - e.used.load(std::memory_order_relaxed) >= *opt_.expire_after_access) ||
-         (opt_.expire_after_write && now - e.written >= *opt_.expire_after_write);
+         (opt_.expire_after_write && now - e.written >= *opt_.expire_after_write) ||
+         (opt_.terms_of && e.own && now >= e.own->ends);
 }
 
 /// By any number of threads at once.
@@ -108,14 +110,27 @@ void cache_contents::drop(entry& e, change why, bool remote) {
   if (eviction_) eviction_->remove(e);
   if (opt_.expire_after_access) has_.by_use.remove(e);
   if (opt_.expire_after_write) has_.by_write.remove(e);
+  has_.marks.remove(e);
   const auto gone = has_.entries.take(e);
   if (gone->is_counted_apart() && apart_ > 0) --apart_;
   dead_.push_back(std::move(gone->what));
   tell(why, gone->key, remote);
 }
 
+void cache_contents::drop_marked(const std::string& mark, bool remote) {
+  std::erase_if(has_.loads, [&](const auto& l) {
+    auto& removed = l.second->removed_marks;
+    if (std::ranges::find(removed, mark) == removed.end()) removed.push_back(mark);
+    if (removed.size() > most_removed_marks) refresh_again(l.first);
+    return removed.size() > most_removed_marks;
+  });
+  while (auto* e = has_.marks.marked(mark)) drop(*e, change::removed, remote);
+}
+
 /// Some of those that are expired. Who was used since it was queued is queued again.
 void cache_contents::sweep(time now, int most) {
+  for (int i = 0; i < most && has_.marks.first_to_end() != nullptr && expired(*has_.marks.first_to_end(), now); ++i)
+    drop(*has_.marks.first_to_end(), change::expired);
   for (int i = 0; i < most && !has_.by_write.empty() && expired(*has_.by_write.front(), now); ++i)
     drop(*has_.by_write.front(), change::expired);
   for (int i = 0; i < most && !has_.by_use.empty(); ++i) {
@@ -132,7 +147,8 @@ void cache_contents::sweep(time now, int most) {
 
 cache_contents::weighed cache_contents::weigh(const std::string& key, value v) const {
   const auto weight = opt_.max_weight ? std::max<std::uint64_t>(1, opt_.weigh(key, v.get())) : 1;
-  return {std::move(v), weight};
+  auto own = opt_.terms_of ? opt_.terms_of(key, v.get()) : terms();
+  return {std::move(v), weight, std::move(own)};
 }
 
 void cache_contents::set(const std::string& key, weighed v, time now, entry* e, bool remote) {
@@ -159,6 +175,13 @@ void cache_contents::set(const std::string& key, weighed v, time now, entry* e, 
     if (eviction_) eviction_->weigh(*e, static_cast<std::uint32_t>(v.weight)), e->use();
     if (opt_.expire_after_access) has_.by_use.push_again(*e);
     if (opt_.expire_after_write) has_.by_write.push_again(*e);
+  }
+  has_.marks.remove(*e);
+  try {
+    has_.marks.add(*e, v.own.lasts ? now + *v.own.lasts : time::max(), v.own.marks);
+  } catch (...) {  // no memory: without its marks it would stay when they go
+    drop(*e, change::evicted);
+    throw;
   }
   tell(known ? change::updated : change::added, key, remote);
   sweep(now, swept_a_write);
@@ -238,6 +261,12 @@ bool cache_contents::remove(const std::string& key, time now, const permit& may)
   return true;
 }
 
+void cache_contents::remove_marked(const std::string& mark) {
+  if (!opt_.terms_of) return clear();
+  const guard lock(*this);
+  drop_marked(mark, false);
+}
+
 void cache_contents::clear() {
   const guard lock(*this);
   auto gone = take_all(false);
@@ -254,13 +283,21 @@ std::unique_ptr<cache_contents::all> cache_contents::take_all(bool remote) {
 }
 
 bool cache_contents::forget(std::optional<std::string> key, bool remote, permit may) {
+  return add_order({std::move(key), remote, std::move(may)});
+}
+
+bool cache_contents::forget_marked(std::string mark, bool remote) {
+  return opt_.terms_of ? add_order({std::move(mark), remote, {}, true}) : forget(std::nullopt, remote);
+}
+
+bool cache_contents::add_order(order o) {
   const std::scoped_lock lock(orders_mutex_);
   const bool all_go = !orders_.empty() && !orders_.front().key;
-  if (!key || orders_.size() >= max_orders) {
+  if (!o.key || orders_.size() >= max_orders) {
     orders_.clear();
-    orders_.push_back({std::nullopt, remote});
+    orders_.push_back({std::nullopt, o.remote});
   } else if (!all_go) {
-    orders_.push_back({std::move(key), remote, std::move(may)});
+    orders_.push_back(std::move(o));
   }
   ordered_ = true;
   return !std::exchange(tidy_due_, true);
@@ -284,6 +321,10 @@ void cache_contents::follow_orders() {
     for (const auto& o : orders) {
       if (!o.key) {
         (left_ ? cleared_ : left_) = take_all(o.remote);
+        continue;
+      }
+      if (o.is_mark) {
+        drop_marked(*o.key, o.remote);
         continue;
       }
       if (!granted(o.may)) continue;
@@ -321,6 +362,10 @@ cache_contents::time cache_contents::drop_expired(time now) {
     next = (has_.by_write.empty() ? now : has_.by_write.front()->written) + *life;
   if (const auto& life = opt_.expire_after_access)
     next = std::min(next, (has_.by_use.empty() ? now : has_.by_use.front()->queued) + *life);
+  if (opt_.terms_of) {  // the next one that is put may end at once
+    const auto* first = has_.marks.first_to_end();
+    next = std::min({next, now + std::chrono::seconds(1), first != nullptr ? first->own->ends : time::max()});
+  }
   return next;
 }
 

@@ -34,10 +34,17 @@ class cache_contents {
   using time = std::chrono::steady_clock::time_point;
   using span = std::chrono::steady_clock::duration;
 
+  /// What an entry has of its own.
+  struct terms {
+    std::optional<span> lasts{};
+    std::vector<std::string> marks{};
+  };
   struct options {
     std::optional<std::size_t> max_entries{}, max_weight{};  // one of them at most
     /// With max_weight. Called without a lock; none weighs less than 1.
     std::function<std::uint64_t(const std::string& key, const void* value)> weigh{};
+    /// Called without a lock, as that is.
+    std::function<terms(const std::string& key, const void* value)> terms_of{};
     std::optional<span> expire_after_access{}, expire_after_write{};
     /// An entry as old as that is still given, and `refresh` called with its key, once: have refresh() called soon.
     std::optional<span> refresh_after_write{};
@@ -99,11 +106,15 @@ class cache_contents {
   bool remove_if(const std::string& key, const value& expected, time now, const permit& may = {});
   /// True when there was an entry.
   bool remove(const std::string& key, time now, const permit& may = {});
+  /// All with that mark. A load that is under way goes on. If its value has the mark, that is not kept, and who has
+  /// come since loads again. Without terms_of any entry may be meant, so all go.
+  void remove_marked(const std::string& mark);
   void clear();
 
   /// The same for a thread that may neither wait nor destroy anything. It is in force when this returns: whoever uses
   /// the cache from then on does it first. No key: all of them. True: have tidy() called soon, by a thread with time.
   bool forget(std::optional<std::string> key, bool remote, permit may = {});
+  bool forget_marked(std::string mark, bool remote);
   /// Whether values are kept from now on. What is there is forgotten, as are loads under way; else as forget().
   bool keep(bool on, bool remote = false);
   bool keeps() const noexcept { return keeps_; }
@@ -120,24 +131,33 @@ class cache_contents {
     std::thread::id by;
     std::optional<std::promise<value>> promise{};  // made by the first who waits
     std::shared_future<value> future{};
+    std::vector<std::string> removed_marks{};  // since it began
   };
 
   using load_ptr = std::shared_ptr<loading>;
+  /// Another's load, as a caller found it.
+  struct joined {
+    load_ptr load;
+    std::vector<std::string> removed_marks;
+  };
   /// All that a cache has, to be taken from it at once.
   struct all {
     cache_table entries;
     queue<entry, &entry::by_use> by_use;      // when they can expire by it
     queue<entry, &entry::by_write> by_write;  // the same
     std::unordered_map<std::string, load_ptr> loads;
+    entry_marks marks;
   };
   struct weighed {
     value what;
     std::uint64_t weight = 1;
+    terms own{};
   };
   struct order {
     std::optional<std::string> key;
     bool remote;
     permit may{};
+    bool is_mark = false;  // `key` is one
   };
 
   /// Holds the mutex, with all that was to be forgotten forgotten. What was dropped meanwhile is destroyed after it is
@@ -180,8 +200,14 @@ class cache_contents {
   /// In the table: somebody's of that key. Null: none, and the caller's is there now.
   load_ptr join_load(const std::string& key, load_ptr& mine);
   bool end_load(const std::string& key, const load_ptr& mine);
+  result<value> get(const std::string& key, time now, const std::function<value()>& load,
+                    const std::function<time()>& clock, bool has_waited);
+  value wait_for(const std::string& key, const joined&) const;
+  void refresh_again(const std::string& key);
   void keep_loaded(const std::string& key, const load_ptr& mine, const weighed&, const std::function<time()>& clock);
   void drop(entry&, change, bool remote = false);
+  void drop_marked(const std::string& mark, bool remote);
+  bool add_order(order);
   void sweep(time now, int most);
   std::uint64_t hits() const { return counts_.hits + lanes_.hits(); }
   std::unique_ptr<all> take_all(bool remote);

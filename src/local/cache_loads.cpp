@@ -11,6 +11,10 @@ namespace {
 failure waits_for_itself() {
   return {errc::in_callback, "the loader of a key asks for that key again: it would wait for itself"};
 }
+
+bool has_any(const std::vector<std::string>& marks, const std::vector<std::string>& of) {
+  return std::ranges::find_first_of(marks, of) != marks.end();
+}
 }  // namespace
 
 cache_contents::load_ptr cache_contents::join_load(const std::string& key, load_ptr& mine) {
@@ -34,18 +38,39 @@ bool cache_contents::end_load(const std::string& key, const load_ptr& mine) {
 
 void cache_contents::keep_loaded(const std::string& key, const load_ptr& mine, const weighed& v,
                                  const std::function<time()>& clock) {
-  if (!end_load(key, mine)) {
+  const bool is_current = end_load(key, mine);
+  if (!is_current || has_any(v.own.marks, mine->removed_marks)) {
     ++counts_.stale_loads_dropped;
+    if (is_current) refresh_again(key);
     return;
   }
   const auto then = clock();
   set(key, v, then, current(key, then));
 }
 
+/// What was loaded for an entry is not kept, and the entry stays.
+void cache_contents::refresh_again(const std::string& key) {
+  if (auto* e = has_.entries.find(hash64(key), key)) e->refresh_after = 1;
+}
+
+/// The value of another's load. Null when it has a mark that was removed before this caller came.
+cache_contents::value cache_contents::wait_for(const std::string& key, const joined& j) const {
+  auto v = j.load->future.get();
+  const bool is_stale = !j.removed_marks.empty() && has_any(opt_.terms_of(key, v.get()).marks, j.removed_marks);
+  return is_stale ? nullptr : v;
+}
+
 result<cache_contents::value> cache_contents::get(const std::string& key, time now, const std::function<value()>& load,
                                                   const std::function<time()>& clock) {
+  return get(key, now, load, clock, false);
+}
+
+// `has_waited`: for a load whose value was stale. So any load that is under way now began after this caller came.
+result<cache_contents::value> cache_contents::get(const std::string& key, time now, const std::function<value()>& load,
+                                                  const std::function<time()>& clock, bool has_waited) {
   if (auto found = find(key, now)) return found;
-  load_ptr mine, theirs;
+  load_ptr mine;
+  joined theirs;
   value found;
   {
     const guard lock(*this);
@@ -57,8 +82,9 @@ result<cache_contents::value> cache_contents::get(const std::string& key, time n
       e->refresh_after = 0;
     } else {
       ++counts_.misses;
-      theirs = join_load(key, mine);
-      if (theirs && theirs->by == std::this_thread::get_id()) return tl::unexpected(waits_for_itself());
+      theirs.load = join_load(key, mine);
+      if (theirs.load && theirs.load->by == std::this_thread::get_id()) return tl::unexpected(waits_for_itself());
+      if (theirs.load && !has_waited) theirs.removed_marks = theirs.load->removed_marks;
       if (mine) ++counts_.loads;
     }
   }
@@ -66,7 +92,10 @@ result<cache_contents::value> cache_contents::get(const std::string& key, time n
     opt_.refresh(key);
     return found;
   }
-  if (theirs) return theirs->future.get();
+  if (theirs.load) {
+    if (auto v = wait_for(key, theirs)) return v;
+    return get(key, clock(), load, clock, true);
+  }
   try {
     const auto v = weigh(key, load());
     {
@@ -95,10 +124,10 @@ result<std::vector<cache_contents::value>> cache_contents::get_all(const std::ve
     if (found[i] = find(keys[i], now); !found[i]) absent.push_back(i);
   if (absent.empty()) return found;
 
-  std::vector<std::size_t> places;                     // of what this thread loads
-  std::vector<load_ptr> mine;                          // in the same order
-  std::vector<std::size_t> late;                       // to be loaded again
-  std::vector<std::pair<std::size_t, load_ptr>> wait;  // for others, or for the same key at another place
+  std::vector<std::size_t> places;                   // of what this thread loads
+  std::vector<load_ptr> mine;                        // in the same order
+  std::vector<std::size_t> late;                     // to be loaded again
+  std::vector<std::pair<std::size_t, joined>> wait;  // for others, or for the same key at another place
   const auto drop = [&] {
     for (std::size_t n = 0; n < mine.size(); ++n) end_load(keys[places[n]], mine[n]);
   };
@@ -123,7 +152,7 @@ result<std::vector<cache_contents::value>> cache_contents::get_all(const std::ve
           drop();
           return tl::unexpected(waits_for_itself());
         }
-        wait.emplace_back(i, std::move(theirs));
+        wait.emplace_back(i, joined{theirs, theirs->removed_marks});
       } else {
         places.push_back(i);
         mine.push_back(std::move(fresh));
@@ -156,7 +185,13 @@ result<std::vector<cache_contents::value>> cache_contents::get_all(const std::ve
       throw;
     }
   }
-  for (const auto& [i, theirs] : wait) found[i] = theirs->future.get();
+  for (const auto& [i, theirs] : wait) {
+    if (found[i] = wait_for(keys[i], theirs); found[i]) continue;
+    auto again = get(
+        keys[i], clock(), [&load, place = i] { return load({place}).at(0); }, clock, true);
+    if (!again) return tl::unexpected(std::move(again.error()));
+    found[i] = std::move(*again);
+  }
   return found;
 }
 

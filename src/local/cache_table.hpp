@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "local/entry_marks.hpp"
 #include "local/eviction.hpp"
 #include "local/queue.hpp"
 
@@ -48,7 +49,8 @@ struct cache_entry : eviction::item {
   std::atomic<time> used{};
   time written{}, queued{};  // queued: by use
   link<cache_entry> by_use, by_write;
-  std::uint32_t refresh_after = 1;  // so many times what its cache says; 0 = that is under way
+  std::unique_ptr<entry_marks::own> own;  // null = it has neither an end nor marks
+  std::uint32_t refresh_after = 1;        // so many times what its cache says; 0 = that is under way
 
  private:
   [[gnu::noinline]] value count_apart(std::size_t lane, std::size_t lanes);

@@ -3,6 +3,7 @@ sources = files(
   'cache_loads.cpp',
   'cache_table.cpp',
   'copy_order.cpp',
+  'entry_marks.cpp',
   'eviction.cpp',
   'kept_locks.cpp',
   'lock_holds.cpp',

@@ -156,7 +156,9 @@ result<void> check_tags(const std::map<std::string, std::string>& tags, const li
 result<void> check_config(const job_config& c, const limits& max) {
   if (const auto r = check_name("runner", c.runner); !r) return r;
   if (const auto r = check_name("time zone", calendar::zone_of(c.when)); !r) return r;
-  if (const auto r = calendar::validate(c.when); !r) return r;
+  if (const auto r = has_times(c) ? calendar::validate(c.when) : result<void>(); !r) return r;
+  if (const auto r = c.after.empty() ? result<void>() : check_name("job", c.after); !r) return r;
+  if (const auto r = c.on_failure.empty() ? result<void>() : check_name("runner", c.on_failure); !r) return r;
   if (c.on_misfire > misfire_policy::fire_all || c.on_overlap > overlap_policy::cancel_running)
     return fail(errc::bad_argument, "the misfire or overlap policy is unknown");
   if (c.catch_up < milliseconds(0) || c.catch_up > max.catch_up_max)
@@ -173,6 +175,23 @@ result<void> check_config(const job_config& c, const limits& max) {
                 fmt::format("a job that is done is kept between 0 and {} ms", max.keep_max.count()));
   if (const auto r = check_tags(c.tags, max); !r) return r;
   return check_params(c.params, max);
+}
+
+result<void> check_value(const std::string& value, const limits& max) {
+  if (value.size() <= max.value_bytes) return {};
+  return fail(errc::limit,
+              fmt::format("the value has {} bytes, at most {} are allowed", value.size(), max.value_bytes));
+}
+
+result<void> check_op(const kv_op& op, const limits& max) {
+  if (op.what > kv_action::touch) return fail(errc::bad_argument, "there is no such change");
+  const bool by_prefix = op.what == kv_action::remove_all || op.what == kv_action::remove_some;
+  if (by_prefix && op.key.empty())
+    return fail(errc::bad_argument, "the prefix is empty, and would remove all keys: give one");
+  if (const auto r = check_name(by_prefix ? "prefix" : "key", op.key); !r) return r;
+  if (op.lasts < milliseconds(0) || op.lasts > max.kv_lasts_max)
+    return fail(errc::bad_argument, fmt::format("a value lasts for up to ten years, not for {} ms", op.lasts.count()));
+  return check_value(op.value, max);
 }
 
 struct checker {
@@ -285,12 +304,25 @@ struct checker {
     if (const auto r = check_name("key", c.key); !r) return r;
     if (c.guard)
       if (const auto r = check_name("lock", c.guard->lock); !r) return r;
-    if (c.value && c.value->size() > max.value_bytes)
-      return fail(errc::limit,
-                  fmt::format("the value has {} bytes, at most {} are allowed", c.value->size(), max.value_bytes));
     if (c.ends && !c.value) return fail(errc::bad_argument, "what is removed can't end later");
+    return c.value ? check_value(*c.value, max) : result<void>();
+  }
+  result<void> operator()(const step_kv& c) const {
+    if (c.ops.empty()) return fail(errc::bad_argument, "the step changes nothing: give at least one change");
+    if (const auto parts = c.conditions.size() + c.ops.size(); parts > max.kv_step_parts)
+      return fail(errc::limit, fmt::format("a step with {} conditions and changes, at most {} are allowed", parts,
+                                           max.kv_step_parts));
+    if (c.guard)
+      if (const auto r = check_name("lock", c.guard->lock); !r) return r;
+    for (const auto& condition : c.conditions)
+      if (const auto r = check_name("key", condition.key); !r) return r;
+    for (const auto& op : c.ops)
+      if (const auto r = check_op(op, max); !r) return r;
+    if (const auto size = bytes_of(c); size > max.kv_step_bytes)
+      return fail(errc::limit, fmt::format("a step with {} bytes, at most {} are allowed", size, max.kv_step_bytes));
     return {};
   }
+  result<void> operator()(const end_kv&) const { return {}; }
   result<void> operator()(const journal_trim& c) const { return check_journal(c.journal); }
   result<void> operator()(const journal_retention& c) const {
     if (c.keep < milliseconds(1'000) || c.keep > max.journal_keep_max)

@@ -41,7 +41,11 @@ struct needed_level {
   }
   feature_level operator()(const journal_append& c) const { return needs(bool(c.guard), level_with::lock_guards); }
   feature_level operator()(const journal_message_limit&) const { return level_with::long_entries; }
-  feature_level operator()(const change_kv&) const { return level_with::kv; }
+  feature_level operator()(const change_kv& c) const {
+    return c.value && c.value->size() > memory_value_bytes ? level_with::kv_on_disk : level_with::kv;
+  }
+  feature_level operator()(const step_kv&) const { return level_with::kv_steps; }
+  feature_level operator()(const end_kv&) const { return level_with::kv_steps; }
   template <one_of<queue_set, queue_drop, queue_add, queue_work, queue_end, queue_load, queue_order, queue_forget_keys>
                 Command>
   feature_level operator()(const Command&) const {
@@ -58,7 +62,8 @@ feature_level level_of(const job_config& c) {
                           c.retries != usual.retries || c.retry_pause != usual.retry_pause;
   return std::max({needs(!c.tags.empty(), level_with::job_places),
                    needs(c.keep != usual.keep, level_with::forgotten_jobs), needs(has_zone, level_with::job_zones),
-                   needs(has_orders, level_with::job_orders)});
+                   needs(has_orders, level_with::job_orders),
+                   needs(!c.after.empty() || !c.on_failure.empty(), level_with::job_outcomes)});
 }
 
 feature_level level_of(const command_body& b) { return std::visit(needed_level{}, b); }

@@ -65,7 +65,8 @@ void digest_builder::field(const job_config& c) {
     number(list.size());
     for (const auto& p : list) field(p);
   }
-  fields(c.on_misfire, c.catch_up, c.on_overlap, c.rerun_if_lost, c.jitter, c.retries, c.retry_pause, c.keep);
+  fields(c.on_misfire, c.catch_up, c.on_overlap, c.rerun_if_lost, c.jitter, c.retries, c.retry_pause, c.keep,
+         std::string_view(c.after), std::string_view(c.on_failure));
   for (const auto& [key, value] : c.tags) fields(std::string_view(key), std::string_view(value));
 }
 
@@ -105,8 +106,8 @@ void digest_builder::add(const lock_record& r) {
 void digest_builder::add(const job_run_record& r) {
   fields(std::string_view(r.job), r.number, r.version, r.scheduled, r.attempt, r.coalesced, r.fence, r.session, r.node,
          r.claimed);
-  fields(r.started, r.took, r.what, std::string_view(r.message), r.by_hand, r.cancelled, r.retry, r.not_before,
-         r.apart);
+  fields(r.started, r.took, r.what, std::string_view(r.message), r.by_hand, r.cancelled, r.retry, r.not_before, r.apart,
+         r.follows);
 }
 
 void digest_builder::add(const job_record& r) {
@@ -115,7 +116,7 @@ void digest_builder::add(const job_record& r) {
   for (const auto& run : r.running) add(run);
   for (const auto& run : r.owed) add(run);
   for (const auto& range : r.claimed) fields('t', range.first, range.last);
-  fields(milliseconds(r.offset), r.rules, r.paused, r.by_hand, r.recorded);
+  fields(milliseconds(r.offset), r.rules, r.paused, r.by_hand, r.recorded, r.succeeded);
 }
 
 void digest_builder::add(const journal_record& r) {
@@ -127,8 +128,8 @@ void digest_builder::add(const journal_bucket& r) {
   fields('b', std::string_view(r.journal), r.first, r.last, r.count, r.newest);
 }
 
-void digest_builder::add(const kv_record& r) {
-  fields('v', std::string_view(r.key), std::string_view(r.value), r.revision, r.owner);
+void digest_builder::add(std::string_view key, const kv_value& v) {
+  fields('v', key, std::string_view(v.value), v.revision, v.owner, v.ends, v.apart);
 }
 
 void digest_builder::add(const journal_key& r) {

@@ -23,7 +23,7 @@ class digest_builder {
   void add(const journal_record&);
   void add(const journal_bucket&);
   void add(const journal_key&);
-  void add(const kv_record&);
+  void add(std::string_view key, const kv_value&);
   void add(const queue_record&);
   void add(const queue_group&);
   void add(const queue_key&);

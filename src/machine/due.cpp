@@ -139,6 +139,7 @@ const calendar::schedule& times_of(const job_record& job) {
 }
 
 std::optional<wall_time> first_time(const job_config& c, wall_time stamp, const calendar::zone_rules& zone) {
+  if (!has_times(c)) return std::nullopt;
   const auto* once = std::get_if<calendar::once_schedule>(&c.when);
   if (once == nullptr) return calendar::next_after(c.when, stamp, stamp, zone);
   const auto at = once->at.value_or(stamp);
@@ -200,7 +201,8 @@ std::optional<fire_job> fire_delayed(const job_record& job, std::optional<wall_t
 bool is_over(const job_record& job, const job_run_record& owed, wall_time now) {
   constexpr milliseconds patience_by_hand{3'600'000};
   if (owed.what != outcome::unavailable) return false;
-  if (owed.by_hand) return now - owed.scheduled > patience_by_hand;
+  if (owed.by_hand)
+    return now - owed.scheduled > (owed.follows ? std::max(job.config.catch_up, misfire_tolerance) : patience_by_hand);
   const bool current = owed.version == job.version;
   const auto late = now - (current ? owed.scheduled + delay_of(job) : std::max(owed.scheduled, owed.claimed));
   return late > misfire_tolerance && (job.config.on_misfire == misfire_policy::skip || late > job.config.catch_up);

@@ -13,9 +13,12 @@
 namespace coterie::machine {
 namespace {
 
-constexpr std::size_t corrected_at_once = 500;  // jobs to look at after the time, or a zone's rules, changed
-constexpr std::size_t max_waiting = 1'000;      // looked at in one turn in vain
-constexpr std::size_t max_runs = 1'000;         // of a node, not finished: what is due beyond that waits
+constexpr std::size_t corrected_at_once = 500;   // jobs to look at after the time, or a zone's rules, changed
+constexpr std::size_t max_waiting = 1'000;       // looked at in one turn in vain
+constexpr std::size_t max_runs = 1'000;          // of a node, not finished: what is due beyond that waits
+constexpr std::size_t max_ended_values = 4'000;  // in one turn
+// While values are to end. After an outage of all nodes the time goes on from the last stamp.
+constexpr milliseconds longest_unstamped{10'000};
 
 class duty_list {
  public:
@@ -238,8 +241,8 @@ due_work machine::duties(const outlook& look, std::size_t max) const {
   const bool outdated = !zoned.jobs.empty();
   if (outdated) list.first(std::move(zoned));
   if (!unfreed_.empty()) list.add(expire_session{*unfreed_.begin(), {}});
-  const auto lived = look.now - globals_.leapt - look.leapt;
-  for (auto& end : locks_.ends_due(lived, list.room())) list.add(std::move(end));
+  const auto lived_now = look.now - globals_.leapt - look.leapt;
+  for (auto& end : locks_.ends_due(lived_now, list.room())) list.add(std::move(end));
   if (globals_.level >= level_with::job_places) {
     list.place();
   } else {
@@ -249,10 +252,13 @@ due_work machine::duties(const outlook& look, std::size_t max) const {
     list.assignments();
     list.unavailable();
   }
-  for (auto& trim : journals_.trims_due(lived, list.room())) list.add(std::move(trim));
-  if (const auto next = jobs_.next_forget(); globals_.level >= level_with::forgotten_jobs && next && *next <= lived)
+  for (auto& trim : journals_.trims_due(lived_now, list.room())) list.add(std::move(trim));
+  if (const auto next = jobs_.next_forget(); globals_.level >= level_with::forgotten_jobs && next && *next <= lived_now)
     list.add(forget_jobs{});
-  if (const auto next = queues_.next_forget(); next && *next <= lived) list.add(queue_forget_keys{});
+  if (const auto next = queues_.next_forget(); next && *next <= lived_now) list.add(queue_forget_keys{});
+  const auto over = kv_.count_over(lived_now, max_ended_values);
+  for (std::size_t n = 0; n < over; n += kv_table::ended_at_once) list.add(end_kv{});
+  if (over == 0 && lived_now - lived() >= longest_unstamped && kv_.end_after(lived_now)) list.add(end_kv{});
   // A leader that has just started may not have read its zones yet.
   const bool knows_zones = look.zones != nullptr || jobs_.zones().empty();
   if (!globals_.correct_from.empty() && !outdated && knows_zones) {
@@ -264,7 +270,9 @@ due_work machine::duties(const outlook& look, std::size_t max) const {
 }
 
 std::optional<wall_time> machine::next_duty(wall_time now) const {
-  if (!unfreed_.empty()) return now + milliseconds(1);
+  // Values are removed whenever the leader looks anyway, unless there are many: for readers they are gone in time.
+  if (!unfreed_.empty() || kv_.count_over(now - globals_.leapt, max_ended_values) == max_ended_values)
+    return now + milliseconds(1);
   auto earliest = journals_.next_trim(now - globals_.leapt);
   if (const auto end = locks_.next_end(now - globals_.leapt); end && (!earliest || *end < *earliest)) earliest = end;
   if (const auto gone = jobs_.next_forget();

@@ -106,12 +106,12 @@ struct journal_trimmed {
   std::uint64_t first = 0;
 };
 
-/// A client changed a value in the kv store, or the value went because its owner's session ended.
+/// A client changed a value in the kv store, or the value ended: with its owner's session, or at its time.
 struct kv_changed {
   std::string key;
   std::optional<std::string> value;  ///< nullopt = removed
   std::uint64_t revision = 0;
-  session_epoch owner{};  ///< as of kv_record
+  session_epoch owner{};  ///< as of kv_value
   bool ended = false;
 };
 

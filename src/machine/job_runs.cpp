@@ -25,37 +25,6 @@ void set_next(job_record& job, const fire_job& f) {
   job.offset = f.offset;
 }
 
-job_run_record run_of(const fire_job& f, wall_time stamp) {
-  job_run_record run;
-  run.job = f.id;
-  run.version = f.version;
-  run.scheduled = f.scheduled;
-  run.attempt = f.attempt;
-  run.coalesced = f.coalesced;
-  run.claimed = stamp;
-  run.what = f.what;
-  run.by_hand = f.by_hand;
-  return run;
-}
-
-/// To be claimed as the first attempt later.
-job_run_record owed_run(const fire_job& f, wall_time stamp, outcome why) {
-  auto run = run_of(f, stamp);
-  run.attempt = 0;
-  run.what = why;
-  return run;
-}
-
-/// A newer time takes the place of what failed before it, and from level 4 on of what no node was able to begin.
-void drop_retries(job_record& job, const turn& t) {
-  if (job.config.on_overlap == overlap_policy::allow) return;
-  const bool each = t.level < level_with::job_places || job.config.on_misfire == misfire_policy::fire_all;
-  std::erase_if(job.owed, [&](const auto& run) {
-    const bool refused = run.what == outcome::unavailable && run.attempt > 1 && run.not_before > t.stamp;
-    return run.what == outcome::failed || (refused && !each && !run.by_hand);
-  });
-}
-
 /// The pause for a run that so many nodes gave back. There is none at first: another node may have what one lacks.
 milliseconds pause_before_next(std::uint32_t attempt) {
   constexpr milliseconds first{500}, longest{60'000};
@@ -70,6 +39,41 @@ milliseconds pause_before(std::uint32_t retry, const job_config& c) {
 }
 
 }  // namespace
+
+job_run_record job_table::run_of(const fire_job& f, wall_time stamp) {
+  job_run_record run;
+  run.job = f.id;
+  run.version = f.version;
+  run.scheduled = f.scheduled;
+  run.attempt = f.attempt;
+  run.coalesced = f.coalesced;
+  run.claimed = stamp;
+  run.what = f.what;
+  run.by_hand = f.by_hand;
+  run.follows = f.follows;
+  return run;
+}
+
+/// To be claimed as the first attempt later.
+job_run_record job_table::owed_run(const fire_job& f, wall_time stamp, outcome why) {
+  auto run = run_of(f, stamp);
+  run.attempt = 0;
+  run.what = why;
+  return run;
+}
+
+/// A newer time takes the place of what failed before it, and from level 4 on of what no node was able to begin.
+void job_table::drop_retries(turn& t, job_record& job) {
+  if (job.config.on_overlap == overlap_policy::allow) return;
+  const bool each = t.level < level_with::job_places || job.config.on_misfire == misfire_policy::fire_all;
+  const auto goes = [&](const job_run_record& run) {
+    const bool refused = run.what == outcome::unavailable && run.attempt > 1 && run.not_before > t.stamp;
+    return run.what == outcome::failed || (refused && !each && !run.by_hand);
+  };
+  for (const auto& run : job.owed)
+    if (goes(run)) on_failure(t, job, run);
+  std::erase_if(job.owed, goes);
+}
 
 // ---- what may begin ------------------------------------------------------------------------------------------------
 
@@ -88,7 +92,7 @@ bool job_table::waits_for_end(const job_record& job) {
 // Who skips what overlaps does so with times, and not with work that it owes, from level 4 on.
 bool job_table::may_begin(const job_record& job, const job_run_record& owed) const {
   const bool one_by_one = owners_ ? waits_for_end(job) : job.config.on_overlap != overlap_policy::allow;
-  return (!job.paused || owed.by_hand) && (!one_by_one || job.running.empty());
+  return (!job.paused || (owed.by_hand && !owed.follows)) && (!one_by_one || job.running.empty());
 }
 
 std::optional<wall_time> job_table::owed_from(const job_record& job) const {
@@ -153,7 +157,11 @@ answer job_table::start(turn& t, map::iterator it, const fire_job& f, const regi
   }
   if (!f.what && !owed && waits_for_end(job) && !job.running.empty()) return wait(t, it, f);
   auto run = run_of(f, t.stamp);
-  if (owed) run.retry = before->retry;
+  if (owed) {
+    run.retry = before->retry;
+    run.follows = before->follows;
+  }
+  const bool is_given_up = owed && run.what && before->what == outcome::unavailable;
   if (!run.what && job.config.on_overlap == overlap_policy::skip && !job.running.empty()) {
     run.what = outcome::skipped;
     run.message = "the run before is not finished";
@@ -163,7 +171,7 @@ answer job_table::start(turn& t, map::iterator it, const fire_job& f, const regi
   } else if (run.what == outcome::unavailable) {
     run.message = cut_text(fmt::format("no active node has runner '{}'", job.config.runner), t.max.message_bytes);
   } else if (run.what == outcome::skipped) {
-    run.message = job.paused ? "paused" : "missed";
+    run.message = job.paused ? "paused" : run.follows ? "no node began it in time" : "missed";
   }
   if (!run.what) {
     run.fence = t.next_fence();
@@ -173,11 +181,12 @@ answer job_table::start(turn& t, map::iterator it, const fire_job& f, const regi
     add_run(run);
   }
   change(it, [&](job_record& j) {
+    if (t.level >= level_with::job_outcomes) j.succeeded = last_success(j).value_or(wall_time());
     if (!owed) {
       if (t.level >= level_with::job_claims) note_claim(j, f.scheduled);
       set_next(j, f);
       j.last = f.scheduled;
-      drop_retries(j, t);
+      drop_retries(t, j);
     } else {
       j.owed.erase(owed_before(j.owed, f));
     }
@@ -186,6 +195,7 @@ answer job_table::start(turn& t, map::iterator it, const fire_job& f, const regi
       j.running.push_back(run);
     else if (!j.paused)
       j.last_outcome = run.what;
+    if (run.what == outcome::unavailable || is_given_up) on_failure(t, j, run);
   });
   const auto fence = run.fence;
   const auto begins = owed ? t.stamp : run.scheduled + delay_of(job);
@@ -225,7 +235,7 @@ answer job_table::wait(turn& t, map::iterator it, const fire_job& f) {
       note_claim(job, f.scheduled);
       set_next(job, f);
       job.last = f.scheduled;
-      drop_retries(job, t);
+      drop_retries(t, job);
     }
     const auto older = std::ranges::find(job.owed, outcome::skipped, &job_run_record::what);
     if (older != job.owed.end()) {
@@ -316,7 +326,10 @@ void job_table::end_run(turn& t, map::iterator it, job_run_record run) {
     const bool retried = run.what == outcome::failed && run.retry < job.config.retries && !newer_waits;
     const bool wanted =
         run.what == outcome::unavailable || retried || (run.what == outcome::lost && job.config.rerun_if_lost);
-    if (!wanted || run.cancelled || run.attempt >= t.max.attempts || job.owed.size() >= t.max.running_per_job) return;
+    if (run.what == outcome::success && t.level >= level_with::job_outcomes) job.succeeded = t.stamp;
+    if (run.cancelled || run.what == outcome::success || run.what == outcome::aborted) return;
+    if (!wanted || run.attempt >= t.max.attempts || job.owed.size() >= t.max.running_per_job)
+      return on_failure(t, job, run);
     auto again = run;
     if (retried) {
       ++again.retry;
@@ -335,7 +348,9 @@ void job_table::end_run(turn& t, map::iterator it, job_run_record run) {
     const auto at = std::ranges::find_if(job.owed, later);
     job.owed.insert(at, std::move(again));
   });
+  const bool succeeded = run.what == outcome::success;
   t.happened.emplace_back(run_finished{std::move(run)});
+  if (succeeded) on_success(t, it->first);
 }
 
 void job_table::end_session(turn& t, session_epoch epoch, outcome what, const std::vector<std::uint64_t>* begun) {
@@ -403,7 +418,6 @@ answer job_table::resume(turn& t, map::iterator it, const order_job& c, const re
   return done(1);
 }
 
-// Overlap is decided here, as for a scheduled time; what may begin does as soon as the leader has claimed it.
 answer job_table::run(turn& t, map::iterator it, const registry& who) {
   const auto& job = it->second;
   if (!who.runnable(job.config.runner))
@@ -411,12 +425,23 @@ answer job_table::run(turn& t, map::iterator it, const registry& who) {
                                                cut_text(job.config.runner, t.max.message_bytes)));
   if (job.owed.size() >= t.max.running_per_job)
     return refuse(errc::limit, fmt::format("{} runs of the job '{}' wait already", job.owed.size(), it->first));
+  return run_unscheduled(t, it, unscheduled_fire(t, it));
+}
+
+fire_job job_table::unscheduled_fire(const turn& t, map::iterator it) {
+  const auto& job = it->second;
   fire_job f{.id = it->first, .version = job.version, .scheduled = t.stamp, .owner = {}, .what = {}, .next = {}};
   f.by_hand = true;
   // Two of one moment differ.
   if (job.by_hand >= t.stamp && job.by_hand < t.stamp + milliseconds(1'000))
     f.scheduled = job.by_hand + milliseconds(1);
   change(it, [&](job_record& j) { j.by_hand = f.scheduled; });
+  return f;
+}
+
+// Overlap is decided here, as for a scheduled time; what may begin does as soon as the leader has claimed it.
+answer job_table::run_unscheduled(turn& t, map::iterator it, const fire_job& f) {
+  const auto& job = it->second;
   if (!job.running.empty() && waits_for_end(job)) return wait(t, it, f);
   const bool skipped = !job.running.empty() && job.config.on_overlap == overlap_policy::skip;
   change(it, [&](job_record& j) {

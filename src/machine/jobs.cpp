@@ -50,6 +50,7 @@ void job_table::link(map::const_iterator it) {
   if (const auto from = owners_ ? std::nullopt : ready_from(job)) lines_.add(line_of(job), *from, id);
   if (const auto from = owed_from(job)) with_owed_.emplace(job.owner, *from, id);
   if (is_troubled(job)) troubled_.insert(id);
+  if (!job.config.after.empty()) followers_.emplace(job.config.after, id);
   if (is_done(job)) done_.emplace(kept_until(job), id);
   if (job.rules != 0) zoned_.emplace(calendar::zone_of(job.config.when), job.rules, id);
 }
@@ -68,6 +69,7 @@ void job_table::unlink(map::const_iterator it) {
   if (const auto from = owners_ ? std::nullopt : ready_from(job)) lines_.remove(line_of(job), *from, id);
   if (const auto from = owed_from(job)) with_owed_.erase({job.owner, *from, id});
   if (is_troubled(job)) troubled_.erase(id);
+  if (!job.config.after.empty()) followers_.erase({job.config.after, id});
   if (is_done(job)) done_.erase({kept_until(job), id});
   if (job.rules != 0) zoned_.erase({calendar::zone_of(job.config.when), job.rules, id});
 }
@@ -140,6 +142,7 @@ answer job_table::schedule(turn& t, const schedule_job& c, const registry& who) 
     return refuse(
         errc::bad_argument,  // not `unavailable`, for which the call is repeated
         fmt::format("the node that leads has no rules for time zone {}: install or update tzdata on all nodes", zone));
+  if (auto no = may_not_follow(t, c)) return *no;
   if (known)
     if (auto wait = too_early(it->second, t)) return *wait;
   if (known && c.retimed) set_time(t, *c.retimed);  // right whatever comes of the rest
@@ -166,11 +169,16 @@ answer job_table::schedule(turn& t, const schedule_job& c, const registry& who) 
   job.next = c.next;
   job.offset = c.offset;
   job.rules = c.rules;
-  job.created = t.stamp;
-  link(jobs_.emplace(c.id, std::move(job)).first);
-  changed_.mark(c.id);
-  t.happened.emplace_back(job_changed{c.id});
+  add(t, std::move(job));
   return done(1, 1);
+}
+
+void job_table::add(turn& t, job_record job) {
+  auto id = job.id;
+  job.created = t.stamp;
+  link(jobs_.emplace(id, std::move(job)).first);
+  changed_.mark(id);
+  t.happened.emplace_back(job_changed{std::move(id)});
 }
 
 // Nobody has it, or a session that may not have it any more.
@@ -258,7 +266,9 @@ void job_table::remove(turn& t, map::iterator it) {
 
 // ---- jobs that never run again -------------------------------------------------------------------------------------
 
-bool job_table::is_done(const job_record& job) { return !job.next && job.running.empty() && job.owed.empty(); }
+bool job_table::is_done(const job_record& job) {
+  return !job.next && job.running.empty() && job.owed.empty() && job.config.after.empty();
+}
 
 // A job that ended before level 4 has only its scheduled time on record.
 wall_time job_table::kept_until(const job_record& job) {

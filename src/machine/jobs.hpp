@@ -128,6 +128,7 @@ class job_table {
   void set_time(turn&, const retimed_job&);
   void on_lost_job(session_epoch owner, const std::string& runner);
   owner_set::const_iterator group_after(owner_set::const_iterator) const;  ///< where the next owner or runner begins
+  void add(turn&, job_record);
   void remove(turn&, map::iterator);
   static bool is_done(const job_record&);
   static wall_time kept_until(const job_record&);
@@ -142,6 +143,11 @@ class job_table {
   answer start(turn&, map::iterator, const fire_job&, const registry&);
   answer wait(turn&, map::iterator, const fire_job&);
   answer run(turn&, map::iterator, const registry&);
+  static job_run_record run_of(const fire_job&, wall_time stamp);
+  static job_run_record owed_run(const fire_job&, wall_time stamp, outcome why);
+  void drop_retries(turn&, job_record&);
+  fire_job unscheduled_fire(const turn&, map::iterator);
+  answer run_unscheduled(turn&, map::iterator, const fire_job&);
   answer pause(turn&, map::iterator);
   answer resume(turn&, map::iterator, const order_job&, const registry&);
   answer cancel(turn&, map::iterator);
@@ -149,6 +155,13 @@ class job_table {
   void pass_over(turn&, job_record&, job_run_record, const std::string& why);
   void end_run(turn&, map::iterator, job_run_record ended);
   void record(turn&, job_record&, job_run_record&);
+  // ---- job_outcomes.cpp ----
+  std::vector<std::string_view> followers_of(std::string_view id) const;
+  std::optional<answer> may_not_follow(const turn&, const schedule_job&) const;
+  void on_success(turn&, const std::string& id);
+  bool make_room_for_report(turn&, const std::string& prefix);
+  /// Within change() of that job: else it might be the one that makes room.
+  void on_failure(turn&, const job_record&, const job_run_record&);
 
   map jobs_;
   // Derived; the views are of jobs_.
@@ -158,6 +171,7 @@ class job_table {
   std::map<std::string, id_set, std::less<>> unowned_;
   time_set with_owed_;
   id_set troubled_;
+  std::set<std::pair<std::string_view, std::string_view>> followers_;              // a job, and one that runs after it
   std::set<std::pair<wall_time, std::string_view>> done_;                          // never run again: kept until then
   std::set<std::tuple<std::string_view, std::uint32_t, std::string_view>> zoned_;  // zone, digest of its rules, job
   std::set<std::tuple<session_epoch, std::string_view, std::uint64_t>> running_;   // session, job, fence

@@ -1,59 +1,142 @@
-// Applies changes to the kv store.
+// The values as they stand: single changes, ends, storage.
 #include "machine/kv.hpp"
 
 #include <fmt/format.h>
 
+#include "machine/kv_draft.hpp"
+
 namespace coterie::machine {
 namespace {
 
-constexpr std::size_t value_cost = 128;  // what one takes beside its key and its bytes
+constexpr std::int64_t value_cost = 128;  // what one takes of memory beside its key and its bytes
 
-std::size_t size_of(const kv_record& v) { return v.key.size() + v.value.size() + value_cost; }
+std::int64_t signed_size(std::size_t n) { return static_cast<std::int64_t>(n); }
 
 }  // namespace
 
 void kv_table::link(map::const_iterator it) {
-  bytes_ += size_of(it->second);
-  if (it->second.owner) owned_.emplace(it->second.owner, it->first);
+  const auto& [key, v] = *it;
+  key_bytes_ += key.size();
+  value_bytes_ += v.size();
+  if (v.owner) owned_.emplace(v.owner, key);
+  if (v.ends != wall_time()) timed_.emplace(v.ends, key);
 }
 
 void kv_table::unlink(map::const_iterator it) {
-  bytes_ -= size_of(it->second);
-  if (it->second.owner) owned_.erase({it->second.owner, it->first});
+  const auto& [key, v] = *it;
+  key_bytes_ -= key.size();
+  value_bytes_ -= v.size();
+  if (v.owner) owned_.erase({v.owner, key});
+  if (v.ends != wall_time()) timed_.erase({v.ends, key});
 }
+
+const kv_value* kv_table::find(std::string_view key, wall_time lived) const {
+  const auto it = values_.find(key);
+  return it == values_.end() || it->second.is_over(lived) ? nullptr : &it->second;
+}
+
+// ---- changes -------------------------------------------------------------------------------------------------------
 
 answer kv_table::change(turn& t, change_kv&& c, std::uint64_t& revision) {
   const auto it = values_.find(c.key);
-  const auto now = it == values_.end() ? 0 : it->second.revision;
+  const bool stored = it != values_.end(), over = stored && it->second.is_over(t.lived);
+  const auto now = stored && !over ? it->second.revision : 0;
   if (c.expected && *c.expected != now && t.max.bug != planted_bug::blind_write) return done(now, 0);
   if (!c.value) {
-    if (it == values_.end()) return done(0, 0);
+    if (now == 0) return done(0, 0);
     remove(t, it, false, ++revision);
     return done(revision, 1);
   }
-  const auto freed = it == values_.end() ? 0 : size_of(it->second);
-  const auto wanted = bytes_ - freed + c.key.size() + c.value->size() + value_cost;
-  if (wanted > t.max.kv_bytes)
-    return refuse(errc::limit, fmt::format("the kv store would have {} bytes, at most {} are allowed: remove some keys",
-                                           wanted, t.max.kv_bytes));
-  set(t, c.key, std::move(*c.value), c.ends ? t.session : session_epoch(), ++revision);
+  const auto more = signed_size(c.value->size()) - signed_size(stored ? it->second.size() : 0);
+  if (auto no = lacks_room(t, stored ? 0 : 1, stored ? 0 : signed_size(c.key.size()), more)) return *no;
+  if (over) remove(t, it, true, ++revision);
+  set(t, c.key, {std::move(*c.value), ++revision, c.ends ? t.session : session_epoch()});
   return done(revision, 1);
 }
 
-void kv_table::set(turn& t, const std::string& key, std::string value, session_epoch owner, std::uint64_t revision) {
+answer kv_table::step(turn& t, step_kv&& s, std::uint64_t& revision) {
+  for (std::size_t i = 0; i < s.conditions.size() && t.max.bug != planted_bug::blind_write; ++i) {
+    const auto* v = find(s.conditions[i].key, t.lived);
+    if (const auto now = v != nullptr ? v->revision : 0; now != s.conditions[i].revision)
+      return {errc{}, now, 0, {}, {i}};
+  }
+  kv_draft draft(*this, t);
+  std::int64_t last = 0;
+  for (auto& op : s.ops) {
+    const auto gives = draft.add(std::move(op));
+    if (!gives && t.max.bug == planted_bug::half_step) draft.carry_out(revision);
+    if (!gives) return refuse(gives.error().code, gives.error().message);
+    last = *gives;
+  }
+  if (auto no = draft.lacks_room()) return *no;
+  draft.carry_out(revision);
+  return {errc{}, revision, draft.has_left_some() ? 2u : 1u, {}, {static_cast<std::uint64_t>(last)}};
+}
+
+std::optional<answer> kv_table::lacks_room(const turn& t, std::int64_t keys, std::int64_t key_bytes,
+                                           std::int64_t value_bytes) const {
+  const auto all_keys = signed_size(values_.size()) + keys, all_bytes = signed_size(value_bytes_) + value_bytes;
+  const auto full = [](std::int64_t wanted, const char* of, std::uint64_t most) {
+    return refuse(errc::limit, fmt::format("the kv store would have {} {}, at most {} are allowed: remove some keys",
+                                           wanted, of, most));
+  };
+  if (t.level < level_with::kv_on_disk) {
+    const auto wanted = all_bytes + signed_size(key_bytes_) + key_bytes + all_keys * value_cost;
+    if (wanted > signed_size(t.max.kv_memory_bytes)) return full(wanted, "bytes", t.max.kv_memory_bytes);
+    return std::nullopt;
+  }
+  if (keys > 0 && all_keys > signed_size(t.max.kv_keys)) return full(all_keys, "keys", t.max.kv_keys);
+  if (value_bytes > 0 && all_bytes > signed_size(t.max.kv_bytes)) return full(all_bytes, "bytes", t.max.kv_bytes);
+  return std::nullopt;
+}
+
+void kv_table::set(turn& t, const std::string& key, kv_value v) {
+  t.happened.emplace_back(kv_changed{key, v.value, v.revision, v.owner});
   const auto [it, fresh] = values_.try_emplace(key);
   if (!fresh) unlink(it);
-  it->second = {key, std::move(value), revision, owner};
+  if (t.level >= level_with::kv_on_disk && v.value.size() > short_value_bytes) {
+    v.apart = static_cast<std::uint32_t>(v.value.size());
+    texts_.insert_or_assign(key, kv_text{key, std::exchange(v.value, {}), v.revision});
+  } else if (it->second.apart != 0) {
+    texts_.insert_or_assign(key, std::nullopt);
+  }
+  std::swap(it->second, v);  // an assignment would keep the memory of a long value
   link(it);
   changed_.mark(key);
-  t.happened.emplace_back(kv_changed{key, it->second.value, revision, owner});
+}
+
+void kv_table::move_end(map::iterator it, wall_time ends) {
+  unlink(it);
+  it->second.ends = ends;
+  link(it);
+  changed_.mark(it->first);
 }
 
 void kv_table::remove(turn& t, map::iterator it, bool ended, std::uint64_t revision) {
   t.happened.emplace_back(kv_changed{it->first, std::nullopt, revision, {}, ended});
   changed_.mark(it->first);
+  if (it->second.apart != 0) texts_.insert_or_assign(it->first, std::nullopt);
   unlink(it);
   values_.erase(it);
+}
+
+// ---- ends at a time ------------------------------------------------------------------------------------------------
+
+answer kv_table::end(turn& t, std::uint64_t& revision) {
+  const auto n = count_over(t.lived, ended_at_once);
+  for (std::size_t i = 0; i < n; ++i) remove(t, values_.find(timed_.begin()->second), true, ++revision);
+  return done(n);
+}
+
+std::size_t kv_table::count_over(wall_time lived, std::size_t most) const {
+  std::size_t n = 0;
+  for (auto it = timed_.begin(); it != timed_.end() && it->first <= lived && n < most; ++it) ++n;
+  return n;
+}
+
+std::optional<wall_time> kv_table::end_after(wall_time lived) const {
+  const auto it = timed_.lower_bound({lived + milliseconds(1), {}});
+  return it == timed_.end() ? std::nullopt : std::optional(it->first);
 }
 
 // ---- sessions ------------------------------------------------------------------------------------------------------
@@ -80,22 +163,30 @@ std::vector<session_epoch> kv_table::owners() const {
 
 // ---- storage -------------------------------------------------------------------------------------------------------
 
+// Records come in the order of their keys.
 void kv_table::restore(const kv_record& r) {
-  if (const auto [it, fresh] = values_.emplace(r.key, r); fresh) link(it);
+  const auto before = values_.size();
+  const auto it = values_.emplace_hint(values_.end(), r.key, r.is);
+  if (values_.size() > before) link(it);
 }
 
 void kv_table::collect(std::vector<write>& out) {
+  for (auto& [key, text] : texts_)
+    if (text)
+      out.emplace_back(put{std::move(*text)});
+    else
+      out.emplace_back(erase{kv_text_key(key)});
+  texts_.clear();
   changed_.drain([&](const std::string& key) {
-    const auto it = values_.find(key);
-    if (it != values_.end()) return void(out.emplace_back(put{it->second}));
-    kv_record gone;
-    gone.key = key;
-    out.emplace_back(erase{key_of(gone)});
+    if (const auto it = values_.find(key); it != values_.end())
+      out.emplace_back(put{kv_record{key, it->second}});
+    else
+      out.emplace_back(erase{kv_record_key(key)});
   });
 }
 
 void kv_table::add_to(digest_builder& d) const {
-  for (const auto& [key, v] : values_) d.add(v);
+  for (const auto& [key, v] : values_) d.add(key, v);
 }
 
 }  // namespace coterie::machine

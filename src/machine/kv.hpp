@@ -1,9 +1,10 @@
-// The kv store: small values by key (docs/kv.md). Each change has a revision, the next number of one counter. A value
-// may end with the session that put it there.
+// The kv store: values by key (docs/kv.md). Each change has a revision, the next number of one counter. A value may end
+// with the session that put it there, or at a time. From level 4 on only short values are in memory.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -17,13 +18,26 @@ namespace coterie::machine {
 
 class kv_table {
  public:
-  using map = std::map<std::string, kv_record, std::less<>>;
+  using map = std::map<std::string, kv_value, std::less<>>;
+  /// With those that are over.
   const map& all() const { return values_; }
-  /// What they take of limits::kv_bytes.
-  std::size_t bytes() const { return bytes_; }
+  /// Null when there is none, or when it is over.
+  const kv_value* find(std::string_view key, wall_time lived) const;
+  /// Of all values, without their keys.
+  std::uint64_t bytes() const { return value_bytes_; }
 
   /// `revision` is the counter.
   answer change(turn&, change_kv&&, std::uint64_t& revision);
+  answer step(turn&, step_kv&&, std::uint64_t& revision);
+
+  /// Removes values that are over, up to ended_at_once.
+  answer end(turn&, std::uint64_t& revision);
+  static constexpr std::size_t ended_at_once = 500;
+  /// How many values are over, counted up to `most`.
+  std::size_t count_over(wall_time lived, std::size_t most) const;
+  /// The first end behind that time.
+  std::optional<wall_time> end_after(wall_time lived) const;
+
   /// Removes what ends with the session, at most so many; to be called until it owns nothing.
   void end_session(turn&, session_epoch, std::size_t most, std::uint64_t& revision);
   bool owns(session_epoch) const;
@@ -31,19 +45,28 @@ class kv_table {
 
   void restore(const kv_record&);
   void collect(std::vector<write>&);
-  std::size_t unsaved() const { return changed_.size(); }
+  std::size_t unsaved() const { return changed_.size() + texts_.size(); }
   void add_to(digest_builder&) const;
 
  private:
-  void set(turn&, const std::string& key, std::string value, session_epoch owner, std::uint64_t revision);
+  friend class kv_draft;
+  /// No answer: there is room for so many keys more, and so many bytes of them and of values.
+  std::optional<answer> lacks_room(const turn&, std::int64_t keys, std::int64_t key_bytes,
+                                   std::int64_t value_bytes) const;
+  /// The value is whole, whatever its length.
+  void set(turn&, const std::string& key, kv_value);
+  void move_end(map::iterator, wall_time ends);
   void remove(turn&, map::iterator, bool ended, std::uint64_t revision);
   void link(map::const_iterator);
   void unlink(map::const_iterator);
 
   map values_;
-  std::size_t bytes_ = 0;                                       // derived, as is the next one: keys of values_
+  // Derived; the views are keys of values_.
+  std::uint64_t key_bytes_ = 0, value_bytes_ = 0;
   std::set<std::pair<session_epoch, std::string_view>> owned_;  // what ends with a session
+  std::set<std::pair<wall_time, std::string_view>> timed_;      // what ends at a time
   dirty_keys<std::string> changed_;
+  std::map<std::string, std::optional<kv_text>> texts_;  // that the disk is still to be told; nothing = it goes
 };
 
 }  // namespace coterie::machine

@@ -4,8 +4,10 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 
 #include "base/planted_bug.hpp"
+#include "machine/kv_types.hpp"
 
 namespace coterie::machine {
 
@@ -39,6 +41,7 @@ struct limits {
   milliseconds jitter_max{24 * 3'600'000}, retry_pause_max{7 * 24 * 3'600'000};
   milliseconds keep_max{10LL * 366 * 24 * 3'600'000};                ///< for a job that never runs again
   std::size_t places = 1'000, tags_per_job = 16, tag_bytes = 1'024;  ///< a node's places; the tags a job may ask of it
+  std::size_t followers_per_job = 100;                               ///< jobs that run after it
 
   std::size_t journals = 100'000, items_per_append = 10'000, journal_type_points = 255, journal_message_points = 2'047;
   std::size_t journal_message_most = 1u << 20;  ///< what a journal may allow, in characters and in bytes
@@ -52,8 +55,13 @@ struct limits {
   /// later than due.
   std::size_t buckets = 1'000'000;
 
-  std::size_t value_bytes = 65'536;  ///< the size of one value in the kv store
-  std::size_t kv_bytes = 64u << 20;  ///< all values and keys, plus 128 bytes for each value: they are in memory
+  std::size_t value_bytes = most_value_bytes;  ///< the size of one value in the kv store
+  std::uint64_t kv_bytes = 8ull << 30;         ///< of all values
+  std::size_t kv_keys = 2'000'000;             ///< they are in memory
+  std::size_t kv_memory_bytes = 64u << 20;     ///< before level 4: all values and keys, plus 128 bytes for each value
+  std::size_t kv_step_parts = 1'000, kv_step_bytes = 8u << 20;  ///< conditions and ops; their keys and values
+  std::size_t kv_keys_by_prefix = 10'000;                       ///< that one step removes
+  milliseconds kv_lasts_max{10LL * 366 * 24 * 3'600'000};
 
   std::size_t queues = 1'000, items_per_add = 10'000, queue_message_bytes = 1u << 20, error_bytes = 1'000;
   std::size_t queue_keys = 1'000'000;  ///< that all queues together remember

@@ -129,6 +129,7 @@ void machine::raise_stamp(wall_time stamp) {
 std::optional<std::size_t> shared_size(const command_body& b) {
   if (const auto* change = std::get_if<change_kv>(&b))
     return change->key.size() + (change->value ? change->value->size() : 0);
+  if (const auto* step = std::get_if<step_kv>(&b)) return bytes_of(*step);
   if (const auto* add = std::get_if<queue_add>(&b)) {
     auto n = add->queue.size();
     for (const auto& item : add->items) n += bytes_of(item);
@@ -188,17 +189,8 @@ applied machine::apply(log_index index, term_number term, command c) {
       return out;
     }
   }
-  turn t{index,
-         term,
-         globals_.last_stamp,
-         c.session,
-         c.seq,
-         max_,
-         out.happened,
-         data_,
-         globals_.level,
-         globals_.last_stamp - globals_.leapt,
-         globals_.grants_ahead};
+  turn t{index,          term,    globals_.last_stamp,  c.session, c.seq, max_, out.happened, data_,
+         globals_.level, lived(), globals_.grants_ahead};
   if (level_of(c.body) > globals_.level)
     out.result = refuse(errc::unavailable, "not every member knows this yet: upgrade the cluster's other nodes");
   else if (const auto r = allows(c.body); !r)
@@ -267,6 +259,8 @@ answer machine::execute(turn& t, command_body&& body) {
                      [&](const journal_trim& c) { return journals_.trim(t, c); },
                      [&](const journal_retention& c) { return journals_.retain(t, c); },
                      [&](change_kv& c) { return change(t, std::move(c)); },
+                     [&](step_kv& c) { return step(t, std::move(c)); },
+                     [&](const end_kv&) { return kv_.end(t, globals_.revision); },
                      [&](const journal_message_limit& c) { return journals_.limit_messages(t, c); },
                      [&](const queue_set& c) { return queues_.set(t, c, registry_); },
                      [&](const queue_drop& c) { return queues_.drop(t, c); },
@@ -290,7 +284,7 @@ answer machine::raise(turn& t, const raise_level& c) {
   globals_.level = c.level;
   leap(c.leap);
   t.level = c.level;
-  t.lived = globals_.last_stamp - globals_.leapt;
+  t.lived = lived();
   registry_.raise(t);
   if (c.level >= level_with::job_places) jobs_.abolish_owners();
   t.happened.emplace_back(level_raised{c.level});
@@ -400,6 +394,11 @@ answer machine::change(turn& t, change_kv&& c) {
   return kv_.change(t, std::move(c), globals_.revision);
 }
 
+answer machine::step(turn& t, step_kv&& s) {
+  if (auto no = forbids(s.guard)) return *no;
+  return kv_.step(t, std::move(s), globals_.revision);
+}
+
 std::optional<answer> machine::forbids(const std::optional<lock_guard>& g) {
   if (!g || max_.bug == planted_bug::unchecked_guard) return std::nullopt;
   if (auto no = locks_.why_not(*g)) return no;
@@ -432,8 +431,9 @@ void machine::bootstrap(const std::vector<member_record>& founders) {
   globals_changed_ = true;
 }
 
-void machine::restore(const std::vector<record>& records) {
+void machine::restore(const std::vector<record>& records, const std::vector<kv_record>& values) {
   forget();
+  for (const auto& v : values) kv_.restore(v);
   for (const auto& r : records)
     if (const auto* g = std::get_if<global_record>(&r); g != nullptr && g->level >= level_with::job_places)
       jobs_.abolish_owners();
@@ -453,6 +453,7 @@ void machine::restore(const std::vector<record>& records) {
                    [&](const queue_key& k) { queues_.restore(k); },
                    [&](const filed_card& c) { queues_.restore(c); },
                    [&](const entry_text&) {},
+                   [&](const kv_text&) {},
                    [&](const journal_block&) {},
                    [&](const job_run_record&) {},
                    [&](const job_output_record&) {},

@@ -2,7 +2,7 @@
 // meta group registry, sessions, locks, jobs, journals, queues; in a data group journals, and of sessions what
 // exactly-once needs. Deterministic: the same commands at the same indexes give the same state, answers and writes on
 // every node. Reads no clock, no zone rules, no disk. What it decides from is in memory and bounded by `limits`; what
-// it only stores (journal entries, histories) goes out as writes.
+// it only stores (journal entries, histories, long values) goes out as writes.
 #pragma once
 
 #include <cstdint>
@@ -45,7 +45,8 @@ class machine {
   /// The state that a genesis record stands for: its seeds are the members, view 1. Same on every founder.
   void bootstrap(const std::vector<member_record>&);
   /// Replaces everything by stored records (those held in memory), e.g. at start or after a snapshot was installed.
-  void restore(const std::vector<record>&);
+  /// Those of the kv store may come apart: there may be millions, and a `record` takes six times their room.
+  void restore(const std::vector<record>&, const std::vector<kv_record>& values = {});
 
   /// The leader's last touch before it proposes a command, whoever sent it: sets the stamp and, of a schedule_job, the
   /// times that apply can't compute. A schedule_job that did not pass here never fires. The stamp is not before the
@@ -60,6 +61,8 @@ class machine {
 
   // ---- what stands there; references and pointers are valid until the next apply ----
   const global_record& globals() const;
+  /// turn::lived of the last command.
+  wall_time lived() const { return globals_.last_stamp - globals_.leapt; }
   const std::map<node_id, member_record>& members() const;
   const std::map<session_epoch, session_record>& sessions() const;
   const std::map<std::string, lock_record, std::less<>>& locks() const;
@@ -119,6 +122,7 @@ class machine {
   answer cancel(turn&, const lock_cancel&);
   answer append(turn&, journal_append&&, std::uint64_t& last_id);
   answer change(turn&, change_kv&&);
+  answer step(turn&, step_kv&&);
   std::optional<answer> forbids(const std::optional<lock_guard>&);
   answer remove(turn&, const remove_member&);
   void raise_stamp(wall_time);

@@ -19,6 +19,19 @@ bool makes_up(const job_record& job, const outlook& look) {
          *job.next + delay_of(job) + misfire_tolerance < look.now;
 }
 
+/// Of a run that is owed. Without a node it is skipped.
+fire_job next_attempt(const job_run_record& run, session_epoch node) {
+  return {.id = run.job,
+          .version = run.version,
+          .scheduled = run.scheduled,
+          .attempt = run.attempt + 1,
+          .coalesced = run.coalesced,
+          .owner = node,
+          .what = node ? std::nullopt : std::optional(outcome::skipped),
+          .next = {},
+          .by_hand = run.by_hand};
+}
+
 }  // namespace
 
 // ---- places --------------------------------------------------------------------------------------------------------
@@ -171,15 +184,7 @@ bool placement::begin_again(const job_record& job, const group& g) {
     const bool over = is_over(job, run, look_.now);
     const auto node = over ? session_epoch() : node_for(job, run, g);
     if (!over && !node) return false;
-    add({.id = job.id,
-         .version = run.version,
-         .scheduled = run.scheduled,
-         .attempt = run.attempt + 1,
-         .coalesced = run.coalesced,
-         .owner = node,
-         .what = over ? std::optional(outcome::skipped) : std::nullopt,
-         .next = {},
-         .by_hand = run.by_hand});
+    add(next_attempt(run, node));
     if (over) continue;
     places_.take(node, job.config.runner);
     if (is_one_by_one(job.config)) return true;
@@ -221,6 +226,9 @@ bool placement::begin_due(const job_record& job, const group& g) {
 bool placement::pass_over(const job_record& job, const group& g) {
   auto past = g.look;
   past.now = std::min(look_.now, look_.given_up);
+  for (const auto& run : job.owed)
+    if (run.follows && !full() && jobs_.may_begin(job, run) && past.now > run.scheduled && is_over(job, run, past.now))
+      add(next_attempt(run, {}));
   if (job.next && !job.paused && *job.next + delay_of(job) <= past.now)
     for (auto& f : fires_due(job, {}, past, std::min(max_ - out_->size(), due_limit(limits_)), limits_))
       add(std::move(f));

@@ -49,6 +49,7 @@ struct letter_of {
   char operator()(const job_run_record&) const { return 'H'; }
   char operator()(const job_output_record&) const { return 'O'; }
   char operator()(const kv_record&) const { return 'v'; }
+  char operator()(const kv_text&) const { return 'V'; }
   char operator()(const queue_record&) const { return 'u'; }
   char operator()(const queue_group&) const { return 'p'; }
   char operator()(const queue_key&) const { return 'd'; }
@@ -98,7 +99,8 @@ struct key_maker {
   bytes operator()(const journal_block& r) const { return entry_key(r.journal, r.entries.back().id); }
   bytes operator()(const job_run_record& r) const { return history_key(r.job, r.number); }
   bytes operator()(const job_output_record& r) const { return output_key(r.job, r.number); }
-  bytes operator()(const kv_record& r) const { return named(r, r.key); }
+  bytes operator()(const kv_record& r) const { return kv_record_key(r.key); }
+  bytes operator()(const kv_text& r) const { return kv_text_key(r.key); }
   bytes operator()(const queue_record& r) const { return named(r, r.name); }
   bytes operator()(const queue_group& r) const { return named(r, r.queue, r.name); }
   bytes operator()(const queue_key& r) const { return named(r, r.queue, r.key); }
@@ -145,6 +147,8 @@ bytes key_of(const record& r) { return std::visit(key_maker{}, r); }
 bytes entry_key(std::string_view journal, std::uint64_t id) { return name_number_key('E', journal, id); }
 bytes history_key(std::string_view job, std::uint64_t number) { return name_number_key('H', job, number); }
 bytes output_key(std::string_view job, std::uint64_t number) { return name_number_key('O', job, number); }
+bytes kv_record_key(std::string_view key) { return name_key('v', key); }
+bytes kv_text_key(std::string_view key) { return name_key('V', key); }
 
 lane_name lane_of(const entry_card& c) {
   return {c.place, c.place == entry_place::line ? c.priority : std::uint8_t{0},

@@ -17,6 +17,7 @@
 #include "base/result.hpp"
 #include "base/time.hpp"
 #include "calendar/schedule.hpp"
+#include "machine/kv_types.hpp"
 #include "machine/queue_types.hpp"
 
 namespace coterie::machine {
@@ -166,12 +167,6 @@ struct lock_end {
   bool by_hand = false;
 };
 
-/// Guards an effect: it happens only while the lock is held by that fence.
-struct lock_guard {
-  std::string lock;
-  std::uint64_t fence = 0;
-};
-
 // Jobs. Times are computed by the leader and stand in the entry: apply reads no clock and no zone rules.
 enum class misfire_policy : std::uint8_t { fire_once, skip, fire_all };
 enum class overlap_policy : std::uint8_t { skip, allow, queue_one, cancel_running };
@@ -193,8 +188,13 @@ struct job_config {
   // From level 4 on.
   std::map<std::string, std::string> tags{};  ///< only nodes with all of these run it
   milliseconds keep{7 * 24 * 3'600'000};      ///< a job that never runs again goes so long after its last run
+  std::string after{};       ///< it runs after each success of that job; then `when` may be left as it is
+  std::string on_failure{};  ///< the runner that is told of a failure that is not tried again
   friend bool operator==(const job_config&, const job_config&) = default;
 };
+
+/// False: it only runs after another job.
+bool has_times(const job_config&);
 
 struct unschedule_job {
   std::string id;
@@ -225,6 +225,7 @@ struct fire_job {
   std::chrono::minutes offset{0};  ///< calendar::offset_at() of `next`
   bool by_hand = false;            ///< job_run_record::by_hand
   bool paused = false;             ///< void unless the job is paused
+  bool follows = false;            ///< job_run_record::follows, unless the run is owed
 };
 
 /// What people ask of a job, whatever its schedule says.
@@ -309,24 +310,13 @@ struct journal_message_limit {
   std::uint32_t points = 0;
 };
 
-/// Puts or removes one value in the kv store. Answer: value2 = 1 when it changed, and value = its revision then;
-/// value2 = 0: it has that revision (0: it is not there), and another one was expected, or there was nothing to remove.
-/// From level 3 on.
-struct change_kv {
-  std::string key;
-  std::optional<std::string> value{};  ///< nullopt = remove it
-  bool ends = false;                   ///< with the header's session
-  std::optional<std::uint64_t> expected{};
-  std::optional<lock_guard> guard{};
-};
-
 using command_body =
     std::variant<add_member, remove_member, change_view, set_read_lease, open_session, expire_session, close_session,
                  set_activity, register_runner, unregister_runner, lock_acquire, lock_release, lock_cancel,
                  schedule_job, unschedule_job, assign_job, fire_job, finish_run, journal_append, journal_trim,
                  journal_retention, raise_level, set_time, correct_jobs, retime_jobs, order_job, lock_end, change_kv,
                  journal_message_limit, set_places, forget_jobs, queue_set, queue_drop, queue_add, queue_work,
-                 queue_end, queue_load, queue_order, queue_forget_keys>;
+                 queue_end, queue_load, queue_order, queue_forget_keys, step_kv, end_kv>;
 
 /// From which level on a command may stand in the log.
 feature_level level_of(const command_body&);
@@ -347,7 +337,7 @@ struct answer {
   errc code{};
   std::uint64_t value = 0, value2 = 0;
   std::string text;                  ///< it failed: what happened, and what to do
-  std::vector<std::uint64_t> ids{};  ///< as of queue_add
+  std::vector<std::uint64_t> ids{};  ///< as of queue_add and step_kv
   bool ok() const { return code == errc{}; }
   friend bool operator==(const answer&, const answer&) = default;
 };
@@ -455,6 +445,7 @@ struct job_run_record {
   wall_time not_before;      ///< an owed run begins no sooner
   std::uint32_t output = 0;  ///< bytes of it that were kept, of the newest ones
   bool apart = false;        ///< it takes none of its node's places
+  bool follows = false;      ///< beside by_hand: nobody asked for it, but the job that it runs after had a success
 };
 
 /// What a run printed.
@@ -490,7 +481,9 @@ struct job_record {
   bool paused = false;             ///< nothing begins but what is asked for by hand
   wall_time by_hand;               ///< `scheduled` of the last one that was
   wall_time recorded;              ///< by turn::lived: when its history got a line, the last time; from level 4 on
+  wall_time succeeded{};           ///< when the log was told of its last success; from level 4 on
 };
+std::optional<wall_time> last_success(const job_record&);
 
 /// The text of the refusal of a job that would never run.
 inline constexpr const char* time_has_passed =
@@ -536,22 +529,16 @@ struct journal_block {
   std::vector<journal_entry> entries;
 };
 
-struct kv_record {
-  std::string key, value;
-  std::uint64_t revision = 0;
-  session_epoch owner;  ///< it ends with that session; zero = with none
-};
-
 using record = std::variant<global_record, member_record, session_record, lock_record, job_record, journal_record,
                             journal_bucket, journal_key, journal_block, job_run_record, job_output_record, kv_record,
-                            queue_record, queue_group, queue_key, filed_card, entry_text>;
+                            queue_record, queue_group, queue_key, filed_card, entry_text, kv_text>;
 
 /// Key of a record in the state: a class letter, then the names (each followed by a zero byte) and big-endian numbers,
 /// so that ranges are in order.
 ///   g globals   m member id   s session epoch   l lock name   j job id   q journal name   b journal, first id   k
 ///   journal, key E journal, last entry id  H job, run number  O job, run number  v key of the kv store
 ///   u queue name   p queue, group   d queue, key   t queue, entry id   L queue, lane, order, entry id
-///   P queue, entry id   T queue, entry id
+///   P queue, entry id   T queue, entry id   V key of the kv store
 char class_of(const record&);
 bytes key_of(const record&);
 /// The first block at or behind it is the one that has the entry.

@@ -19,7 +19,7 @@ concept one_of = (std::same_as<T, Of> || ...);
 /// Each of them ends something that was taken before, so there can't be more of them than of that.
 template <class T>
 concept ending = one_of<T, wire::release_lock, wire::tell_lock, wire::finish_job, wire::end_process, wire::stop_node,
-                        wire::leave_cluster, wire::answer_question, wire::end_entry, wire::end_work>;
+                        wire::leave_cluster, wire::answer_question, wire::end_entry, wire::end_work, wire::close_pages>;
 
 bool ends_something(const wire::request& r) {
   return std::visit([]<class T>(const T&) { return ending<T>; }, r);
@@ -70,10 +70,16 @@ std::size_t size_of(const wire::request& r) {
           },
           [](const wire::tell_progress& p) { return p.text.size(); },
           [](const wire::set_kv& s) { return s.change.key.size() + (s.change.value ? s.change.value->size() : 0); },
+          [](const wire::step_kv& s) { return bytes_of(s.step); },
           [](const wire::add_job& a) { return size_of(a.job.config.params); },
           [](const auto&) { return std::size_t{0}; },
       },
       r);
+}
+
+/// The key or the mark; null = the whole cache.
+const std::string* name_in(const wire::invalidate_cache& i) {
+  return i.key ? &*i.key : i.mark.empty() ? nullptr : &i.mark;
 }
 
 /// One that may be joined with others.
@@ -142,15 +148,18 @@ bool inbox::has_room(bool message, std::size_t size) const {
   return to.list.size() < max && (to.list.empty() || to.bytes + size <= max_bytes);
 }
 
-/// True when what is queued already says the same. One key too many becomes all keys.
+/// True when what is queued already says the same. One key, or mark, too many becomes all keys.
 bool inbox::join(wire::invalidate_cache& i, std::optional<std::string>& unsaid) {
   auto& queued = removals_[i.cache];
   if (queued.all) return true;
-  if (i.key && (queued.keys >= limits_.max_keys || queued.bytes + i.key->size() > limits_.max_key_bytes))
+  if (const auto* name = name_in(i);
+      name != nullptr && (queued.keys >= limits_.max_keys || queued.bytes + name->size() > limits_.max_key_bytes)) {
     i.key.swap(unsaid);
-  if (i.key) {
+    i.mark.clear();
+  }
+  if (const auto* name = name_in(i)) {
     ++queued.keys;
-    queued.bytes += i.key->size();
+    queued.bytes += name->size();
   } else {
     queued.all = true;
   }
@@ -161,9 +170,9 @@ void inbox::on_taken(const engine::call& c) {
   const auto* i = removal(c.what, c.id);
   if (i == nullptr) return;
   auto& queued = removals_.at(i->cache);
-  if (i->key) {
+  if (const auto* name = name_in(*i)) {
     --queued.keys;
-    queued.bytes -= i->key->size();
+    queued.bytes -= name->size();
   } else {
     queued.all = false;
   }

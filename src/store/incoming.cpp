@@ -31,7 +31,9 @@ rocksdb::Status incoming_tables::finish() {
 
 rocksdb::Status incoming_tables::add(const rocksdb::Slice& key, const rocksdb::Slice& value) {
   rocksdb::Status s;
-  if (table_ && (table_->FileSize() >= options_.target_file_size_base || key.compare(last_) <= 0)) s = finish();
+  const bool goes_back = table_ && key.compare(last_) <= 0;
+  if (table_ && (table_->FileSize() >= options_.target_file_size_base || goes_back)) s = finish();
+  if (goes_back) run_ends_.push_back(files_.size());
   if (s.ok() && !table_) s = begin();
   if (s.ok()) s = table_->Put(key, value);
   last_.assign(key.data(), key.size());
@@ -45,9 +47,15 @@ rocksdb::Status incoming_tables::move_to(rocksdb::DB& db, rocksdb::ColumnFamilyH
   rocksdb::IngestExternalFileOptions how;
   how.move_files = true;
   how.write_global_seqno = false;  // the manifest has it
-  auto s = db.IngestExternalFile(family, files_, how);
-  if (s.ok()) files_.clear();
-  return s;
+  // Tables that overlap and come together would all lie in the first level, where thousands of them stop all writes.
+  run_ends_.push_back(files_.size());
+  auto first = files_.begin();
+  for (const auto end : run_ends_) {
+    const auto behind = files_.begin() + static_cast<std::ptrdiff_t>(end);
+    if (auto s = db.IngestExternalFile(family, {std::exchange(first, behind), behind}, how); !s.ok()) return s;
+  }
+  files_.clear();
+  return {};
 }
 
 }  // namespace coterie

@@ -25,7 +25,7 @@ class incoming_tables {
   /// Keys in ascending order, as a state is sent: where they are not, another table is begun. The last value of a key
   /// wins. After an error only the destructor may be called.
   rocksdb::Status add(const rocksdb::Slice& key, const rocksdb::Slice& value);
-  /// Durably, all or nothing. Nothing may have been added to the database for these keys that is not flushed.
+  /// Durably. Nothing may have been added to the database for these keys that is not flushed.
   rocksdb::Status move_to(rocksdb::DB&, rocksdb::ColumnFamilyHandle*);
 
  private:
@@ -37,7 +37,8 @@ class incoming_tables {
   const rocksdb::Options options_;
   std::unique_ptr<rocksdb::SstFileWriter> table_;
   std::vector<std::string> files_;
-  std::string last_;  ///< the key
+  std::vector<std::size_t> run_ends_;  ///< places in files_ at which keys begin anew
+  std::string last_;                   ///< the key
 };
 
 }  // namespace coterie

@@ -245,6 +245,8 @@ struct put_command {
   void operator()(const machine::queue_load& v) { put(b.initQueueLoad(), v); }
   void operator()(const machine::queue_order& v) { put(b.initQueueOrder(), v); }
   void operator()(const machine::queue_forget_keys&) { b.setQueueForgetKeys(); }
+  void operator()(const machine::step_kv& v) { put(b.initStepValues(), v); }
+  void operator()(const machine::end_kv&) { b.setEndValues(); }
 };
 
 machine::close_session get_close(Command::CloseSession::Reader r) {
@@ -376,6 +378,10 @@ machine::command_body get_command_body(Command::Reader r) {
       return get(r.getQueueOrder());
     case Command::QUEUE_FORGET_KEYS:
       return machine::queue_forget_keys{};
+    case Command::STEP_VALUES:
+      return get(r.getStepValues());
+    case Command::END_VALUES:
+      return machine::end_kv{};
   }
   refuse("unknown command");
 }
@@ -384,6 +390,7 @@ machine::command_body get_command_body(Command::Reader r) {
 std::size_t hint_of(const machine::command& v) {
   if (const auto* f = std::get_if<machine::finish_run>(&v.body)) return 512 + f->output.size();
   if (const auto* c = std::get_if<machine::change_kv>(&v.body)) return 512 + (c->value ? c->value->size() : 0);
+  if (const auto* s = std::get_if<machine::step_kv>(&v.body)) return 512 + size_of(*s);
   if (const auto* a = std::get_if<machine::queue_add>(&v.body)) return 192 + a->queue.size() + size_of(a->items);
   if (const auto* e = std::get_if<machine::queue_end>(&v.body)) return 512 + 48 * e->ends.size();
   if (const auto* l = std::get_if<machine::queue_load>(&v.body)) return 512 + 112 * l->cards.size();
@@ -426,6 +433,8 @@ void put(JobConfig::Builder b, const machine::job_config& v) {
   b.setRetryPause(v.retry_pause.count());
   if (!v.tags.empty()) put_map(b.initTags(count(v.tags)), v.tags);
   b.setKeep(v.keep.count());
+  if (!v.after.empty()) b.setAfter(text(v.after));
+  if (!v.on_failure.empty()) b.setOnFailure(text(v.on_failure));
 }
 
 machine::job_config get(JobConfig::Reader r) {
@@ -442,6 +451,8 @@ machine::job_config get(JobConfig::Reader r) {
   v.retry_pause = get_duration(r.getRetryPause());
   v.tags = get_text_map(r.getTags());
   v.keep = get_duration(r.getKeep());
+  v.after = get_name(r.getAfter());
+  v.on_failure = get_name(r.getOnFailure());
   return v;
 }
 
@@ -483,6 +494,7 @@ void put(FireJob::Builder b, const machine::fire_job& v) {
   put_optional(b.initNext(), v.next);
   b.setOffset(put_offset(v.offset));
   b.setByHand(v.by_hand);
+  b.setFollows(v.follows);
   b.setPaused(v.paused);
 }
 
@@ -498,6 +510,7 @@ machine::fire_job get(FireJob::Reader r) {
   v.next = get_optional_time(r.getNext());
   v.offset = std::chrono::minutes(r.getOffset());
   v.by_hand = r.getByHand();
+  v.follows = r.getFollows();
   v.paused = r.getPaused();
   return v;
 }

@@ -24,7 +24,7 @@ std::size_t hint_of(const peer_message& v) {
   } else if (const auto* f = std::get_if<forward>(&v)) {
     for (const auto& c : f->commands) n += 16 + c.size();
   } else if (const auto* chunk = std::get_if<snapshot_chunk>(&v)) {
-    n += size_of(chunk->items);
+    n += size_of(chunk->items) + size_of(chunk->erased);
   } else if (const auto* p = std::get_if<swim::push_pull>(&v)) {
     for (const auto& s : p->statements) n += encoded_size(s);
     for (const auto& u : p->user) n += encoded_size(u);
@@ -35,7 +35,7 @@ std::size_t hint_of(const peer_message& v) {
   } else if (const auto* answer = std::get_if<user_answer>(&v)) {
     n += answer->body.size();
   } else if (const auto* gone = std::get_if<invalidations>(&v)) {
-    for (const auto& i : gone->list) n += 96 + (i.copy && i.copy->value ? i.copy->value->size() : 0);
+    for (const auto& i : gone->list) n += 104 + i.mark.size() + (i.copy && i.copy->value ? i.copy->value->size() : 0);
   } else if (const auto* q = std::get_if<lock_question>(&v)) {
     for (const auto& g : q->grants) n += 32 + g.name.size();
   } else if (const auto* told = std::get_if<lock_reply>(&v)) {
@@ -55,11 +55,13 @@ void put(Invalidation::Builder b, const invalidation& v) {
   if (v.key) b.setKey(blob(*v.key));
   b.setWantAck(v.want_ack);
   if (v.copy) put(b.initCopy(), *v.copy);
+  if (!v.mark.empty()) b.setMark(text(v.mark));
 }
 invalidation get(Invalidation::Reader r) {
   invalidation v{get_name(r.getCache()), r.getSeq(), std::nullopt, r.getWantAck()};
   if (r.hasKey()) v.key = get_string(r.getKey());
   if (r.hasCopy()) v.copy = get(r.getCopy());
+  v.mark = get_name(r.getMark());
   return v;
 }
 
@@ -188,6 +190,7 @@ struct put_peer {
     put_id(m.initChain(), v.chain);
     put_list(m.initItems(count(v.items)), v.items);
     m.setLast(v.last);
+    if (!v.erased.empty()) put_list(m.initErased(count(v.erased)), v.erased);
   }
   void operator()(const snapshot_ack& v) {
     auto m = b.initSnapshotAck();
@@ -265,6 +268,7 @@ snapshot_chunk get_chunk(Peer::SnapshotChunk::Reader r) {
   v.meta = get(r.getMeta());
   v.chain = get_id<hash128_value>(r.getChain());
   v.items = get_list(r.getItems());
+  v.erased = get_list(r.getErased());
   v.last = r.getLast();
   return v;
 }

@@ -162,12 +162,16 @@ machine::lock_record get(LockRecord::Reader r) {
 
 void put(ValueRecord::Builder b, const machine::kv_record& v) {
   b.setKey(text(v.key));
-  b.setValue(blob(v.value));
-  b.setRevision(v.revision);
-  b.setOwner(v.owner.value);
+  b.setValue(blob(v.is.value));
+  b.setRevision(v.is.revision);
+  b.setOwner(v.is.owner.value);
+  b.setEnds(put_time(v.is.ends));
+  b.setApart(v.is.apart);
 }
 machine::kv_record get(ValueRecord::Reader r) {
-  return {get_text(r.getKey()), get_string(r.getValue()), r.getRevision(), session_epoch(r.getOwner())};
+  return {
+      get_text(r.getKey()),
+      {get_string(r.getValue()), r.getRevision(), session_epoch(r.getOwner()), get_time(r.getEnds()), r.getApart()}};
 }
 
 void put(JournalRecord::Builder b, const machine::journal_record& v) {
@@ -251,6 +255,7 @@ void put(JobRun::Builder b, const machine::job_run_record& v) {
   put_optional(b.initOutcome(), v.what, as_enum<Outcome, machine::outcome>);
   b.setMessage(text(v.message));
   b.setByHand(v.by_hand);
+  b.setFollows(v.follows);
   b.setCancelled(v.cancelled);
   b.setRetry(v.retry);
   b.setNotBefore(put_time(v.not_before));
@@ -275,6 +280,7 @@ machine::job_run_record get(JobRun::Reader r) {
   v.what = get_optional(r.getOutcome(), get_outcome);
   v.message = get_text(r.getMessage());
   v.by_hand = r.getByHand();
+  v.follows = r.getFollows();
   v.cancelled = r.getCancelled();
   v.retry = r.getRetry();
   v.not_before = get_time(r.getNotBefore());
@@ -307,6 +313,7 @@ void put(JobRecord::Builder b, const machine::job_record& v) {
   b.setRules(v.rules);
   b.setPaused(v.paused);
   b.setByHand(put_time(v.by_hand));
+  b.setSucceeded(put_time(v.succeeded));
   b.setRecorded(put_time(v.recorded));
 }
 
@@ -329,6 +336,7 @@ machine::job_record get(JobRecord::Reader r) {
   v.rules = r.getRules();
   v.paused = r.getPaused();
   v.by_hand = get_time(r.getByHand());
+  v.succeeded = get_time(r.getSucceeded());
   v.recorded = get_time(r.getRecorded());
   return v;
 }
@@ -380,7 +388,10 @@ struct encode_record {
   shared_bytes operator()(const machine::job_output_record& v) const {
     return encode_as<JobOutput>(v, 512 + v.text.size());
   }
-  shared_bytes operator()(const machine::kv_record& v) const { return encode_as<ValueRecord>(v, 512 + v.value.size()); }
+  shared_bytes operator()(const machine::kv_record& v) const {
+    return encode_as<ValueRecord>(v, 512 + v.is.value.size());
+  }
+  shared_bytes operator()(const machine::kv_text& v) const { return encode_as<KvText>(v, 512 + v.value.size()); }
   shared_bytes operator()(const machine::queue_record& v) const { return encode_as<QueueRecord>(v); }
   shared_bytes operator()(const machine::queue_group& v) const { return encode_as<QueueGroup>(v); }
   shared_bytes operator()(const machine::queue_key& v) const { return encode_as<QueueKey>(v); }
@@ -421,6 +432,8 @@ result<machine::record> decode_record(byte_view key, byte_view value) {
       return schema::decode_as<schema::JobOutput>(value);
     case 'v':
       return schema::decode_as<schema::ValueRecord>(value);
+    case 'V':
+      return schema::decode_as<schema::KvText>(value);
     case 'u':
       return schema::decode_as<schema::QueueRecord>(value);
     case 'p':

@@ -99,6 +99,10 @@ struct put_request {
   }
   void operator()(const tell_lock& v) { put(b.initTellLock(), v.use); }
   void operator()(const set_kv& v) { put_change(b.initChangeValue(), v.change); }
+  void operator()(const step_kv& v) { put(b.initStepValues(), v.step); }
+  void operator()(const page_kv& v) { put(b.initPageValues(), v); }
+  void operator()(const close_pages& v) { b.setClosePages(v.view); }
+  void operator()(const get_successes&) { b.setGetSuccesses(); }
   void operator()(const get_kv& v) {
     auto q = b.initGetValues();
     q.setKey(text(v.key));
@@ -237,6 +241,7 @@ struct put_request {
     q.setWait(v.wait);
     q.setExcept(v.except);
     if (v.copy) put(q.initCopy(), *v.copy);
+    if (!v.mark.empty()) q.setMark(text(v.mark));
     put_guard(q.initGuard(), v.guard);
   }
   void operator()(const list_caches&) { b.setListCaches(); }
@@ -285,6 +290,7 @@ invalidate_cache get_invalidate(Request::InvalidateCache::Reader r) {
   invalidate_cache v{get_name(r.getCache()), std::nullopt, r.getWait(), r.getExcept()};
   if (r.hasKey()) v.key = get_string(r.getKey());
   if (r.hasCopy()) v.copy = get(r.getCopy());
+  v.mark = get_name(r.getMark());
   v.guard = get_guard(r.getGuard());
   return v;
 }
@@ -440,6 +446,14 @@ request get_request(Request::Reader r) {
       return listen{get_name(r.getListen().getChannel())};
     case Request::CHANGE_VALUE:
       return set_kv{get_change(r.getChangeValue())};
+    case Request::STEP_VALUES:
+      return step_kv{get(r.getStepValues())};
+    case Request::PAGE_VALUES:
+      return get(r.getPageValues());
+    case Request::CLOSE_PAGES:
+      return close_pages{r.getClosePages()};
+    case Request::GET_SUCCESSES:
+      return get_successes{};
     case Request::GET_VALUES: {
       const auto q = r.getGetValues();
       return get_kv{get_name(q.getKey()),
@@ -508,6 +522,8 @@ std::size_t hint_of(const request& v) {
     n += p->body.size();
   } else if (const auto* s = std::get_if<set_kv>(&v)) {
     n += s->change.value ? s->change.value->size() : 0;
+  } else if (const auto* step = std::get_if<step_kv>(&v)) {
+    n += size_of(step->step);
   } else if (const auto* q = std::get_if<ask_nodes>(&v)) {
     n += q->body.size();
   } else if (const auto* a = std::get_if<answer_question>(&v)) {

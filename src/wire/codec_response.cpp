@@ -208,9 +208,11 @@ void put_kv_info(ValueInfo::Builder b, const kv_info& v) {
   b.setSize(v.size);
   b.setRevision(v.revision);
   b.setNode(text(v.node));
+  b.setLeft(v.left.count());
 }
 kv_info get_kv_info(ValueInfo::Reader r) {
-  return {get_text(r.getKey()), get_string(r.getValue()), r.getSize(), r.getRevision(), get_text(r.getNode())};
+  return {get_text(r.getKey()), get_string(r.getValue()), r.getSize(),
+          r.getRevision(),      get_text(r.getNode()),    get_duration(r.getLeft())};
 }
 
 void put_job(JobInfo::Builder b, const job_info& v) {
@@ -368,10 +370,19 @@ struct put_response {
     s.setRevision(v.revision);
     s.setChanged(v.changed);
   }
+  void operator()(const kv_stepped& v) { put(b.initValuesStepped(), v); }
+  void operator()(const job_successes& v) {
+    put_list(b.initJobSuccesses(count(v.jobs)), v.jobs, [](JobSuccess::Builder j, const job_success& one) {
+      j.setId(text(one.id));
+      j.setLast(put_time(one.last));
+      j.setAge(one.age.count());
+    });
+  }
   void operator()(const kv_list& v) {
     auto l = b.initValues();
     put_list(l.initList(count(v.values)), v.values, put_kv_info);
     l.setRevision(v.revision);
+    l.setView(v.view);
     b.setMore(v.more);
     put_as_of(v.as_of);
   }
@@ -381,6 +392,7 @@ struct put_response {
     if (v.value) c.setValue(blob(*v.value));
     c.setRevision(v.revision);
     c.setEnded(v.ended);
+    c.setMore(v.more);
   }
   void operator()(const job_added& v) {
     auto j = b.initJobAdded();
@@ -442,6 +454,7 @@ struct put_response {
     i.setRemote(v.remote);
     put_id(i.initNode(), v.node);
     if (v.copy) put(i.initCopy(), *v.copy);
+    if (!v.mark.empty()) i.setMark(text(v.mark));
   }
   void operator()(const cache_verified& v) { b.setCacheVerified(v.is); }
   void operator()(const cache_list& v) { put_list(b.initCaches(count(v.caches)), v.caches); }
@@ -534,6 +547,7 @@ invalidation_out get_invalidation(Response::Invalidation::Reader r) {
   if (r.hasKey()) v.key = get_string(r.getKey());
   v.node = get_id<node_id>(r.getNode());
   if (r.hasCopy()) v.copy = get(r.getCopy());
+  v.mark = get_text(r.getMark());
   return v;
 }
 
@@ -576,11 +590,17 @@ response get_response(Response::Reader r) {
       return kv_set{r.getValueSet().getRevision(), r.getValueSet().getChanged()};
     case Response::VALUES:
       return kv_list{get_list(r.getValues().getList(), get_kv_info), r.getValues().getRevision(), get_as_of(r),
-                     r.getMore()};
+                     r.getMore(), r.getValues().getView()};
+    case Response::VALUES_STEPPED:
+      return get(r.getValuesStepped());
+    case Response::JOB_SUCCESSES:
+      return job_successes{get_list(r.getJobSuccesses(), [](JobSuccess::Reader j) {
+        return job_success{get_text(j.getId()), get_time(j.getLast()), get_duration(j.getAge())};
+      })};
     case Response::VALUE_CHANGED: {
       const auto c = r.getValueChanged();
       return kv_out{get_text(c.getKey()), c.hasValue() ? std::optional(get_string(c.getValue())) : std::nullopt,
-                    c.getRevision(), c.getEnded()};
+                    c.getRevision(), c.getEnded(), c.getMore()};
     }
     case Response::JOB_ADDED: {
       const auto j = r.getJobAdded();

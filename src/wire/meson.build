@@ -1,5 +1,5 @@
 # Names of the files in schemas/ without .capnp; each gives wire/schemas/<name>.capnp.h.
-schemas = ['common', 'gossip', 'genesis', 'raft', 'queue', 'command', 'record', 'peer', 'client']
+schemas = ['common', 'gossip', 'genesis', 'raft', 'queue', 'kv', 'command', 'record', 'peer', 'client']
 subdir('schemas')
 
 sources = files(
@@ -11,6 +11,7 @@ sources = files(
   'log_entry.cpp',
   'codec_command.cpp',
   'codec_queue.cpp',
+  'codec_kv.cpp',
   'codec_record.cpp',
   'codec_peer.cpp',
   'codec_request.cpp',

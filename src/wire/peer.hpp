@@ -128,6 +128,9 @@ struct snapshot_chunk {
   hash128_value chain;  ///< running hash of the log at meta.index
   std::vector<disk::item> items;
   bool last = false;
+  /// From level 4 on a later `meta` begins a further pass, with what has changed since the one before: its items, and
+  /// these ranges that are gone, each as its first key and the one behind it.
+  std::vector<disk::item> erased{};
 };
 
 struct snapshot_ack {
@@ -142,6 +145,7 @@ struct invalidation {
   std::optional<std::string> key;
   bool want_ack = false;
   std::optional<cache_copy> copy{};
+  std::string mark{};  ///< as of invalidate_cache
 };
 
 struct invalidations {

@@ -17,29 +17,18 @@
 #include "base/time.hpp"
 #include "machine/types.hpp"
 #include "swim/types.hpp"
+#include "wire/kv_requests.hpp"
 #include "wire/queue_requests.hpp"
+#include "wire/reading.hpp"
 #include "wire/states.hpp"
 
 namespace coterie::wire {
 
-using milliseconds = std::chrono::milliseconds;
-
-/// Makes a read answer at once from the node's own state, without a quorum (docs/consensus.md 1.8). It fails with
-/// errc::unavailable when that state may be older than max_age, or when its age is unknown.
-struct staleness {
-  std::optional<milliseconds> max_age;  ///< nullopt = however old
-};
-
-/// What a stale answer shows: the state after this entry, or a later one. It lacks nothing that was committed longer
-/// than `age` before the answer; nullopt: unknown, since the node has heard of no quorum since its start.
-struct as_of {
-  log_index index;
-  std::optional<milliseconds> age;
-};
-
 // ---- requests ------------------------------------------------------------------------------------------------------
 struct get_status {};
 struct get_members {};
+/// Answer: job_successes, of the state as this node has it.
+struct get_successes {};
 /// Done when formed (id, view, leader) and `count` members are alive in every member's view.
 struct wait_members {
   std::uint32_t count = 0;
@@ -163,12 +152,6 @@ struct lock_use {
 /// The answer of a client that keeps a grant to lock_asked.
 struct tell_lock {
   lock_use use;
-};
-
-/// A part of a list, in the order of names. Each part is read by itself.
-struct page {
-  std::string after;
-  std::uint32_t max = 0;  ///< 0 = all
 };
 
 /// Empty = all; linearizable unless stale.
@@ -335,6 +318,7 @@ struct invalidate_cache {
   std::uint64_t except = 0;        ///< the register_cache call that need not be told
   std::optional<cache_copy> copy{};
   std::optional<machine::lock_guard> guard{};
+  std::string mark{};  ///< without a key: only entries with this mark. Earlier versions forget the whole cache
 };
 struct list_caches {};
 
@@ -354,28 +338,6 @@ struct change_keys {
 };
 struct publish {
   std::string channel, body;
-};
-
-/// Puts or removes a value by key. Answer: kv_set.
-struct set_kv {
-  machine::change_kv change;
-};
-
-/// Answer: kv_list; linearizable unless stale.
-struct get_kv {
-  std::string key;
-  bool prefix = false;  ///< all whose keys begin like that
-  bool keys_only = false;
-  std::optional<staleness> stale{};
-  page part{};
-};
-
-/// Streams kv_out, after one kv_list that has nothing but the revision from which on. Fails with
-/// errc::retention_gap when this node does not know any more what came after the revision.
-struct watch_kv {
-  std::string key;
-  bool prefix = false;
-  std::optional<std::uint64_t> after{};  ///< nullopt = from now on
 };
 
 /// Streams message_out.
@@ -402,17 +364,16 @@ struct answer_question {
   std::string body;  ///< or why there is none
 };
 
-using request =
-    std::variant<get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without,
-                 discard_record, set_tags, leave_cluster, remove_node, transfer_leadership, set_read_lease,
-                 read_snapshot, stop_node, acquire_lock, release_lock, tell_lock, list_locks, add_job, remove_job,
-                 list_jobs, job_history, add_runner, finish_job, append_journal, peek_journal, count_journal,
-                 reset_journal, begin_process, end_process, wait_visible, watch_journal, keep_journal, register_cache,
-                 invalidate_cache, list_caches, publish, listen, hold_level, activate_node, passivate_node,
-                 get_services, get_plugins, order_job, job_output, change_keys, break_lock, set_kv, get_kv, watch_kv,
-                 limit_messages, read_journal, list_consumers, remove_consumer, ask_nodes, take_questions,
-                 answer_question, get_replaceable, set_places, set_queue, drop_queue, add_entries, work_queue, end_work,
-                 end_entry, tell_progress, list_queues, list_aside, order_entry>;
+using request = std::variant<
+    get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without, discard_record,
+    set_tags, leave_cluster, remove_node, transfer_leadership, set_read_lease, read_snapshot, stop_node, acquire_lock,
+    release_lock, tell_lock, list_locks, add_job, remove_job, list_jobs, job_history, add_runner, finish_job,
+    append_journal, peek_journal, count_journal, reset_journal, begin_process, end_process, wait_visible, watch_journal,
+    keep_journal, register_cache, invalidate_cache, list_caches, publish, listen, hold_level, activate_node,
+    passivate_node, get_services, get_plugins, order_job, job_output, change_keys, break_lock, set_kv, get_kv, watch_kv,
+    limit_messages, read_journal, list_consumers, remove_consumer, ask_nodes, take_questions, answer_question,
+    get_replaceable, set_places, set_queue, drop_queue, add_entries, work_queue, end_work, end_entry, tell_progress,
+    list_queues, list_aside, order_entry, step_kv, page_kv, close_pages, get_successes>;
 
 // ---- answers -------------------------------------------------------------------------------------------------------
 struct done {};
@@ -653,6 +614,7 @@ struct invalidation_out {
   bool remote = true;
   node_id node{};  ///< the same as origin
   std::optional<cache_copy> copy{};
+  std::string mark{};  ///< as of invalidate_cache
 };
 
 /// Whether what a cache has may be old, and nobody here would know.
@@ -701,6 +663,17 @@ struct services_info {
   std::vector<queue_info> queues{};            ///< all of them, without what runs here
 };
 
+struct job_success {
+  std::string id;
+  wall_time last;       ///< zero = it had none
+  milliseconds age{0};  ///< of that, or else of the job
+};
+
+/// Of jobs that run more than once; the first 10 000.
+struct job_successes {
+  std::vector<job_success> jobs;
+};
+
 /// Versions by name.
 using plugin_map = std::map<std::string, std::string>;
 
@@ -714,32 +687,6 @@ struct plugins_info {
   std::string shared_home;          ///< where this node has it; empty = none
   std::vector<plugin_set> sets;     ///< this node's first
   std::vector<std::string> silent;  ///< nodes that say nothing of theirs: older versions, and while nobody has any
-};
-
-struct kv_set {
-  std::uint64_t revision = 0;  ///< as of machine::change_kv
-  bool changed = false;
-};
-
-struct kv_info {
-  std::string key, value;
-  std::uint32_t size = 0;  ///< bytes of the value, which is not there when only keys were asked for
-  std::uint64_t revision = 0;
-  std::string node;  ///< with whose session it ends; empty = with none
-};
-
-struct kv_list {
-  std::vector<kv_info> values;
-  std::uint64_t revision = 0;  ///< the whole kv store's revision, no later than what is listed
-  std::optional<wire::as_of> as_of{};
-  bool more = false;
-};
-
-struct kv_out {
-  std::string key;
-  std::optional<std::string> value;  ///< nullopt = removed
-  std::uint64_t revision = 0;
-  bool ended = false;  ///< with its session
 };
 
 struct message_out {
@@ -803,6 +750,6 @@ using response =
                  appended, entries, journal_counts, journal_ready, invalidation_out, cache_verified, cache_list,
                  message_out, snapshot_page, services_info, plugins_info, job_ordered, job_output_text, keys_changed,
                  kv_set, kv_list, kv_out, consumer_list, node_answer, question_out, replaceable_info, working,
-                 entry_given, stop_entry, queue_list, entry_list, queue_changed>;
+                 entry_given, stop_entry, queue_list, entry_list, queue_changed, kv_stepped, job_successes>;
 
 }  // namespace coterie::wire

@@ -7,6 +7,7 @@
 #include "swim/genesis.hpp"
 #include "swim/types.hpp"
 #include "wire/coding.hpp"
+#include "wire/kv_structs.hpp"
 #include "wire/queue_structs.hpp"
 #include "wire/request.hpp"
 #include "wire/schemas/command.capnp.h"
@@ -24,6 +25,7 @@ struct Invalidation;
 struct Keepalive;
 struct LockInfo;
 struct Member;
+struct ValueInfo;
 }  // namespace schema
 template <std::size_t Data, std::size_t Pointers>
 struct room_of {
@@ -49,6 +51,8 @@ template <>
 struct least_room<schema::Statement> : room_of<7, 4> {};
 template <>
 struct least_room<schema::UsedRequest> : room_of<4, 1> {};
+template <>
+struct least_room<schema::ValueInfo> : room_of<2, 3> {};
 
 }  // namespace coterie::wire
 

@@ -245,3 +245,30 @@ TEST_CASE("nodes that give a cache other settings say so") {
   w.nodes[1].caches().get<int, int>("other", load, {.max_entries = 11});
   CHECK(lines.take().find("cache other has other settings on a") != std::string::npos);
 }
+
+TEST_CASE("entries with a mark go on all nodes, and one with its own expiry goes by itself") {
+  cluster w(GENERATE(1, 3, 5));
+  const auto terms = [](const int& page, const int& space) {
+    entry_terms t{.marks = {"space " + std::to_string(space)}};
+    if (page == 0) t.expire_after = 20ms;
+    return t;
+  };
+  std::vector<cache<int, int>> pages;
+  std::atomic<std::size_t> expired = 0;
+  std::vector<subscription> events;
+  for (auto& n : w.nodes) {
+    auto& c = pages.emplace_back(n.caches().get<int, int>(
+        "wiki.pages", [](const int& page) { return page / 10; },
+        {.max_entries = 100, .synchronous = true, .serve_unverified = true}, {}, terms));
+    events.push_back(
+        c.on_event([&](const cache_event<int>& e) { expired += e.what == cache_event<int>::kind::expired; }));
+    for (int page = 0; page < 30; ++page) c.get(page);
+  }
+  REQUIRE(eventually([&] { return expired == w.size; }));
+  pages.back().remove_marked("space 1");
+  for (auto& c : pages) {
+    CHECK(c.keys().size() == 19);
+    CHECK_FALSE(c.contains(15));
+  }
+  CHECK_THROWS_WITH(pages[0].remove_marked(""), Catch::Matchers::Contains("the mark name is empty"));
+}

@@ -1,4 +1,5 @@
 // The register on clusters of 1, 3 and 5 nodes (docs/kv.md).
+#include <set>
 #include <string>
 #include <vector>
 
@@ -210,4 +211,189 @@ TEST_CASE("a value that a lock guards is changed by its present owner alone, wha
   CHECK(w.value(2, "a") == fmt::format("{}", third));
   const auto append = w.ask(0, wire::append_journal{"j", "", {{"t", "m"}}, machine::lock_guard{"l", second}});
   CHECK(refusal(append) == errc::lock_lost);
+}
+
+// ---- steps, ends and pages -----------------------------------------------------------------------------------------
+
+namespace {
+
+using machine::kv_action;
+
+struct step_nodes : value_nodes {
+  using value_nodes::value_nodes;
+  wire::kv_stepped step(std::size_t caller, std::vector<machine::kv_op> ops,
+                        std::vector<machine::kv_condition> ifs = {}) {
+    return expect<wire::kv_stepped>(ask(of(caller), wire::step_kv{{std::move(ifs), std::move(ops)}}));
+  }
+  static std::string long_value(std::size_t n) { return fmt::format("{:.<2000}", n); }
+};
+
+engine::options little_memory() {
+  engine::options o;
+  o.recent_value_bytes = 5'000;
+  return o;
+}
+
+}  // namespace
+
+TEST_CASE("a watch is told which changes were one step, also from further back") {
+  step_nodes w(GENERATE(1, 3, 5));
+  const auto all = w.watch(1, "", true);
+  const auto first =
+      w.step(0, {{kv_action::put, "p/2", "x"}, {kv_action::put, "q", "x"}, {kv_action::put, "p/1", "x"}});
+  CHECK_FALSE(w.step(1, {{kv_action::remove, "q"}}, {{"p/1", first.revision}, {"q", 0}}).done);
+  CHECK(w.step(2, {{kv_action::remove_all, "p/"}}, {{"q", first.revision}}).gives == 2);
+  const auto late = w.watch(2, "p/", true, 0), behind = w.watch(3, "", true, first.revision);
+  w.run(1s);
+  const auto more = [&](engine::call_id id) {
+    std::string text;
+    for (const auto& r : w.answers(id).list)
+      if (const auto* v = std::get_if<wire::kv_out>(&r)) text += v->more ? '+' : '.';
+    return text;
+  };
+  CHECK(w.seen(all) == texts{"p/1=x@1", "p/2=x@1", "q=x@1", "p/1 removed@2", "p/2 removed@2"});
+  CHECK(more(all) == "++.+.");
+  CHECK(more(late) == "+.+.");
+  CHECK(w.seen(behind) == texts{"p/1 removed@2", "p/2 removed@2"});
+}
+
+TEST_CASE("no node shows a value after its end, and watches hear of that once") {
+  step_nodes w(GENERATE(1, 3, 5));
+  const auto told = w.watch(1, "", true);
+  for (std::size_t i = 0; i < 5; ++i) {
+    w.step(i, {{kv_action::put, "a", "1", 0, 50ms}});
+    w.pass(50ms);  // and nobody does anything by himself
+    CHECK(w.value(i + 1, "a") == "1");
+    w.pass(1ms);
+    CHECK(w.value(i + 2, "a") == "nothing");
+  }
+  w.step(0, {{kv_action::put, "b", "1", 0, 10s}});
+  w.run(4s);
+  CHECK(w.get(1, "b").values.at(0).left == 6'001ms);
+  w.run(6'200ms);
+  CHECK(w.seen(told).size() == 12);
+  CHECK(w.seen(told).back() == "b ended@12");
+}
+
+TEST_CASE("a value ends in time though the leader's disk stands still") {
+  step_nodes w(3);
+  const auto leader = w.leader().value();
+  w.hold_disk(leader);
+  w.step(leader + 1, {{kv_action::put, "a", "1", 0, 20ms}});
+  REQUIRE(w[leader].look().machine->kv().all().empty());
+  CHECK(w.value(leader + 2, "a") == "1");
+  w.pass(21ms);
+  const auto before = w.now().steady;
+  CHECK(w.value(leader + 2, "a") == "nothing");
+  CHECK(w.now().steady == before);
+}
+
+TEST_CASE("an end outlives its leader, and clocks that are set") {
+  step_nodes w(GENERATE(3, 5));
+  const auto leader = w.leader().value();
+  w.step(leader, {{kv_action::put, "a", "1", 0, 20s}});
+  w.run(5s);
+  w.kill(leader);
+  for (std::size_t i = 0; i < w.size(); ++i) w.set_wall(i, 365 * 24h);
+  w.run(14s);
+  CHECK(w.value(leader + 1, "a") == "1");
+  w.run(3s);
+  CHECK(w.value(leader + 1, "a") == "nothing");
+}
+
+TEST_CASE("an outage of all nodes stretches an end by itself, and not by the quiet time before it") {
+  step_nodes w(1);
+  w.step(0, {{kv_action::put, "a", "1", 0, 100s}});
+  w.run(65s);
+  w.kill(0);
+  w.pass(1h);
+  w.restart(0);
+  REQUIRE(w.run_until_active());
+  const auto left = w.get(0, "a").values.at(0).left;
+  CHECK(left > 30s);
+  CHECK(left < 46s);
+}
+
+TEST_CASE("beside earlier versions a long value is refused at once") {
+  engine::options o;
+  o.level = 3;
+  step_nodes w(1, o);
+  w.put(0, "a", std::string(65'536, 'x'));
+  CHECK(refusal(w.ask(0, wire::set_kv{{"a", std::string(65'537, 'x')}}, 10ms)) == errc::limit);
+}
+
+TEST_CASE("long values are read from the disk, also after a restart") {
+  step_nodes w(GENERATE(1, 3, 5), little_memory());
+  for (std::size_t i = 10; i < 40; ++i) w.put(i, fmt::to_string(i), i % 5 == 0 ? "short" : w.long_value(i));
+  w.step(0, {{kv_action::touch, "22", {}, 0, 1ms}});
+  w.pass(2ms);
+  for (int round = 0; round < 2; ++round) {
+    const auto all = w.get(1, "", true).values;
+    REQUIRE(all.size() == 29);
+    for (const auto& v : all)
+      CHECK(v.value == (std::stoul(v.key) % 5 == 0 ? "short" : w.long_value(std::stoul(v.key))));
+    const auto before = w.counted(w.of(1), "kv.disk_reads");
+    for (int i = 0; i < 3; ++i) CHECK(w.value(1, "11") == w.long_value(11));
+    CHECK(w.counted(w.of(1), "kv.disk_reads") == before + 1);
+    w.kill(w.of(1));
+    w.restart(w.of(1));
+    REQUIRE(w.run_until_active());
+  }
+}
+
+TEST_CASE("readers of long values wait in line while the disk is slow") {
+  step_nodes w(1, little_memory());
+  const std::string large(1u << 20, 'x');
+  w.put(0, "large", large);
+  w.put(0, "small", "x");
+  w.hold_disk(0);
+  const auto readers = w.calls(0, std::vector<wire::request>(40, wire::get_kv{"large"}));
+  CHECK(w.value(0, "small") == "x");
+  w.cancel(0, readers.back());
+  w.release_disk(0);
+  REQUIRE(w.run_until([&] { return w.answers(readers[38]).over; }));
+  CHECK(w.counted(0, "kv.disk_reads") == 39);
+  CHECK(expect<wire::kv_list>(w.take_answer(readers[38])).values.at(0).value == large);
+}
+
+TEST_CASE("pages show one revision, whatever is written between them") {
+  step_nodes w(GENERATE(1, 3, 5), little_memory());
+  texts wanted;
+  w.put(0, "o", "before");
+  w.put(0, "q", "behind");
+  for (std::size_t i = 10; i < 30; ++i) {
+    const bool ends = i >= 13 && i < 22;
+    w.step(i, {{kv_action::put, fmt::format("p{}", i), w.long_value(i), 0, ends ? 5ms : 0ms}});
+    if (!ends) wanted.push_back(w.long_value(i));
+  }
+  w.pass(6ms);
+  wire::page_kv next{"p", 0, {{}, 3}};
+  texts found;
+  std::set<std::uint64_t> revisions;
+  for (bool more = true; more;) {
+    const auto page = expect<wire::kv_list>(w.ask(w.of(1), next));
+    for (const auto& v : page.values) found.push_back(v.value);
+    revisions.insert(page.revision);
+    more = page.more;
+    next = {"p", page.view, {page.values.back().key, 3}};
+    w.step(2, {{kv_action::remove_all, "p2"}, {kv_action::put, "p29", "new"}, {kv_action::put, "p3", "new"}});
+  }
+  CHECK(found == wanted);
+  CHECK(revisions.size() == 1);
+  CHECK(refusal(w.ask(w.of(1), next)) == errc::retention_gap);
+}
+
+TEST_CASE("lists in pages are bounded, and end when nobody reads on") {
+  step_nodes w(1);
+  w.step(0, {{kv_action::put, "a", "1"}, {kv_action::put, "b", "2"}});
+  const wire::page_kv first{"", 0, {{}, 1}};
+  std::vector<std::uint64_t> views;
+  while (views.size() < 32) views.push_back(expect<wire::kv_list>(w.ask(0, first)).view);
+  CHECK(refusal(w.ask(0, first)) == errc::limit);
+  w.ask(0, wire::close_pages{views[0]});
+  CHECK(is<wire::kv_list>(w.ask(0, first)));
+  w.run(59s);
+  CHECK(is<wire::kv_list>(w.ask(0, wire::page_kv{"", views[1], {"a", 1}})));
+  w.run(2s);
+  CHECK(refusal(w.ask(0, wire::page_kv{"", views[2], {"a", 1}})) == errc::retention_gap);
 }

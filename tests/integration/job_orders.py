@@ -6,8 +6,12 @@ usage: COTERIE=path/to/coterie job_orders.py
 
 import pathlib
 import tempfile
+import urllib.request
 
 from nodes import check, cluster, eventually, finish
+from ports import free_ports
+
+HTTP = f"127.0.0.1:{free_ports(1)[0]}"
 
 SETTINGS = """
 [runner.say]
@@ -16,6 +20,8 @@ command = ["sh", "-c", "echo first; echo this is $COTERIE_JOB"]
 command = ["sh", "-c", "echo waiting; sleep 60"]
 [runner.fail]
 command = ["sh", "-c", "echo no route; exit 3"]
+[runner.alarm]
+command = ["sh", "-c", "echo $COTERIE_PARAM_job $COTERIE_PARAM_outcome $COTERIE_PARAM_attempt"]
 """
 
 
@@ -65,6 +71,26 @@ def schedules(c):
     check("a day that does not exist is named", wrong[0] == 2 and "2030-02-30" in wrong[2], wrong)
 
 
+def chains(c: cluster) -> None:
+    added = c.run("a", "job", "add", "upload", "--after", "say", "--runner", "fail", "--retries", "1", "--retry-pause", "0s", "--on-failure", "alarm")
+    check("a job may follow another", "runs after each success of say" in added[1] and "after say" in c.run("b", "job", "list")[1], added)
+    c.run("b", "job", "run", "say")
+
+    def reports() -> list[str]:
+        return [c.run("c", "job", "log", j["id"])[1] for j in c.json("c", "job", "list") if j["runner"] == "alarm"]
+
+    check("its failure is told after the retry", eventually(lambda: reports() == ["upload failed 2\n"]), reports())
+    check("nobody had asked for its runs", [r["by_hand"] for r in c.json("a", "job", "history", "upload")] == [False, False])
+    check("the last success is known", c.json("b", "job", "show", "say")["last_success"] and not c.json("b", "job", "show", "upload")["last_success"])
+    with urllib.request.urlopen(f"http://{HTTP}/metrics", timeout=30) as answer:
+        metrics = dict(line.rsplit(" ", 1) for line in answer.read().decode().splitlines() if line.startswith("coterie_job_last_success"))
+    when, age = ('coterie_job_last_success_' + name + '_seconds{{job_id="{}"}}' for name in ("timestamp", "age"))
+    check("and a metric", float(metrics[when.format("say")]) > 1.7e9 and float(metrics[age.format("say")]) < 300, metrics)
+    check("also of a job without one", float(metrics[when.format("upload")]) == 0 and not any(".failure." in m for m in metrics), metrics)
+    circle = c.run("a", "job", "add", "say", "--after", "upload", "--runner", "say", "--replace")
+    check("a circle is refused", circle[0] != 0 and "after itself" in circle[2], circle)
+
+
 def local(c):
     made = c.run("b", "job", "add", "here", "--every", "1s", "--runner", "say", "--local")
     check("a local job", made[0] == 0, made)
@@ -79,12 +105,13 @@ with tempfile.TemporaryDirectory(prefix="coterie-orders-") as folder:
     nodes = cluster(folder, config=config)
     try:
         for n in "abc":
-            nodes.start(n)
+            nodes.start(n, *(["--http", HTTP] if n == "a" else []))
         check("a cluster", nodes.wait(3) == [0, 0, 0])
         ready = eventually(lambda: nodes.json("a", "status")["level"] > 1 and all(nodes.run(n, "status", "--ready")[0] == 0 for n in "abc"), 30)
         check("that is ready", ready, nodes.json("a", "status"))
         orders(nodes)
         schedules(nodes)
+        chains(nodes)
         local(nodes)
     finally:
         nodes.end()

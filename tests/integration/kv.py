@@ -26,8 +26,8 @@ def values(c):
     check("standard input is taken as it is", c.run("c", "kv", "get", "shop/text")[1] == "two\nlines\n")
     none = c.run("a", "kv", "get", "nothing")
     check("a key that is not there is named", none[0] == 1 and "no key 'nothing'" in none[2], none)
-    large = c.run("a", "kv", "put", "large", "-", text="x" * 70_000)
-    check("a value that is too long is refused with the limit", large[0] == 1 and "65536" in large[2], large)
+    large = c.run("a", "kv", "put", "large", "-", text="x" * 1_048_577)
+    check("a value that is too long is refused with the limit", large[0] == 1 and "1048576" in large[2], large)
     bad = c.run("a", "kv", "put", "a\nb", "x")
     check("so is a key that can't be", bad[0] != 0 and "printable" in bad[2], bad)
 
@@ -70,6 +70,38 @@ def guards(c):
     check("an earlier one doesn't", late[0] != 0 and c.run("c", "kv", "get", "till")[1] == "7", late)
 
 
+def steps(c: cluster) -> None:
+    def kv(*words: str, text: str | None = None) -> tuple[int, str, str]:
+        status, out, errors = c.run("b", "kv", *words, text=text)
+        return status, out, errors
+
+    large = "".join(f"{n:08}" for n in range(131_072))
+    kv("put", "large", "-", text=large)
+    check("a value of 1 MiB comes back whole", c.run("c", "kv", "get", "large")[1] == large)
+    kv("put", "invitation", "yes", "--ttl", "1h")
+    check("it is said when a value ends", 3_500_000 < c.json("a", "kv", "get", "invitation")["ends_in_ms"] <= 3_601_000 and "ENDS IN" in kv("list")[1])
+    check("touch takes the end away", kv("touch", "invitation", "--ttl", "never")[0] == 0 and "ends_in_ms" not in c.json("b", "kv", "get", "invitation"))
+    kv("touch", "invitation", "--ttl", "50ms")
+    check("or moves it", eventually(lambda: c.run("c", "kv", "get", "invitation")[0] == 1))
+    check("what has ended can't be touched", "no key 'invitation'" in kv("touch", "invitation", "--ttl", "1h")[2])
+    for ttl in ("soon", "0s"):
+        wrong = kv("put", "k", "v", "--ttl", ttl)
+        check(f"--ttl {ttl} is refused", wrong[0] == 2 and "a duration" in wrong[2], wrong)
+    sums = [kv("add", "visits", *amount)[1] for amount in ((), ("41",), ("-50",))]
+    check("a counter counts", sums == ["1\n", "42\n", "-8\n"], sums)
+    check("only what is a number", "no whole number" in kv("add", "shop/open")[2])
+    words = ["step", "--if", "owner/a=b", "0", "--put", "owner/a=b", "17", "--put", "owner/c", "", "--add", "visits", "-2", "--remove", "large"]
+    first, again = kv(*words), kv(*words)
+    found = [(e["key"], e["value"], e["revision"]) for e in c.json("a", "kv", "list", "owner/", "--values")["entries"]]
+    check("a step has one revision", found == [("owner/a=b", "17", int(first[1])), ("owner/c", "", int(first[1]))], (first, found))
+    check("and is refused as a whole", again[0] == 6 and "owner/a=b has revision" in again[2] and kv("get", "visits")[1] == "-10", again)
+    page = c.json("a", "kv", "list", "owner/", "--max", "1")
+    rest = c.json("a", "kv", "list", "owner/", "--max", "1", "--after", page["entries"][0]["key"])
+    check("a list comes in pages", page["more"] and not rest["more"] and rest["entries"][0]["key"] == "owner/c", (page, rest))
+    check("keys go by their prefix", kv("remove", "--prefix", "owner/")[1] == "2 keys are removed\n" and kv("get", "owner/c")[0] == 1)
+    check("never all by an empty one", [kv("remove", *w)[0] for w in (("--prefix", ""), (), ("k", "--prefix", "k"))] == [2, 2, 2])
+
+
 def ends(c):
     c.run("c", "kv", "put", "here/c", "1", "--ends-with-node")
     check("it is shown with whom a value ends", c.json("a", "kv", "get", "here/c")["node"] == "c")
@@ -87,7 +119,7 @@ def main():
             for n in "abc":
                 c.start(n)
             c.wait(3)
-            for part in (values, lists, watches, guards, ends):
+            for part in (values, lists, watches, guards, steps, ends):
                 part(c)
         finally:
             c.end()

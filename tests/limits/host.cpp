@@ -1,12 +1,14 @@
-// What a host does by the ten thousands, with three nodes in this process: locks held, listeners, jobs and journals,
-// one after the other. Each time the node that does it keeps a lock of its own, and the leader stays.
+// What a host does by the ten thousands, with three nodes in this process: locks held, listeners, jobs, journals and
+// values, one after the other. Each time the node that does it keeps a lock of its own, and the leader stays.
 //   limits_host [--part 0.1] [WHAT...]
 // Fails when that is not so. How long it took is printed, and decides nothing.
 #include <algorithm>
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <functional>
+#include <random>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -35,14 +37,48 @@ std::string leader_of(node& n) {
 }
 
 /// f(0) to f(n - 1), by many threads.
-void by_many(std::size_t n, const std::function<void(std::size_t)>& f) {
+void by_many(std::size_t n, const std::function<void(std::size_t)>& f, int many = 64) {
   std::atomic<std::size_t> next = 0;
   std::vector<std::thread> threads;
-  for (int t = 0; t < 64; ++t)
+  for (int t = 0; t < many; ++t)
     threads.emplace_back([&] {
       for (std::size_t i; (i = next++) < n;) f(i);
     });
   for (auto& t : threads) t.join();
+}
+
+/// Of MiB, that no disk can make smaller.
+std::string large_value(std::size_t number) {
+  std::string text(1u << 20, '\0');
+  std::mt19937_64 random(number);
+  for (std::size_t at = 0; at < text.size(); at += sizeof(std::uint64_t)) {
+    const std::uint64_t word = random();
+    std::memcpy(&text[at], &word, sizeof word);
+  }
+  return text;
+}
+
+void fill_with_keys(node& n, std::size_t count) {
+  constexpr std::size_t at_once = 1'000;
+  for (std::size_t i = 0; i < count;) {
+    kv_step step;
+    for (const auto end = i + at_once; i < end; ++i)
+      step.put("session/" + std::to_string(i), std::string(100, 'x'), std::chrono::hours(1));
+    if (!n.kv().change(step)) fail("a step was not done");
+  }
+  std::size_t listed = 0;
+  auto pages = n.kv().pages();
+  for (auto page = pages.next(); !page.empty(); page = pages.next()) listed += page.size();
+  if (listed != count || n.kv().remove_all("session/") != count) fail("not all keys are there");
+}
+
+void fill_with_bytes(node& n, std::size_t count) {
+  const auto key = [](std::size_t i) { return std::to_string(i); };
+  by_many(
+      count, [&](std::size_t i) { n.kv().put(key(i), large_value(i)); }, 4);
+  by_many(count, [&](std::size_t i) {
+    if (n.kv().get(key(i)).value_or(kv_entry()).value != large_value(i)) fail("a value came back as another");
+  });
 }
 
 struct task {
@@ -88,6 +124,8 @@ const std::vector<task> tasks{
      [](node& n, std::size_t count) {
        by_many(count, [&](std::size_t i) { n.open_journal("journal_" + std::to_string(i)).enqueue("t", "x"); });
      }},
+    {"keys", 2'000'000, fill_with_keys},
+    {"mebibytes", 8'192, fill_with_bytes},
 };
 
 }  // namespace

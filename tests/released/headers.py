@@ -42,6 +42,7 @@ IGNORED = {
     "index_feed(j, index_functions());": "the feed ends with this object: keep it",
     'n.kv().compare_and_set("k", 1, "v");': "nothing: it was not put",
     'n.kv().compare_and_remove("k", 1);': "false: it was not removed",
+    "n.kv().change(kv_step());": "nothing: a condition did not hold",
     "n.on_state([](node_state) {});": "the callback ends with this object: keep it, or detach()",
     'n.messages().listen("c", [](const message&) {});': "the callback ends with this object: keep it, or detach()",
     'n.jobs().register_runner("r", [](const job_run&) { return job_result(); });': "the callback ends with this object: keep it, or detach()",

@@ -98,7 +98,9 @@ class careless_people {
   /// promise them anything: then people make a new cluster (docs/backup.md).
   bool has_the_only_vote(std::size_t i) const {
     const auto v = world_.node(i).look();
-    if (v.raft == nullptr || v.machine->members().size() < 2) return false;
+    // After a start it may not have applied yet who has joined.
+    if (v.raft == nullptr || (v.machine->members().size() < 2 && v.raft->applied() == v.raft->last_index()))
+      return false;
     const auto& c = v.raft->conf();
     return c.is_voter(v.raft->self()) && (c.voters.size() == 1 || c.joint() || !v.raft->conf_committed());
   }

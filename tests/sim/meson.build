@@ -19,6 +19,7 @@ world_sources = files(
   'workload_shares.cpp',
   'workload_kv.cpp',
   'workload_queues.cpp',
+  'workload_steps.cpp',
   'world.cpp',
   'world_disk.cpp',
   'world_keys.cpp',
@@ -43,6 +44,11 @@ test('sim_queues', sim, args: ['--queues', '--seeds', '40', '--repeat-every', '1
 foreach bug, first : {'stale_load': '25', 'open_group': '1', 'eager_worker': '1'}
   test('sim_finds_' + bug, sim, args: ['--queues', '--bug', bug, '--once', '--first', first, '--seeds', '200'], suite: 'sim',
     timeout: 300)
+endforeach
+# Steps and ends of the kv store; states are sent in several passes.
+test('sim_values', sim, args: ['--values', '--seeds', '30', '--repeat-every', '10'], suite: 'sim', timeout: 300)
+foreach bug : ['late_end', 'half_step', 'forgotten_erase']
+  test('sim_finds_' + bug, sim, args: ['--values', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
 # Every point of a durability boundary in every role.
 test('sim_matrix', sim, args: ['--matrix', '--repeat-every', '10'], suite: 'sim', timeout: 300)

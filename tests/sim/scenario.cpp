@@ -527,6 +527,7 @@ class scenario {
     if (auto left = left_over(*state); !left.empty()) return left;
     if (auto lost = work_.jobs.unrepeated(); !lost.empty()) return lost;
     if (auto left = world_.has_queues() ? work_.left_in_queues(*state) : ""; !left.empty()) return left;
+    if (auto left = world_.has_steps() ? work_.left_of_values(*state) : ""; !left.empty()) return left;
     if (!work_.judges_time) return overdue(*state);
     return work_.time.waiting([this](wall_time next) { return work_.jobs.makes_up(next); });
   }

@@ -38,6 +38,7 @@ struct settings {
   std::uint64_t zones = 0;            ///< 1: jobs have time zones, whose rules differ between nodes
   std::uint64_t keys = 0;             ///< 1: what nodes say to each other is encrypted
   std::uint64_t queue_cards = 0;      ///< so many of a queue's line are in memory, and so many groups; 0: no queues
+  std::uint64_t value_bytes = 0;      ///< of long values in memory, and of the log; 0: no steps, and no ends
   std::uint64_t end_ms = 40'000;      ///< of faults and operations
   bool operator==(const settings&) const = default;
 };
@@ -174,6 +175,8 @@ schedule generate(std::uint64_t seed);
 schedule generate_founding(std::uint64_t seed);
 /// The faults of generate(), and clients of queues in place of most others.
 schedule generate_queues(std::uint64_t seed);
+/// The same with clients of the kv store's steps and ends, and logs that are cut while a state is sent.
+schedule generate_values(std::uint64_t seed);
 /// Adds troubles of a whole cluster, each kind from a stream of its own, so that none moves another's draws. What is
 /// there keeps its order, and may come later.
 void draw_troubles(schedule&);

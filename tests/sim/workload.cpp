@@ -152,7 +152,7 @@ void workload::perform(const operation& o) {
     case operation_kind::share:
       return share(o);
     case operation_kind::value:
-      return use_register(o);
+      return world_.has_steps() ? use_steps(o) : use_register(o);
     case operation_kind::queue:
       return use_queue(o);
     case operation_kind::append:

@@ -37,6 +37,8 @@ class workload {
   void drain();
   /// Why the queues are not empty, in memory and on all disks, with each entry done; empty = they are.
   std::string left_in_queues(const machine::machine&);
+  /// Why values are still to end, or a disk has long values that its keys do not know; empty = neither.
+  std::string left_of_values(const machine::machine&);
   /// Whether any one machine may go now, as that node says.
   void ask_gate(std::size_t node, std::function<void(bool open)>);
   /// Calls that ask for nothing but an answer, all at once; `x` draws of what kind.
@@ -119,12 +121,25 @@ class workload {
 
   // workload_kv.cpp
   void use_register(const operation&);
-  void read_value(std::size_t node, const std::string& key,
-                  std::function<void(const linearizability::value&, std::uint64_t revision)> then);
+  using seen_value = std::function<void(const linearizability::value&, std::uint64_t revision)>;
+  void read_value(std::size_t node, const std::string& key, seen_value then);
   void write_value(std::size_t node, machine::change_kv);
   void compare(std::size_t node, const std::string& key, const linearizability::value& seen, std::uint64_t revision,
                const std::string& text);
   void watch_kv(std::size_t node, bool anew);
+
+  // workload_steps.cpp
+  struct group_write {
+    std::uint64_t number = 0;
+    std::optional<linearizability::value> from{};  ///< only if the group has this
+  };
+  void use_steps(const operation&);
+  void write_group(std::size_t node, const std::string& prefix, machine::step_kv, const group_write&);
+  void read_group(std::size_t node, const std::string& prefix, bool in_pages, seen_value then);
+  void read_pages(std::size_t node, const wire::page_kv& next, std::vector<wire::kv_info> before,
+                  std::function<void(const std::vector<wire::kv_info>&)> then);
+  void put_ending(std::size_t node, duration lasts, std::uint64_t x);
+  void read_ending(std::size_t node, const std::string& key, wall_time earliest);
 
   // workload_queues.cpp
   void use_queue(const operation&);

@@ -25,8 +25,7 @@ void workload::use_register(const operation& o) {
   });
 }
 
-void workload::read_value(std::size_t node, const std::string& key,
-                          std::function<void(const value&, std::uint64_t revision)> then) {
+void workload::read_value(std::size_t node, const std::string& key, seen_value then) {
   const auto op = history_.call(node, "read", key, value(), now());
   call(node, wire::get_kv{key}, [this, op, then = std::move(then)](auto, const wire::response& w, bool) {
     const auto* l = std::get_if<wire::kv_list>(&w);

@@ -256,6 +256,7 @@ void world::start(std::size_t i) {
   o.session_ttl = std::chrono::milliseconds(set_.session_ttl_ms);
   o.compact_after_entries = set_.compact_after;
   o.keep_entries = set_.keep_entries;
+  if (has_steps()) o.recent_value_bytes = o.compact_after_bytes = set_.value_bytes;
   o.voters.stable_after = std::chrono::milliseconds(set_.stable_after_ms);
   o.voters.dead_grace = std::chrono::milliseconds(set_.dead_grace_ms);
   o.voters.max_voters = set_.max_voters;

@@ -192,7 +192,7 @@ struct job_add_options {
   std::string id, every, at, runner, misfire = "fire_once", overlap = "skip";
   cron_options cron;
   std::vector<std::string> params, except, tags;
-  std::string begin, end, jitter, retry_pause, keep;
+  std::string begin, end, jitter, retry_pause, keep, after, on_failure;
   std::uint32_t retries = 0;
   bool replace = false, rerun_if_lost = false, local = false;
 };
@@ -248,17 +248,30 @@ struct kv_change {
   bool ends_with_node = false;
   std::string lock;  ///< only while that is held by `fence`; empty = in any case
   std::uint64_t fence = 0;
+  std::string ttl;  ///< empty = for ever
+};
+/// Keys with their revision, value or amount.
+struct kv_step_options {
+  std::vector<std::pair<std::string, std::uint64_t>> conditions;
+  std::vector<std::string> prefixes, removed;
+  std::vector<std::pair<std::string, std::string>> values;
+  std::vector<std::pair<std::string, std::int64_t>> amounts;
 };
 int kv_get(const common&, const std::string& key, const stale_options&);
 int kv_put(const common&, const std::string& key, const std::string& value, const kv_change&);  ///< - = standard input
 int kv_remove(const common&, const std::string& key, const kv_change&);
-int kv_list(const common&, const std::string& prefix, bool values, const stale_options&);
+int kv_remove_all(const common&, const std::string& prefix, const kv_change&);
+int kv_touch(const common&, const std::string& key, const kv_change&);
+int kv_add(const common&, const std::string& key, std::int64_t amount, const kv_change&);
+int kv_take_step(const common&, const kv_step_options&, const kv_change&);
+int kv_list(const common&, const std::string& prefix, bool values, const wire::page&, const stale_options&);
 /// `exact`: that key alone, not all that begin like it.
 int kv_watch(const common&, const std::string& key, bool exact, std::optional<std::uint64_t> after);
 
 // ---- talk.cpp
 int cache_list(const common&);
-int cache_invalidate(const common&, const std::string& name, const std::optional<std::string>& key);
+int cache_invalidate(const common&, const std::string& name, const std::optional<std::string>& key,
+                     const std::string& mark);
 int send_message(const common&, const std::string& channel, const std::string& body);
 int listen_to(const common&, const std::string& channel);
 

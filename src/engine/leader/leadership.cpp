@@ -165,10 +165,8 @@ void leadership::reconcile_view() {
     all.push_back(s);
   }
   if (auto change = cut_.next(all, ctx_.now.steady)) propose({std::move(*change)});
-  const auto& globals = replica_->machine().globals();
-  if (globals.level < level_with::forgotten_members) return;
-  if (auto gone = electorate_.forgettable(replica_->time() - globals.leapt - replica_->untold_leaps()); !gone.empty())
-    propose(std::move(gone));
+  if (replica_->machine().globals().level < level_with::forgotten_members) return;
+  if (auto gone = electorate_.forgettable(replica_->lived()); !gone.empty()) propose(std::move(gone));
 }
 
 void leadership::reconcile_level() {

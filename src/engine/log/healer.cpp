@@ -87,7 +87,7 @@ void healer::on_chunk(node_id from, const wire::snapshot_chunk& c) {
   r.committing = true;
   deadline_ = ctx_.now.steady + chunk_patience;
   kept_ = !careless && continues(r.meta, r.chain);
-  disk_.install_commit(installed_writes(r.meta, r.chain, kept_, r.records));
+  disk_.install_commit(r.last_writes(kept_));
 }
 
 /// Whether the entries behind this state were written behind it.
@@ -121,6 +121,7 @@ std::optional<recovered_state> healer::on_state_written() {
   auto s = std::move(state_);
   s.damaged.reset();
   s.state = std::move(r.records);
+  s.values = std::move(r.values);
   s.base_chain = r.chain;
   std::erase_if(s.log.entries, [&](const raft::entry& e) { return !kept_ || e.index <= r.meta.index; });
   if (s.log.entries.empty()) s.log_chain = r.chain;

@@ -194,14 +194,21 @@ result<void> load_state(const disk::image& image, recovered_state& r) {
   for (const auto& [key, value] : image.state) {
     auto record = wire::decode_record(key, value);
     if (!record && what.empty()) what = "a state record does not decode";
-    if (record) r.state.push_back(std::move(*record));
+    if (!record) continue;
+    if (auto* v = std::get_if<machine::kv_record>(&*record))
+      r.values.push_back(std::move(*v));
+    else
+      r.state.push_back(std::move(*record));
   }
   if (!what.empty() && !r.damaged) {
     r.damaged = damage{std::move(what), r.log.commit, {}};
     if (!r.log.entries.empty()) wire::encode_log_entry(r.log.entries.front(), r.base_chain, r.damaged->chain);
   }
   if (r.damaged && !has_peers(r)) return broken(r.damaged->what);
-  if (r.damaged) r.state.clear();
+  if (r.damaged) {
+    r.state.clear();
+    r.values.clear();
+  }
   return load_cursors(image, r);
 }
 
@@ -371,7 +378,7 @@ void restore(machine::machine& m, const recovered_state& r) {
   if (r.state.empty() && r.log.applied <= log_index(1) && founded && founded->lists(r.self))
     m.bootstrap(founder_members(*founded));
   else
-    m.restore(r.state);
+    m.restore(r.state, r.values);
 }
 
 disk::batch state_writes(machine::machine& m) {
@@ -468,6 +475,7 @@ void forget_cluster(prepared& p) {
   r.log = {};
   r.log_chain = r.base_chain = {};
   r.state.clear();
+  r.values.clear();
   p.first_write = {disk::erase_range(disk::space::log, {}, {}), disk::erase_range(disk::space::state, {}, {}),
                    disk::put(disk::space::meta, to_bytes("acceptor"), wire::encode(r.acceptor))};
   for (const auto* key : {"hard_state", "log_base", "applied"})

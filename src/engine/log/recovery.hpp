@@ -87,6 +87,7 @@ struct recovered_state {
   hash128_value log_chain;               ///< running hash at the end of the log
   hash128_value base_chain;              ///< running hash at log.snapshot.index
   std::vector<machine::record> state;
+  std::vector<machine::kv_record> values;  ///< which are not in `state`
   std::map<std::string, cursor, std::less<>> cursors;
   /// Then this is no state to start from before it is healed (healer.hpp): `state` is empty, and the entries are those
   /// that are whole up to the end of the log, without a gap.

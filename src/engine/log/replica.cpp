@@ -48,6 +48,7 @@ void replica::on_message(const raft::message& m) {
   if (const auto* a = std::get_if<raft::append_request>(&m.body); a && ctx_.opt->bug != planted_bug::short_memory)
     for (const auto& x : a->held) promises_.note(x);
   save_promises();
+  if (std::holds_alternative<raft::read_request>(m.body)) return take_read(m);
   core_.step(m, ctx_.now.steady);
 }
 
@@ -132,6 +133,11 @@ result<log_index> replica::propose(std::vector<machine::command> commands) {
   return append(std::move(commands), time->stamp);
 }
 
+wall_time replica::lived() const {
+  const auto r = time_.read(core_.voters_time(), ctx_.now);
+  return r.now - machine_.globals().leapt - r.untold;
+}
+
 /// For what is appended next, behind a correction if one is due.
 result<log_time::reading> replica::correct_time() {
   auto r = time_.read(core_.voters_time(), ctx_.now);
@@ -167,6 +173,7 @@ result<log_index> replica::append(std::vector<machine::command> commands, wall_t
   const auto* raises = std::get_if<machine::raise_level>(&all[0].body);
   const auto kind = raises != nullptr ? raft::entry_kind::upgrade : raft::entry_kind::command;
   if (auto r = core_.propose(std::move(payloads), ctx_.now.steady, kind); !r) return r;
+  note_ends(all, stamp);
   time_.on_proposed(core_.last_index(), stamp, ctx_.now, raises != nullptr ? raises->level : first_level);
   return core_.last_index();
 }
@@ -180,16 +187,20 @@ machine::outlook replica::hears_nobody() {
 }
 
 bool replica::settle() {
+  release_reads();
   auto r = core_.take();
   if (r.empty()) return false;
   role_changed_ |= r.role_changed;
   if (r.role_changed) {
     look_ = hears_nobody();  // until it is told
     const bool leads = core_.current_role() == raft::role::leader;
-    if (!leads)
+    if (!leads) {
       time_.on_follow();
-    else if (!leads_)
+      ending_ = {};
+      coming_ends_.clear();
+    } else if (!leads_) {
       begin_to_lead();
+    }
     leads_ = leads;
   }
   if (leads_)
@@ -254,8 +265,12 @@ void replica::apply(std::vector<raft::entry> entries) {
     time_.on_applied(e.index, machine_.globals(), ctx_.now);
   }
   core_.on_applied(last);
+  while (!coming_ends_.empty() && coming_ends_.front().index <= last) coming_ends_.pop_front();
   if (unsaved_ == 0) save_by_ = ctx_.now.steady + save_period;
-  for (const auto& e : entries) unsaved_ += e.payload.size() + save_cost;
+  for (const auto& e : entries) {
+    unsaved_ += e.payload.size() + save_cost;
+    applied_bytes_ += e.payload.size();
+  }
   // Who syncs lazily would sync for each of these.
   const auto& conf = core_.conf();
   const auto bytes = conf.contains(ctx_.self) ? save_bytes : ctx_.opt->raft.lazy_sync_bytes;
@@ -303,6 +318,7 @@ void replica::save_state() {
   if (!moved) return;
   unsaved_ = 0;
   auto b = state_writes(machine_);
+  for (auto& [to, t] : transfers_) t.sender.note(b);
   b.push_back(disk::put(disk::space::meta, log_meta_key("applied"), big_endian(saved_->value)));
   disk_.write_derived(std::move(b));
 }

@@ -6,14 +6,17 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "engine/context.hpp"
 #include "engine/links.hpp"
 #include "engine/log/disk_queue.hpp"
+#include "engine/log/held_reads.hpp"
 #include "engine/log/log_time.hpp"
 #include "engine/log/promises.hpp"
 #include "engine/log/reception.hpp"
+#include "engine/log/state_sender.hpp"
 #include "machine/machine.hpp"
 #include "raft/core.hpp"
 #include "wire/peer.hpp"
@@ -40,8 +43,9 @@ class replica {
   /// `expected`: from a node that was asked for it; the leader's are always taken.
   void on_chunk(node_id from, const wire::snapshot_chunk&, bool expected);
   void on_chunk_ack(node_id from, const wire::snapshot_ack&);
-  void on_read(const read_done&);  ///< for the read_ids it gave out
-  bool owns(read_id id) const { return reads_.contains(id); }
+  bool on_read(const read_done&);  ///< false: it gave out no such read_id, or waits for it no more
+  /// As raft::core::read_index; the answer comes by take_reads().
+  void read_index(std::uint64_t id);
   void on_written(const raft_persist&);
   void on_chunk_saved(const chunk_saved&);
   void on_state_written();
@@ -58,6 +62,8 @@ class replica {
   /// Leader only: what duties go by.
   wall_time time() const { return time_.read(core_.voters_time(), ctx_.now).now; }
   std::chrono::milliseconds untold_leaps() const { return time_.read(core_.voters_time(), ctx_.now).untold; }
+  /// What machine::turn::lived would be now, as far as this node can tell.
+  wall_time lived() const;
   /// Leader only, now and then: a log whose time is wrong gets the right one though nothing else is to be said.
   void keep_time() { std::ignore = correct_time(); }
 
@@ -95,20 +101,19 @@ class replica {
   void save_state();
   /// A view of the disk that holds exactly the applied state.
   void freeze(std::uint64_t view);
-  /// Asks the disk for a chunk of such a view, from this key on; the answer comes under this number.
-  read_id read_state(bytes from, std::uint64_t view);
 
  private:
   struct transfer {  // to another node
+    state_sender sender;
     std::uint64_t id = 0, number = 0;
-    bool as_leader = false;  // to a follower, for Raft
-    raft::snapshot_meta meta;
-    hash128_value chain;
-    bytes begin, after;  ///< keys: of the chunk under way, and of the one behind it
-    bool reading = false, last = false;
-    bool paused = false;  ///< the next chunk is read when the rate allows it
-    bool cut = false;     ///< no stream: the chunk goes again when there is one
-    instant progress;
+    bool as_leader = false;      // to a follower, for Raft
+    raft::snapshot_meta meta{};  ///< of the pass under way
+    hash128_value chain{};
+    std::uint64_t applied_bytes = 0;       ///< as the replica had them then
+    bool ends_pass = false, last = false;  ///< the chunk under way
+    bool paused = false;                   ///< the next chunk is read when the rate allows it
+    bool cut = false;                      ///< no stream: the chunk goes again when there is one
+    instant progress{};
   };
   void perform(raft::persist_request, std::vector<raft::message> then_send);
   void send(const raft::message&);
@@ -123,11 +128,18 @@ class replica {
   log_index wanted_from() const;
   void compact_if_long();
   bool start_transfer(node_id, bool as_leader);
-  void read_chunk(node_id, transfer&);
+  void mark_pass(transfer&);
+  bool needs_pass(const transfer&) const;
+  void send_chunk(node_id, transfer&, state_sender::chunk);
   void end_transfer(node_id, bool ok);
   void check_transfers();
   void cut_transfer(node_id);
   void go_on(node_id, transfer&);
+  // value_ends.cpp
+  void take_read(held_reads::read);
+  void pass_read(const held_reads::read&);
+  void release_reads();
+  void note_ends(std::span<const machine::command>, wall_time stamp);
 
   context& ctx_;
   links& links_;
@@ -153,13 +165,20 @@ class replica {
   };
   std::deque<delivery> delivered_;       ///< states that were given to others lately
   instant next_chunk_ = instant::min();  ///< when the rate allows it
-  std::map<read_id, node_id> reads_;
-  std::optional<reception> receiving_;  ///< from a leader, or a parent
-  bool receiving_continues_ = false;    ///< the log behind it stays
+  std::uint64_t applied_bytes_ = 0;      ///< of all entries since the start
+  std::optional<reception> receiving_;   ///< from a leader, or a parent
+  bool receiving_continues_ = false;     ///< the log behind it stays
   std::vector<applied_command> applied_;
   std::vector<raft::read_state> read_states_;
-  std::optional<log_index> saved_;  ///< index of the state that the disk was told; none: the disk may have less
-  std::size_t unsaved_ = 0;         ///< about so many bytes were applied since
+  held_reads held_;
+  struct timed_entry {
+    log_index index;
+    wall_time lived;
+  };
+  timed_entry ending_;                   ///< the last command that this leader has appended for held reads
+  std::deque<timed_entry> coming_ends_;  ///< in entries that it has not applied; the first is the earliest
+  std::optional<log_index> saved_;       ///< index of the state that the disk was told; none: the disk may have less
+  std::size_t unsaved_ = 0;              ///< about so many bytes were applied since
   instant save_by_ = never;
   std::string beyond_;
   bool used_;

@@ -21,32 +21,28 @@ bool replica::offer_state(node_id to) { return transfers_.contains(to) || start_
 
 bool replica::start_transfer(node_id to, bool as_leader) {
   if (transfers_.size() >= max_transfers || core_.applied() == log_index(0) || installing()) return false;
-  transfer t;
-  t.as_leader = as_leader;
-  t.id = ctx_.random.next() | 1;
-  // The view holds every write handed out so far, hence exactly the applied state.
+  const auto id = ctx_.random.next() | 1;
+  freeze(id);
+  transfer t{{id, machine_.globals().level >= level_with::state_passes}, id, 0, as_leader};
+  mark_pass(t);
+  t.progress = ctx_.now.steady;
+  ctx_.stats.add(as_leader ? "snapshot.sent_started" : "snapshot.relayed");
+  go_on(to, transfers_.emplace(to, std::move(t)).first->second);
+  return true;
+}
+
+// A view holds every write handed out so far, hence exactly the applied state.
+void replica::mark_pass(transfer& t) {
   t.meta.index = core_.applied();
   t.meta.term = core_.term_at(t.meta.index).value_or(core_.current_term());
   t.meta.conf = applied_conf_;
   t.chain = *chain_at(t.meta.index);
-  t.progress = ctx_.now.steady;
-  freeze(t.id);
-  ctx_.stats.add(as_leader ? "snapshot.sent_started" : "snapshot.relayed");
-  go_on(to, transfers_[to] = std::move(t));
-  return true;
+  t.applied_bytes = applied_bytes_;
 }
 
-read_id replica::read_state(bytes from, std::uint64_t view) {
-  const auto id = ctx_.fresh_read();
-  ctx_.emit(read{.id = id,
-                 .in = disk::space::state,
-                 .from = std::move(from),
-                 .to = {},
-                 .max_items = 10'000,
-                 .max_bytes = ctx_.opt->snapshot_chunk_bytes,
-                 .reverse = false,
-                 .view = view});
-  return id;
+// The log may not reach back to this pass any more by the time that the other node has installed it.
+bool replica::needs_pass(const transfer& t) const {
+  return core_.first_index() > t.meta.index.next() || applied_bytes_ - t.applied_bytes > ctx_.opt->compact_after_bytes;
 }
 
 void replica::freeze(std::uint64_t view) {
@@ -54,64 +50,68 @@ void replica::freeze(std::uint64_t view) {
   ctx_.emit(open_view{view});
 }
 
-/// With the chunk that begins at t.begin, as soon as the rate allows it; up to a burst, so that it does not depend on
-/// timers.
+/// With the present chunk, as soon as the rate allows it; up to a burst, so that it does not depend on timers.
 void replica::go_on(node_id to, transfer& t) {
   t.paused = ctx_.now.steady + burst < next_chunk_;
-  if (!t.paused) read_chunk(to, t);
+  if (t.paused) return;
+  if (auto chunk = t.sender.read_chunk(ctx_)) send_chunk(to, t, std::move(*chunk));
 }
 
-void replica::read_chunk(node_id to, transfer& t) {
-  reads_[read_state(t.begin, t.id)] = to;
-  t.reading = true;
+bool replica::on_read(const read_done& r) {
+  const auto it = std::ranges::find_if(transfers_, [&](const auto& t) { return t.second.sender.owns(r.id); });
+  if (it == transfers_.end()) return false;
+  if (auto chunk = it->second.sender.on_read(r)) send_chunk(it->first, it->second, std::move(*chunk));
+  return true;
 }
 
-void replica::on_read(const read_done& r) {
-  const auto it = reads_.find(r.id);
-  if (it == reads_.end()) return;
-  const auto to = it->second;
-  reads_.erase(it);
-  const auto t = transfers_.find(to);
-  if (t == transfers_.end() || !t->second.reading) return;
-  auto& x = t->second;
-  x.reading = false;
-  x.last = !r.more;
-  if (!r.items.empty()) {
-    x.after = r.items.back().first;
-    x.after.push_back(std::byte{0});
-  }
+void replica::send_chunk(node_id to, transfer& t, state_sender::chunk chunk) {
+  // One that goes again after a cut says what it said before.
+  if (chunk.ends_pass && !std::exchange(t.ends_pass, true)) t.last = !t.sender.can_pass_again() || !needs_pass(t);
+  if (ctx_.opt->bug == planted_bug::forgotten_erase) chunk.erased.clear();
   std::size_t size = 0;
-  for (const auto& [key, value] : r.items) size += key.size() + value.size();
+  for (const auto& [key, value] : chunk.items) size += key.size() + value.size();
   const auto takes = duration(std::chrono::seconds(1)) * size / std::max<std::size_t>(ctx_.opt->snapshot_rate, 1);
   next_chunk_ = std::max(next_chunk_, ctx_.now.steady) + takes;
-  wire::snapshot_chunk c{x.id,    x.number, x.as_leader ? core_.current_term() : term_number(), x.meta, x.chain,
-                         r.items, x.last};
+  wire::snapshot_chunk c{t.id,
+                         t.number,
+                         t.as_leader ? core_.current_term() : term_number(),
+                         t.meta,
+                         t.chain,
+                         std::move(chunk.items),
+                         t.last,
+                         std::move(chunk.erased)};
   if (!links_.send(to, std::move(c))) cut_transfer(to);
 }
 
 void replica::on_chunk_ack(node_id from, const wire::snapshot_ack& a) {
-  const auto t = transfers_.find(from);
-  if (t == transfers_.end() || t->second.id != a.transfer || t->second.number != a.number || t->second.reading ||
-      t->second.paused)
-    return;
+  const auto it = transfers_.find(from);
+  if (it == transfers_.end()) return;
+  auto& t = it->second;
+  if (t.id != a.transfer || t.number != a.number || t.sender.is_reading() || t.paused) return;
   if (!a.ok) return end_transfer(from, false);
-  t->second.progress = ctx_.now.steady;
-  if (t->second.last) {
-    if (a.installed) end_transfer(from, true);
-    return;
+  t.progress = ctx_.now.steady;
+  if (a.installed) return end_transfer(from, true);
+  if (t.last) return;
+  ++t.number;
+  t.sender.advance();
+  if (std::exchange(t.ends_pass, false)) {
+    save_state();
+    if (!t.sender.can_pass_again()) return end_transfer(from, false);
+    ctx_.emit(close_view{t.sender.view()});
+    t.sender.pass_again(ctx_.random.next() | 1);
+    freeze(t.sender.view());
+    mark_pass(t);
+    ctx_.stats.add("snapshot.passes");
   }
-  ++t->second.number;
-  t->second.begin = t->second.after;
-  go_on(from, t->second);
+  go_on(from, t);
 }
 
 void replica::end_transfer(node_id to, bool ok) {
   const auto t = transfers_.find(to);
   if (t == transfers_.end()) return;
-  ctx_.emit(close_view{t->second.id});
+  ctx_.emit(close_view{t->second.sender.view()});
   if (ok) delivered_.push_back({t->second.meta.index, ctx_.now.steady});
   if (delivered_.size() > max_transfers) delivered_.pop_front();
-  std::erase_if(reads_, [&](const auto& r) { return r.second == to; });
   transfers_.erase(t);
   core_.on_snapshot_sent(to, ok, ctx_.now.steady);
 }
@@ -121,8 +121,8 @@ void replica::cut_transfer(node_id to) {
   if (t == transfers_.end()) return;
   if (t->second.number == 0) return end_transfer(to, false);  // nothing to be kept for
   t->second.cut = true;
-  t->second.reading = t->second.paused = false;
-  std::erase_if(reads_, [&](const auto& r) { return r.second == to; });
+  t->second.paused = false;
+  t->second.sender.stop_reading();
 }
 
 void replica::check_transfers() {
@@ -151,8 +151,13 @@ void replica::on_chunk(node_id from, const wire::snapshot_chunk& c, bool expecte
   if (installing() || (c.term ? c.term < core_.current_term() : !expected)) return answer(false);
   // The sender leads: let the core see it (term, contact) before anything is taken from it.
   if (c.term) core_.step(raft::message{from, ctx_.self, c.term, raft::snapshot_request{c.meta}}, ctx_.now.steady);
-  if (c.meta.index <= core_.commit())
-    return answer(true, true);  // nothing new; the core's own answer reconnects the log
+  if (c.meta.index <= core_.commit()) {  // nothing new; the core's own answer reconnects the log
+    if (receiving_ && receiving_->id == c.transfer) {
+      receiving_.reset();
+      ctx_.emit(install_begin{});
+    }
+    return answer(true, true);
+  }
   // Another state needs as much room as the present one. What came of it gives its room back, and it is offered again.
   if (ctx_.low_disk) {
     if (std::exchange(receiving_, std::nullopt)) ctx_.emit(install_begin{});
@@ -179,7 +184,7 @@ void replica::on_chunk(node_id from, const wire::snapshot_chunk& c, bool expecte
   auto& r = *receiving_;
   r.committing = true;
   receiving_continues_ = core_.term_at(r.meta.index) == r.meta.term;
-  disk_.install_commit(installed_writes(r.meta, r.chain, receiving_continues_, r.records));
+  disk_.install_commit(r.last_writes(receiving_continues_));
   core_.on_snapshot_taken();
 }
 
@@ -200,7 +205,7 @@ void replica::on_state_written() {
     chains_.assign(1, r.chain);
     chain_base_ = r.meta.index;
   }
-  machine_.restore(r.records);
+  machine_.restore(r.records, r.values);
   time_.on_applied(r.meta.index, machine_.globals(), ctx_.now);
   saved_ = r.meta.index;
   applied_conf_ = r.meta.conf;

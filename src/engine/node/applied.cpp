@@ -78,7 +78,8 @@ void node::on_happening(const machine::happening& h) {
                  [&](const machine::journal_grew& x) { grown[x.journal] = x.last; },
                  [&](const machine::kv_changed& x) {
                    revised = x.revision;
-                   kv.on_changed(x);
+                   kv_reads.on_changed(x);
+                   kv_watches.on_changed(x);
                  },
                  [&](const machine::entry_taken& x) { queues.on_taken(x); },
                  [&](const machine::member_changed& x) {

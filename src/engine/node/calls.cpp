@@ -12,6 +12,17 @@
 
 namespace coterie::engine {
 
+namespace {
+/// A value that is too long for a cluster with earlier versions is refused as these do it.
+result<void> fits_level(const machine::change_kv& c, const std::optional<replica>& r) {
+  if (!c.value || c.value->size() <= machine::memory_value_bytes || !r ||
+      r->machine().globals().level != level_with::kv)
+    return {};
+  return fail(errc::limit, fmt::format("the value has {} bytes, at most {} are allowed until all members are upgraded",
+                                       c.value->size(), machine::memory_value_bytes));
+}
+}  // namespace
+
 std::string node::no_state() const {
   return healer ? healer->situation() : "this node has no state yet: see coterie status";
 }
@@ -83,7 +94,7 @@ void node::on_call(const call& c) {
                  [&](const wire::passivate_node& x) { activity.passivate(id, x); },
                  [&](const wire::change_keys& x) { key_changes.begin(id, x, deadline); },
                  [&](const wire::read_snapshot& x) {
-                   if (x.view != 0) return snapshots.next(id, x, *replica);
+                   if (x.view != 0) return snapshots.next(id, x);
                    if (x.stale) return snapshots.begin(id, *replica);
                    reads.wait(id, x, deadline);
                  },
@@ -118,6 +129,7 @@ void node::on_call(const call& c) {
                    if (local_jobs.has(x.id)) return local_jobs.order(id, x.id, x.what);
                    intake.add(id, machine::order_job{x.id, x.what}, timeout);
                  },
+                 [&](const wire::get_successes&) { job_lists.successes(id, replica); },
                  [&](const wire::add_runner& x) { jobs.add_runner(id, x); },
                  [&](const wire::set_places& x) { jobs.set_places(id, x); },
                  [&](const wire::finish_job& x) { jobs.finish(id, x); },
@@ -140,9 +152,7 @@ void node::on_call(const call& c) {
                  // Journals
                  [&](const wire::append_journal& x) {
                    if (!x.guard) return submit(machine::journal_append{x.journal, x.key, x.items});
-                   with_lock(id, *x.guard, timeout, [this, id, x](duration left) {
-                     submissions.submit(id, machine::journal_append{x.journal, x.key, x.items, x.guard}, left);
-                   });
+                   submit_guarded(id, machine::journal_append{x.journal, x.key, x.items, x.guard}, x.guard, timeout);
                  },
                  [&](const wire::keep_journal& x) {
                    submit(machine::journal_retention{x.journal, x.keep});
@@ -177,9 +187,14 @@ void node::on_call(const call& c) {
                  [&](const wire::wait_visible& x) { reads.wait(id, x, deadline); },
                  // The kv store
                  [&](const wire::set_kv& x) {
-                   auto change = [this, id, x](duration left) { submissions.submit(id, x.change, left); };
-                   if (x.change.guard) return with_lock(id, *x.change.guard, timeout, std::move(change));
-                   from_level(level_with::kv, id, timeout, std::move(change));
+                   if (const auto ok = fits_level(x.change, replica); !ok) return ctx.reply(id, ok.error());
+                   submit_guarded(id, x.change, x.change.guard, timeout);
+                 },
+                 [&](const wire::step_kv& x) { submit_guarded(id, x.step, x.step.guard, timeout); },
+                 [&](const wire::page_kv& x) { x.view == 0 ? read_from(level_with::kv, x) : kv_reads.page(id, x); },
+                 [&](const wire::close_pages& x) {
+                   kv_reads.close(x.view);
+                   ctx.reply(id, wire::done{});
                  },
                  [&](const wire::get_kv& x) {
                    if (x.stale) return read_own(id, x, deadline);
@@ -222,11 +237,21 @@ void node::from_level(feature_level needed, call_id id, duration timeout, std::f
       id, timeout, [this, needed](bool& for_good) { return levels.has(needed, for_good); }, std::move(go));
 }
 
+void node::submit_guarded(call_id id, machine::command_body body, const std::optional<machine::lock_guard>& guard,
+                          duration timeout) {
+  const auto needed = machine::level_of(body);
+  auto submit = [this, id, body = std::move(body)](duration left) mutable {
+    submissions.submit(id, std::move(body), left);
+  };
+  if (!guard) return from_level(needed, id, timeout, std::move(submit));
+  with_lock(id, *guard, timeout, std::move(submit), needed);
+}
+
 // The lock may have been got by a node that is ahead of this one.
 void node::with_lock(call_id id, const machine::lock_guard& guard, duration timeout,
-                     std::function<void(duration left)> go) {
-  const auto ready = [this, guard](bool& for_good) -> result<void> {
-    if (auto ok = levels.has(level_with::lock_guards, for_good); !ok) return ok;
+                     std::function<void(duration left)> go, feature_level needed) {
+  const auto ready = [this, guard, needed](bool& for_good) -> result<void> {
+    if (auto ok = levels.has(needed, for_good); !ok) return ok;
     if (guards.knows(guard)) return {};
     return fail(errc::lock_lost,
                 fmt::format("nobody has had the lock '{}' by fence {}: nothing was done", guard.lock, guard.fence));
@@ -275,8 +300,9 @@ void node::serve(call_id id, const linearizable_read& what, const std::optional<
                    if (const auto no = m.why_not(*x.guard)) return ctx.refuse(id, no->code, no->text);
                    bus.invalidate(id, x, deadline);
                  },
-                 [&](const wire::get_kv& x) { kv.list(id, x, as_of, m); },
-                 [&](const wire::watch_kv& x) { kv.watch(id, x, m); },
+                 [&](const wire::get_kv& x) { kv_reads.get(id, x, as_of); },
+                 [&](const wire::page_kv& x) { kv_reads.page(id, x); },
+                 [&](const wire::watch_kv& x) { kv_watches.watch(id, x, m); },
                  [&](const wire::list_queues& x) { queue_lists.list(id, x, *replica); },
                  [&](const wire::list_aside& x) { queue_lists.begin_aside(id, x, *replica); },
                  [&](const wire::order_entry& x) { queue_orders.add(id, x, deadline); },

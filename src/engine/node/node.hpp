@@ -61,7 +61,10 @@ struct node : parts {
   /// `go` gets the time that is left once the cluster has that level.
   void from_level(feature_level, call_id, duration timeout, std::function<void(duration left)> go);
   /// The same for an effect that a lock guards.
-  void with_lock(call_id, const machine::lock_guard&, duration timeout, std::function<void(duration left)> go);
+  void with_lock(call_id, const machine::lock_guard&, duration timeout, std::function<void(duration left)> go,
+                 feature_level = level_with::lock_guards);
+  /// A command, once the cluster has its level, and its lock is known here.
+  void submit_guarded(call_id, machine::command_body, const std::optional<machine::lock_guard>&, duration timeout);
   void discard(call_id, cluster_id record);
   result<void> set_tags(const wire::set_tags&);
   void remove(call_id, const std::string& node, duration timeout);

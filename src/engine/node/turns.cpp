@@ -73,9 +73,9 @@ void node::on_disk_failed(const disk_failed& f) {
 
 void node::on_read(const read_done& r) {
   if (!replica) return;
-  if (replica->owns(r.id)) return replica->on_read(r);
+  if (replica->on_read(r)) return;
   if (queues.on_read(r) || queue_loader.on_read(r) || queue_lists.on_read(r) || queue_orders.on_read(r)) return;
-  if (snapshots.on_read(r)) return;
+  if (kv_reads.on_read(r) || snapshots.on_read(r)) return;
   if (journals.read_by(r.id)) return journals.on_read(r, *replica);
   job_lists.on_read(r);
 }
@@ -178,7 +178,7 @@ void node::settle() {
   run_timers();
   for (int i = 0; i < max_rounds && !ctx.over; ++i)
     if (!settle_once()) break;
-  kv.tell();
+  kv_watches.tell();
   bus.tell_listeners();
   report.watch_phase();
   activity.on_told();

@@ -2,6 +2,7 @@
 // without a rule does not compile.
 #pragma once
 
+#include <algorithm>
 #include <concepts>
 
 #include "machine/types.hpp"
@@ -58,6 +59,7 @@ constexpr admission admission_of(const wire::order_job&) { return in_the_log; }
 constexpr admission admission_of(const wire::job_output&) { return {.needs_log = true, .only_looks = true}; }
 constexpr admission admission_of(const wire::list_jobs&) { return {.needs_log = true, .only_looks = true}; }
 constexpr admission admission_of(const wire::job_history&) { return {.needs_log = true, .only_looks = true}; }
+constexpr admission admission_of(const wire::get_successes&) { return only_looks; }
 constexpr admission admission_of(const wire::add_runner&) { return on_any_node; }
 constexpr admission admission_of(const wire::set_places&) { return on_any_node; }
 constexpr admission admission_of(const wire::finish_job&) { return {.needs_log = true, .while_stopping = true}; }
@@ -90,6 +92,11 @@ constexpr admission admission_of(const wire::remove_consumer&) { return in_the_l
 constexpr admission admission_of(const wire::set_kv& s) {
   return {.needs_log = true, .while_stopping = !s.change.value};
 }
+constexpr admission admission_of(const wire::step_kv&) { return in_the_log; }
+constexpr admission admission_of(const wire::page_kv& p) {
+  return {.needs_log = true, .needs_formed = p.view != 0, .only_looks = true};
+}
+constexpr admission admission_of(const wire::close_pages&) { return only_looks; }
 constexpr admission admission_of(const wire::get_kv&) { return {.needs_log = true, .only_looks = true}; }
 constexpr admission admission_of(const wire::watch_kv&) { return {.needs_log = true, .only_looks = true}; }
 
@@ -134,12 +141,17 @@ template <
            machine::finish_run, machine::journal_trim, machine::journal_retention, machine::journal_message_limit,
            machine::raise_level, machine::set_time, machine::correct_jobs, machine::retime_jobs, machine::order_job,
            machine::set_places, machine::forget_jobs, machine::queue_set, machine::queue_drop, machine::queue_work,
-           machine::queue_end, machine::queue_load, machine::queue_order, machine::queue_forget_keys>
+           machine::queue_end, machine::queue_load, machine::queue_order, machine::queue_forget_keys, machine::end_kv>
         Command>
 constexpr bool grows_data(const Command&) {
   return false;
 }
 constexpr bool grows_data(const machine::change_kv& c) { return c.value.has_value(); }
+inline bool grows_data(const machine::step_kv& s) {
+  return std::ranges::any_of(s.ops, [](const machine::kv_op& op) {
+    return op.what == machine::kv_action::put || op.what == machine::kv_action::add;
+  });
+}
 inline bool grows_data(const machine::command_body& b) {
   return std::visit([](const auto& x) { return grows_data(x); }, b);
 }

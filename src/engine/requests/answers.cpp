@@ -23,6 +23,7 @@ expectation expected_of(const machine::command_body& body) {
   if (const auto* job = std::get_if<machine::schedule_job>(&body)) return expects_job{job->id};
   if (std::holds_alternative<machine::order_job>(body)) return expects_count{};
   if (std::holds_alternative<machine::change_kv>(body)) return expects_revision{};
+  if (std::holds_alternative<machine::step_kv>(body)) return expects_step{};
   // What was appended with a key before may have been of another length.
   if (const auto* append = std::get_if<machine::journal_append>(&body))
     return append->key.empty() ? expects_ids{0, append->items.size()} : expects_ids{};
@@ -45,6 +46,11 @@ wire::response response_to(const expectation& e, const machine::answer& a, const
                         [&](const expects_count&) -> wire::response { return wire::job_ordered{a.value}; },
                         [&](const expects_revision&) -> wire::response {
                           return wire::kv_set{a.value, a.value2 != 0};
+                        },
+                        [&](const expects_step&) -> wire::response {
+                          return wire::kv_stepped{a.value2 != 0, a.value,
+                                                  a.ids.empty() ? 0 : static_cast<std::int64_t>(a.ids.front()),
+                                                  a.value2 == 2};
                         },
                         [&](const expects_change&) -> wire::response { return wire::queue_changed{a.value != 0}; },
                         [&](const expects_job& x) { return job_added(x.id, a, m, zones); },

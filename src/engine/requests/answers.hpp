@@ -21,8 +21,9 @@ struct expects_job {
 struct expects_count {};
 struct expects_revision {};
 struct expects_change {};
+struct expects_step {};
 using expectation =
-    std::variant<expects_done, expects_ids, expects_job, expects_count, expects_revision, expects_change>;
+    std::variant<expects_done, expects_ids, expects_job, expects_count, expects_revision, expects_change, expects_step>;
 
 expectation expected_of(const machine::command_body&);
 /// Makes the response for an answer that is ok. `m`: the state as of the entry that the command became, or later.

@@ -28,7 +28,7 @@ bool reads::ask() {
   if (relay_.parent())
     up_.read(ctx_.self, id);
   else
-    replica_->core().read_index(id, now);
+    replica_->read_index(id);
   return true;
 }
 

@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
+#include "engine/services/rows.hpp"
 #include "machine/check.hpp"
 #include "machine/machine.hpp"
-#include "wire/codec.hpp"
 
 namespace coterie::engine {
 
@@ -213,9 +213,8 @@ const std::string* journal_calls::read_by(read_id id) const {
 }
 
 bool journal_calls::take(reading& r, const disk::item& row) {
-  auto record = wire::decode_record(row.first, row.second);
-  auto* block = record ? std::get_if<machine::journal_block>(&*record) : nullptr;
-  if (block == nullptr) return false;
+  auto block = record_in<machine::journal_block>(row);
+  if (!block) return false;
   for (auto& e : block->entries)
     if (e.id >= r.from && r.found.size() < r.max) r.found.push_back(std::move(e));
   r.bytes += row.second.size();

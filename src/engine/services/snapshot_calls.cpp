@@ -28,18 +28,18 @@ void snapshot_calls::begin(call_id id, replica& rep) {
   rep.freeze(head.view);
   const auto view = head.view;
   views_[view] = {std::move(head), {}};
-  read_page(id, view, {}, rep);
+  read_page(id, view, {});
 }
 
-void snapshot_calls::next(call_id id, const wire::read_snapshot& r, replica& rep) {
+void snapshot_calls::next(call_id id, const wire::read_snapshot& r) {
   if (!views_.contains(r.view))
     return ctx_.refuse(id, errc::not_found, "this snapshot is not open any more: begin again");
-  read_page(id, r.view, r.from, rep);
+  read_page(id, r.view, r.from);
 }
 
-void snapshot_calls::read_page(call_id id, std::uint64_t view, bytes from, replica& rep) {
+void snapshot_calls::read_page(call_id id, std::uint64_t view, bytes from) {
   views_[view].until = ctx_.now.steady + view_patience;
-  reads_[rep.read_state(std::move(from), view)] = {id, view};
+  reads_[read_state(ctx_, std::move(from), view)] = {id, view};
 }
 
 bool snapshot_calls::on_read(const read_done& r) {

@@ -16,7 +16,7 @@ class snapshot_calls {
   /// Freezes the state as it is applied now, and answers with the first page. errc::limit when too many are open.
   void begin(call_id, replica&);
   /// The page after `from` of a view that begin() answered with; errc::not_found when that is closed.
-  void next(call_id, const wire::read_snapshot&, replica&);
+  void next(call_id, const wire::read_snapshot&);
   bool on_read(const read_done&);
   /// Closes views that nobody reads on.
   void chore();
@@ -30,7 +30,7 @@ class snapshot_calls {
     call_id call;
     std::uint64_t view = 0;
   };
-  void read_page(call_id, std::uint64_t view, bytes from, replica&);
+  void read_page(call_id, std::uint64_t view, bytes from);
 
   context& ctx_;
   std::map<std::uint64_t, open> views_;

@@ -39,7 +39,7 @@ void relay_up::ask(replica& r, node_id to, std::vector<read_of> reads) {
   // The core gives an answer by itself, within one. Whoever waits for a read asks anew after a second.
   const auto patience = (to ? 1 : 2) * r.core().longest_election_timeout();
   questions_.push_back({id, to, now + patience, std::move(reads)});
-  if (!to) return r.core().read_index(id, now);
+  if (!to) return r.read_index(id);
   ctx_.stats.add("relay.reads_passed");
   // In the leader's term: an own one may be larger (raft/read.cpp).
   const auto term = std::max(r.core().leader_term(), term_number(1));

@@ -108,7 +108,9 @@ http::reply http_pages::page(std::string_view path) {
   const auto services = ask_loop<wire::services_info>(wire::get_services{});
   if (!services) return {503, "the node does not answer\n"};
   if (path == "/cluster") return json(http::cluster(*s, *all, *services));
-  return {200, http::metrics(*s, *all, services->queues), http::metrics_type};
+  const auto successes = ask_loop<wire::job_successes>(wire::get_successes{});
+  if (!successes) return {503, "the node does not answer\n"};
+  return {200, http::metrics(*s, *all, services->queues, successes->jobs), http::metrics_type};
 }
 
 }  // namespace coterie::runtime

@@ -19,6 +19,7 @@ using import "record.capnp".JobRecord;
 using import "record.capnp".JobRun;
 using import "record.capnp".JournalEntry;
 using Queues = import "queue.capnp";
+using Kv = import "kv.capnp";
 
 struct Request {
   call @0 :UInt64;  # chosen by the client, unique on its connection while answers may come
@@ -132,6 +133,7 @@ struct Request {
       wait @43 :Bool;
       except @44 :UInt64;  # the registerCache call that need not be told; 0 = none
       copy @91 :CacheCopy;
+      mark @151 :Text;  # without a key: only entries with this mark
       guard :group {  # as of appendJournal
         lock @97 :Text;
         fence @98 :UInt64;
@@ -273,6 +275,10 @@ struct Request {
     listQueues @144 :Text;  # empty = all
     listAside @145 :Queues.ListAside;
     orderEntry @146 :Queues.QueueOrder;  # without seen and card
+    stepValues @147 :Kv.KvStep;
+    pageValues @148 :Kv.KvPage;
+    closePages @149 :UInt64;  # the view
+    getSuccesses @150 :Void;
   }
 }
 
@@ -398,6 +404,13 @@ struct ValueInfo {
   size @2 :UInt32;  # of the value, which is left out of a list of keys
   revision @3 :UInt64;
   node @4 :Text;  # with whose session it ends; empty = with none
+  left @5 :Int64;  # milliseconds until it ends; 0 = it has no end
+}
+
+struct JobSuccess {
+  id @0 :Text;
+  last @1 :Int64;  # 0 = it had none
+  age @2 :Int64;  # of that, or else of the job
 }
 
 struct JobInfo {
@@ -569,6 +582,7 @@ struct Response {
         lo @84 :UInt64;
       }
       copy @85 :CacheCopy;
+      mark @121 :Text;  # as of invalidateCache
     }
     cacheVerified @86 :Bool;  # registerCache with maxStaleness, when it changes; true at first
     caches @42 :List(CacheInfo);  # listCaches
@@ -626,12 +640,14 @@ struct Response {
     values :group {  # getValues; and watchValues, first and without values
       list @89 :List(ValueInfo);
       revision @90 :UInt64;  # the kv store's revision
+      view @117 :UInt64;  # of pageValues
     }
     valueChanged :group {  # watchValues, each
       key @91 :Text;
       value @92 :Data;  # null (not the same as empty) = it was removed
       revision @93 :UInt64;
-      ended @94 :Bool;  # with its session
+      ended @94 :Bool;  # with its session, or at its time
+      more @118 :Bool;  # changes of the same revision follow
     }
     consumers @98 :List(ConsumerInfo);  # listConsumers
     nodeAnswer :group {  # askNodes, one of each node; `done` follows
@@ -658,5 +674,7 @@ struct Response {
     queues @114 :List(Queues.QueueInfo);  # listQueues
     entryList @115 :Queues.EntryList;  # listAside
     queueChanged @116 :Bool;  # dropQueue, orderEntry
+    valuesStepped @119 :Kv.KvStepped;
+    jobSuccesses @120 :List(JobSuccess);  # getSuccesses
   }
 }

@@ -5,6 +5,7 @@ $Cxx.namespace("coterie::wire::schema");
 using import "common.capnp".Id;
 using import "common.capnp".Pair;
 using Queues = import "queue.capnp";
+using Kv = import "kv.capnp";
 
 enum Outcome {
   success @0;
@@ -116,6 +117,8 @@ struct JobConfig {
   retryPause @9 :Int64 = 30000;
   tags @10 :List(Pair);  # that a node needs
   keep @11 :Int64 = 604800000;
+  after @12 :Text;  # the job whose success it follows
+  onFailure @13 :Text;  # a runner
 }
 
 struct FireJob {
@@ -136,6 +139,7 @@ struct FireJob {
   offset @10 :Int16;  # minutes that local time is ahead of UTC at `next`
   byHand @11 :Bool;
   paused @12 :Bool;  # of a job that is: its times are only recorded
+  follows @13 :Bool;
 }
 
 struct OrderJob {
@@ -373,6 +377,8 @@ struct Command {
     queueLoad @94 :Queues.QueueLoad;
     queueOrder @95 :Queues.QueueOrder;
     queueForgetKeys @96 :Void;
+    stepValues @97 :Kv.KvStep;
+    endValues @98 :Void;
   }
 }
 

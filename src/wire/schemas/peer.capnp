@@ -27,6 +27,7 @@ struct Invalidation {
   key @2 :Data;
   wantAck @3 :Bool;
   copy @4 :CacheCopy;
+  mark @5 :Text;  # without a key: only entries with this mark
 }
 
 struct Keepalive {
@@ -126,6 +127,7 @@ struct Peer {
       }
       items @32 :List(Item);
       last @33 :Bool;
+      erased @102 :List(Item);  # by a further pass: from a key up to a key. From level 4 on
     }
     snapshotAck :group {  # that chunk is written
       transfer @34 :UInt64;

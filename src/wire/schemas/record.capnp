@@ -1,6 +1,6 @@
 # The values of the replicated state. The first letter of a key says which struct its value is: it stands at each one,
 # with what follows it in the key. Records under lower-case letters are also in memory. Those of queues are in
-# queue.capnp.
+# queue.capnp, long values in kv.capnp.
 @0xa71b15daa0e18918;
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("coterie::wire::schema");
@@ -140,6 +140,7 @@ struct JobRun {  # H, job, run number: one line of a job's history
   notBefore @21 :Int64;
   output @22 :UInt32;  # bytes of it that were kept
   apart @23 :Bool;  # it takes none of its node's places
+  follows @24 :Bool;  # beside byHand: it comes after the success of another job
 }
 
 struct JobOutput {  # O, job, run number: what the newest runs printed
@@ -153,6 +154,8 @@ struct ValueRecord {  # v, key of the kv store
   value @1 :Data;
   revision @2 :UInt64;
   owner @3 :UInt64;  # the session that it ends with; 0 = none
+  ends @4 :Int64;  # by the log's time without leaps; 0 = never
+  apart @5 :UInt32;  # so many bytes are in a KvText, and none in `value`
 }
 
 struct TimeRange {
@@ -188,6 +191,7 @@ struct JobRecord {  # j, id
   paused @18 :Bool;
   byHand @19 :Int64;
   recorded @20 :Int64;  # when its history got a line, the last time
+  succeeded @21 :Int64;  # 0 = never, or not known
 }
 
 struct JournalRecord {  # q, name

@@ -84,10 +84,10 @@ TEST_CASE("bad keys and values are refused with what is wrong") {
   std::error_code ec;
   kv.put("", "x", {}, ec);
   CHECK(ec == errc::bad_name);
-  kv.put("k", std::string(65'537, 'x'), {}, ec);
+  kv.put("k", std::string(1'048'577, 'x'), {}, ec);
   CHECK(ec == errc::limit);
-  CHECK_THROWS_WITH(kv.put("k", std::string(65'537, 'x')), Catch::Matchers::Contains("65537 bytes"));
-  kv.put("k", std::string(65'536, 'x'), {}, ec);
+  CHECK_THROWS_WITH(kv.put("k", std::string(1'048'577, 'x')), Catch::Matchers::Contains("1048577 bytes"));
+  kv.put("k", std::string(1'048'576, 'x'), {}, ec);
   CHECK_FALSE(ec);
 }
 
@@ -158,4 +158,49 @@ TEST_CASE("the kv store's calls wait, so they fail inside callbacks, and after t
   std::error_code ec;
   kv.put("k", "y", {}, ec);
   CHECK(ec == errc::closed);
+}
+
+TEST_CASE("a host lets values end, counts, takes steps and reads pages") {
+  one_node w;
+  auto& kv = w.n.kv();
+  told_changes told;
+  const auto watch = kv.watch_all("", {}, told.handler());
+  const auto first = kv.change(kv_step().if_revision("a", 0).put("a", "1", 1h).add("n", 5));
+  REQUIRE(first);
+  CHECK_FALSE(kv.change(kv_step().if_revision("a", 0).remove("n")));
+  CHECK(kv.add("n") == 6);
+  CHECK(kv.time_left("a") > 59min);
+  CHECK_FALSE(kv.time_left("n"));
+  CHECK(kv.touch("a", 1ms));
+  REQUIRE(eventually([&] { return !kv.get("a"); }));
+  CHECK_FALSE(kv.touch("a", 1h));
+  std::error_code ec;
+  kv.time_left("a", ec);
+  CHECK(ec == errc::not_found);
+  kv.put_for("a", "x", 0ms, {}, ec);
+  CHECK(ec == errc::bad_argument);
+  std::ignore = kv.change(kv_step().only_with({"desk", 1}).remove("n"), ec);
+  CHECK(ec == errc::lock_lost);
+  {
+    std::unique_lock lock(told.mutex);
+    REQUIRE(told.more.wait_for(lock, patience, [&] { return told.list.size() == 4; }));
+    CHECK(told.list[0].more);
+    CHECK_FALSE(told.list[1].more);
+    CHECK(told.list[3].what == kv_change::kind::ended);
+  }
+
+  for (int part = 0; part < 11; ++part) {
+    kv_step many;
+    for (int i = 0; i < 1'000; ++i) many.put("p/" + std::to_string(part * 1'000 + i), "x");
+    REQUIRE(kv.change(many));
+  }
+  for (int given_up = 0; given_up < 40; ++given_up) REQUIRE(kv.pages("p/", 10).next().size() == 10);
+  auto pages = kv.pages("p/");
+  auto count = pages.next().size();
+  std::ignore = kv.change(kv_step().remove_all("p/"), ec);
+  CHECK(ec == errc::limit);
+  CHECK(kv.remove_all("p/") == 11'000);
+  for (auto page = pages.next(); !page.empty(); page = pages.next()) count += page.size();
+  CHECK(count == 11'000);
+  CHECK(pages.revision() == kv.list().revision - 2);
 }

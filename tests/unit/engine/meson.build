@@ -15,6 +15,8 @@ sources = files(
   'job_outage_test.cpp',
   'journal_calls_test.cpp',
   'key_changes_test.cpp',
+  'key_ranges_test.cpp',
+  'kv_watches_test.cpp',
   'lead_test.cpp',
   'levels_test.cpp',
   'links_test.cpp',
@@ -33,7 +35,6 @@ sources = files(
   'session_test.cpp',
   'snapshot_test.cpp',
   'transfer_test.cpp',
-  'kv_calls_test.cpp',
   'views_test.cpp',
   'voters_test.cpp',
 )

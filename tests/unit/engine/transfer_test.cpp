@@ -440,3 +440,38 @@ TEST_CASE("a new node gets the state whose log is gone") {
   REQUIRE(w.run_until([&] { return w.met(); }));
   REQUIRE(expect<wire::entries>(w.ask(d, wire::peek_journal{"orders"})).list.size() == 61);
 }
+
+TEST_CASE("a state that takes longer than the log is kept is followed by what changed meanwhile") {
+  auto o = short_logs();
+  o.compact_after_bytes = 4'000;
+  o.snapshot_rate = 20'000;
+  transfer_world w(o);
+  const auto change = [&](int n, bool removes) {
+    machine::change_kv c{fmt::format("key {}", n)};
+    if (!removes) c.value = fmt::format("{:.<300}", w.now().steady.time_since_epoch().count());
+    REQUIRE(is<wire::kv_set>(w.ask(w.leader, wire::set_kv{c})));
+  };
+  for (int n = 0; n < 300; ++n) change(n, false);
+  w.cut(w.behind, false);
+  REQUIRE(w.run_until([&] { return !w.chunks.empty(); }));
+  const bool is_cut = GENERATE(false, true);
+  rng r(1);
+  for (int i = 0; w.counted(w.behind, "snapshot.installed") == 0; ++i) {
+    REQUIRE(i < 1'000);
+    change(static_cast<int>(r.below(320)), r.chance(0.4));
+    w.append(1);
+    w.run(100ms);
+    if (is_cut && i % 7 == 0) w.end_streams(w.behind, false);
+  }
+  CHECK(w.counted(w.leader, "snapshot.passes") > 0);
+  REQUIRE(w.run_until([&] { return w.same(); }));
+  CHECK(w.counted(w.behind, "snapshot.installed") == 1);
+  w.run(2s);
+  const auto values_of = [&](std::size_t i) {
+    return w.disk(i).range(engine::read{{}, disk::space::state, to_bytes("V"), to_bytes("W"), 1'000, 1u << 20}).items;
+  };
+  CHECK(values_of(w.behind) == values_of(w.leader));
+  w.kill(w.behind);
+  w.restart(w.behind);
+  CHECK(w.run_until([&] { return w.active(w.behind) && w.same(); }));
+}

@@ -518,3 +518,112 @@ TEST_CASE("a loader that asks for several with its own key among them is refused
 }
 
 }  // namespace
+
+namespace {
+
+/// A value lasts so many seconds, and has a mark for being even or odd, and one for its tens.
+cache_contents::options with_terms() {
+  cache_contents::options o;
+  o.terms_of = [](const std::string&, const void* v) {
+    const auto n = *static_cast<const int*>(v);
+    return cache_contents::terms{std::chrono::seconds(n),
+                                 {n % 2 == 0 ? "even" : "odd", std::to_string(n / 10), "all", "all"}};
+  };
+  return o;
+}
+
+TEST_CASE("an entry has an end of its own, beside that of its cache") {
+  auto o = with_terms();
+  o.expire_after_write = 30s;
+  world w(o);
+  for (const int n : {5, 10, 60}) w.get(std::to_string(n), [n] { return n; });
+  w.cache.put("10", world::make(20), w.now);
+  w.now += 4'999ms;
+  CHECK(w.cache.size(w.now) == 3);
+  w.now += 1ms;
+  CHECK(w.get("5", [] { return 6; }) == 6);
+  w.now += 14s;
+  w.happened.clear();
+  w.cache.drop_expired(w.now);
+  CHECK(w.changes() == std::vector{change::expired});
+  CHECK(w.peek("10") == 20);
+  w.now += 11s;
+  CHECK(w.cache.size(w.now) == 0);
+}
+
+TEST_CASE("entries with a mark go together, as their last value has it") {
+  auto o = with_terms();
+  o.max_entries = 100;
+  world w(o);
+  for (int n = 10; n < 30; ++n) w.cache.put(std::to_string(n), world::make(n), w.now);
+  w.cache.put("10", world::make(11), w.now);
+  w.cache.remove_marked("even");
+  CHECK(w.cache.size(w.now) == 11);
+  w.cache.forget_marked("1", true);
+  CHECK(w.peek("10") == -1);
+  CHECK(w.cache.size(w.now) == 5);
+  CHECK(w.happened.back().remote);
+  for (int n = 30; n < 1'000; ++n) w.cache.put(std::to_string(n), world::make(n), w.now);
+  w.cache.remove_marked("all");
+  CHECK(w.cache.size(w.now) == 0);
+
+  world unmarked;
+  unmarked.cache.put("k", world::make(1), w.now);
+  unmarked.cache.forget_marked("any", true);
+  CHECK(unmarked.peek("k") == -1);
+}
+
+TEST_CASE("a load that a removal by mark overtakes is kept only without that mark") {
+  world w(with_terms());
+  const auto overtaken = [&](int n) {
+    return w.get(std::to_string(n), [&] {
+      w.cache.remove_marked("even");
+      return n;
+    });
+  };
+  CHECK(overtaken(2) == 2);
+  CHECK(w.peek("2") == -1);
+  CHECK(overtaken(3) == 3);
+  CHECK(w.peek("3") == 3);
+}
+
+TEST_CASE("who comes after a removal by mark takes the load under way only if its value lacks the mark") {
+  world w(with_terms());
+  const int loaded = GENERATE(4, 5);
+  const bool of_many = GENERATE(false, true);
+  int late = 0;
+  std::thread caller;
+  w.get("k", [&] {
+    w.cache.forget_marked("odd", true);
+    caller = std::thread([&] {
+      const auto load = [](const auto&) { return std::vector{world::make(7)}; };
+      late = of_many ? world::number(w.cache.get_all({"k"}, w.now, load, [&] { return w.now; })->at(0))
+                     : w.get("k", [] { return 7; });
+    });
+    while (w.cache.stats().misses < 2) std::this_thread::yield();
+    return loaded;
+  });
+  caller.join();
+  CHECK(late == (loaded == 4 ? 4 : 7));
+  CHECK(w.peek("k") == late);
+}
+
+TEST_CASE("an entry whose refresh a removal by mark overtakes is refreshed again") {
+  auto o = with_terms();
+  int asked = 0;
+  o.refresh_after_write = 1s;
+  o.refresh = [&](const std::string&) { ++asked; };
+  world w(o);
+  w.cache.put("k", world::make(20), w.now);
+  w.now += 1s;
+  w.get("k", [] { return 0; });
+  const auto overtaken = [&](const cache_contents::value&) {
+    w.cache.remove_marked("odd");
+    return world::make(21);
+  };
+  w.cache.refresh("k", overtaken, [&] { return w.now; });
+  CHECK(w.get("k", [] { return 0; }) == 20);
+  CHECK(asked == 2);
+}
+
+}  // namespace

@@ -5,6 +5,7 @@ sources = files(
   'locks_test.cpp',
   'misfire_test.cpp',
   'orders_test.cpp',
+  'outcomes_test.cpp',
   'placement_test.cpp',
   'queues_test.cpp',
   'random_test.cpp',
@@ -12,5 +13,6 @@ sources = files(
   'sessions_test.cpp',
   'time_test.cpp',
   'kv_test.cpp',
+  'kv_steps_test.cpp',
   'zones_test.cpp',
 )

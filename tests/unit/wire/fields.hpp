@@ -123,6 +123,7 @@ constexpr E last_of() {
   if constexpr (std::is_same_v<E, machine::work_outcome>) return E::lost;
   if constexpr (std::is_same_v<E, machine::entry_order>) return E::remove;
   if constexpr (std::is_same_v<E, machine::filing>) return E::by_id;
+  if constexpr (std::is_same_v<E, machine::kv_action>) return E::touch;
   if constexpr (std::is_same_v<E, calendar::dst_gap>) return E::at_transition;
   if constexpr (std::is_same_v<E, calendar::dst_overlap>) return E::both;
   if constexpr (std::is_same_v<E, errc>) return E::unavailable;

@@ -105,8 +105,11 @@ calendar::bounds bounds_of(const job_add_options& o, const std::string& zone) {
 machine::job_config config_of(const job_add_options& o) {
   machine::job_config c;
   c.runner = o.runner;
-  if (!o.cron.expression.empty() + !o.every.empty() + !o.at.empty() != 1)
-    throw command_error(wrong_usage, "a job needs one of --cron, --every and --at");
+  c.after = o.after;
+  c.on_failure = o.on_failure;
+  if (const auto times = !o.cron.expression.empty() + !o.every.empty() + !o.at.empty();
+      times > 1 || (times == 0 && o.after.empty()))
+    throw command_error(wrong_usage, "a job needs one of --cron, --every and --at, or --after");
   if (o.cron.expression.empty() && o.cron.zone != "UTC")
     throw command_error(wrong_usage, "--zone belongs to --cron: intervals and single times know no zone");
   if (const cron_options usual;
@@ -130,9 +133,9 @@ machine::job_config config_of(const job_add_options& o) {
     auto& when = std::get<1>(c.when);
     when.within = bounds_of(o, "UTC");
     when.first = std::exchange(when.within.begin, std::nullopt);
-  } else {
-    if (!o.begin.empty() || !o.end.empty() || !o.except.empty())
-      throw command_error(wrong_usage, "--begin, --end and --except belong to --cron and --every");
+  } else if (!o.begin.empty() || !o.end.empty() || !o.except.empty()) {
+    throw command_error(wrong_usage, "--begin, --end and --except belong to --cron and --every");
+  } else if (!o.at.empty()) {
     const auto t = parse_rfc3339(o.at);
     if (!t) throw command_error(wrong_usage, fmt::format("--at {}: a time as 2026-11-21T02:30:00Z", o.at));
     c.when.emplace<2>();
@@ -210,6 +213,12 @@ int job_add(const common& c, const job_add_options& o) {
     }
     if (!info.runnable) break;
   }
+  // Earlier versions pass over what they do not know.
+  if (const auto& made = info.job.config;
+      added.changed && info.job.version == added.version && (made.after != o.after || made.on_failure != o.on_failure))
+    throw command_error(failed, fmt::format("{} was made without --after and --on-failure, which this node's version "
+                                            "does not know: upgrade it, then add the job with --replace",
+                                            added.id));
   zone_times zones;
   if (c.as_json) {
     auto j = described(info, zones);
@@ -221,7 +230,7 @@ int job_add(const common& c, const job_add_options& o) {
   const auto& times = zones.in(zone);
   std::string text = added.id + ": ";
   if (!added.next)
-    text += "never runs again";
+    text += o.after.empty() ? "never runs again" : "runs after each success of " + o.after;
   else
     text += fmt::format("next {} {} (in {})", times.human(*added.next), zone, human(*added.next - wall_now()));
   if (added.then) text += fmt::format(", then {}", times.human(*added.then));
@@ -294,7 +303,7 @@ int job_history(const common& c, const std::string& id, std::uint32_t max, const
                    {"fence", fmt::format("{}", run.fence)},
                    {"node", or_null(node)},
                    {"message", run.message},
-                   {"by_hand", run.by_hand},
+                   {"by_hand", run.by_hand && !run.follows},
                    {"output_bytes", run.output}});
     print_list("runs", std::move(r), l.as_of);
     return ok;

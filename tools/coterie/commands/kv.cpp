@@ -1,4 +1,5 @@
 // The kv store from the shell.
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstddef>
@@ -32,13 +33,14 @@ void put_value(json& to, const std::string& value) {
 
 json kv_as_json(const wire::kv_info& v, bool with_value) {
   json r{{"key", v.key}, {"revision", v.revision}, {"size", v.size}, {"node", v.node.empty() ? json() : json(v.node)}};
+  if (v.left != ms(0)) r["ends_in_ms"] = v.left.count();
   if (with_value) put_value(r, v.value);
   return r;
 }
 
 /// Byte for byte.
 std::string standard_input() {
-  constexpr std::size_t most = 65'536;
+  constexpr std::size_t most = machine::most_value_bytes;
   std::string all;
   std::array<char, 4096> part{};
   for (;;) {
@@ -54,22 +56,54 @@ std::string standard_input() {
   }
 }
 
+std::optional<machine::lock_guard> guard_of(const kv_change& o) {
+  return o.lock.empty() ? std::nullopt : std::optional(machine::lock_guard{o.lock, o.fence});
+}
+
+/// Zero = for ever.
+ms ttl_of(const kv_change& o) {
+  if (o.ttl.empty() || o.ttl == "never") return ms(0);
+  const auto d = parse_duration(o.ttl);
+  if (!d || *d <= ms(0))
+    throw command_error(wrong_usage, fmt::format("--ttl {}: a duration, as 10s or 30m, or never", o.ttl));
+  return *d;
+}
+
+[[noreturn]] void has_other_revision(const std::string& key, std::uint64_t has, std::uint64_t wanted) {
+  throw command_error(held, has == 0
+                                ? fmt::format("{} is not there: nothing was changed", key)
+                                : fmt::format("{} has revision {}, not {}: nothing was changed", key, has, wanted));
+}
+
+[[noreturn]] void has_no_key(const std::string& key) {
+  throw command_error(failed, fmt::format("there is no key '{}': see coterie kv list", key));
+}
+
 wire::kv_set change(const common& c, const std::string& key, std::optional<std::string> value, const kv_change& o) {
-  machine::change_kv x{key, std::move(value), o.ends_with_node, o.revision};
-  if (!o.lock.empty()) x.guard = machine::lock_guard{o.lock, o.fence};
+  machine::change_kv x{key, std::move(value), o.ends_with_node, o.revision, guard_of(o)};
   const auto done = c.connect().ask<wire::kv_set>(wire::set_kv{std::move(x)}, c.patience(), true);
-  if (!done.changed && o.revision)
-    throw command_error(held, done.revision == 0 ? fmt::format("{} is not there: nothing was changed", key)
-                                                 : fmt::format("{} has revision {}, not {}: nothing was changed", key,
-                                                               done.revision, *o.revision));
+  if (!done.changed && o.revision) has_other_revision(key, done.revision, *o.revision);
   return done;
+}
+
+wire::kv_stepped take_step(const common& c, const machine::step_kv& step) {
+  const auto s = c.connect().ask<wire::kv_stepped>(wire::step_kv{step}, c.patience(), true);
+  if (s.done) return s;
+  const auto& condition = step.conditions.at(static_cast<std::size_t>(s.gives));
+  has_other_revision(condition.key, s.revision, condition.revision);
+}
+
+wire::kv_stepped take_step(const common& c, const machine::kv_op& op, const kv_change& o) {
+  machine::step_kv step{{}, {op}, guard_of(o)};
+  if (o.revision) step.conditions.push_back({op.key, *o.revision});
+  return take_step(c, step);
 }
 
 }  // namespace
 
 int kv_get(const common& c, const std::string& key, const stale_options& o) {
   const auto l = c.connect().ask<wire::kv_list>(wire::get_kv{key, false, false, o.wanted()}, c.patience());
-  if (l.values.empty()) throw command_error(failed, fmt::format("there is no key '{}': see coterie kv list", key));
+  if (l.values.empty()) has_no_key(key);
   auto& v = l.values.front();
   if (c.as_json) {
     auto j = kv_as_json(v, true);
@@ -82,42 +116,102 @@ int kv_get(const common& c, const std::string& key, const stale_options& o) {
 }
 
 int kv_put(const common& c, const std::string& key, const std::string& value, const kv_change& o) {
-  const auto done = change(c, key, value == "-" ? standard_input() : value, o);
+  const auto lasts = ttl_of(o);
+  auto text = value == "-" ? standard_input() : value;
+  // Nodes of earlier versions know no steps.
+  const auto revision =
+      lasts == ms(0)
+          ? change(c, key, std::move(text), o).revision
+          : take_step(c, {machine::kv_action::put, key, std::move(text), 0, lasts, o.ends_with_node}, o).revision;
   if (c.as_json)
-    print(json{{"key", key}, {"revision", done.revision}});
+    print(json{{"key", key}, {"revision", revision}});
   else
-    print_text(fmt::format("{}\n", done.revision));
+    print_text(fmt::format("{}\n", revision));
+  return ok;
+}
+
+int kv_touch(const common& c, const std::string& key, const kv_change& o) {
+  if (take_step(c, {machine::kv_action::touch, key, {}, 0, ttl_of(o)}, o).gives == 0) has_no_key(key);
+  if (c.as_json) print(json{{"key", key}, {"touched", true}});
+  return ok;
+}
+
+int kv_add(const common& c, const std::string& key, std::int64_t amount, const kv_change& o) {
+  const auto s = take_step(c, {machine::kv_action::add, key, {}, amount, ttl_of(o)}, o);
+  if (c.as_json)
+    print(json{{"key", key}, {"sum", s.gives}, {"revision", s.revision}});
+  else
+    print_text(fmt::format("{}\n", s.gives));
+  return ok;
+}
+
+int kv_take_step(const common& c, const kv_step_options& parts, const kv_change& o) {
+  using machine::kv_action;
+  const auto lasts = ttl_of(o);
+  machine::step_kv step{{}, {}, guard_of(o)};
+  for (const auto& [key, revision] : parts.conditions) step.conditions.push_back({key, revision});
+  for (const auto& prefix : parts.prefixes) step.ops.push_back({kv_action::remove_all, prefix});
+  for (const auto& key : parts.removed) step.ops.push_back({kv_action::remove, key});
+  for (const auto& [key, value] : parts.values) step.ops.push_back({kv_action::put, key, value, 0, lasts});
+  for (const auto& [key, amount] : parts.amounts) step.ops.push_back({kv_action::add, key, {}, amount, lasts});
+  if (step.ops.empty())
+    throw command_error(wrong_usage, "a step needs a change: --put, --add, --remove or --remove-prefix");
+  const auto revision = take_step(c, step).revision;
+  if (c.as_json)
+    print(json{{"revision", revision}});
+  else
+    print_text(fmt::format("{}\n", revision));
+  return ok;
+}
+
+int kv_remove_all(const common& c, const std::string& prefix, const kv_change& o) {
+  std::int64_t all = 0;
+  wire::kv_stepped s;
+  do {
+    s = take_step(c, {machine::kv_action::remove_some, prefix}, o);
+    all += s.gives;
+  } while (s.more);
+  if (c.as_json)
+    print(json{{"prefix", prefix}, {"removed", all}, {"revision", s.revision}});
+  else
+    print_text(all == 1 ? std::string("1 key is removed\n") : fmt::format("{} keys are removed\n", all));
   return ok;
 }
 
 int kv_remove(const common& c, const std::string& key, const kv_change& o) {
   const auto done = change(c, key, std::nullopt, o);
-  if (!done.changed) throw command_error(failed, fmt::format("there is no key '{}': see coterie kv list", key));
+  if (!done.changed) has_no_key(key);
   if (c.as_json) print(json{{"key", key}, {"removed", true}, {"revision", done.revision}});
   return ok;
 }
 
-int kv_list(const common& c, const std::string& prefix, bool values, const stale_options& o) {
+int kv_list(const common& c, const std::string& prefix, bool values, const wire::page& part, const stale_options& o) {
   auto node = c.connect();
-  wire::get_kv g{prefix, true, !values, o.wanted()};
-  const auto l = node.ask_all<wire::kv_list>(std::move(g), c.patience());
+  wire::get_kv g{prefix, true, !values, o.wanted(), part};
+  const auto l = part.max != 0 ? node.ask<wire::kv_list>(std::move(g), c.patience())
+                               : node.ask_all<wire::kv_list>(std::move(g), c.patience());
+  const bool more = part.max != 0 && l.more;
   if (c.as_json) {
     json r = json::array();
     for (const auto& v : l.values) r.push_back(kv_as_json(v, values));
-    json all{{"revision", l.revision}, {"entries", std::move(r)}};
+    json all{{"revision", l.revision}, {"entries", std::move(r)}, {"more", more}};
     if (l.as_of) all["as_of"] = to_json(*l.as_of);
     print(all);
     return ok;
   }
   std::vector<std::string> heading{"KEY", "REVISION", "BYTES", "ENDS WITH"};
+  const bool any_ends = std::ranges::any_of(l.values, [](const wire::kv_info& v) { return v.left != ms(0); });
+  if (any_ends) heading.emplace_back("ENDS IN");
   if (values) heading.emplace_back("VALUE");
   table t(std::move(heading));
   for (const auto& v : l.values) {
     std::vector<std::string> row{v.key, fmt::format("{}", v.revision), fmt::format("{}", v.size), v.node};
+    if (any_ends) row.push_back(v.left == ms(0) ? "" : human(v.left));
     if (values) row.push_back(visible(v.value));
     t.add(std::move(row));
   }
   print_text(t.text() + (l.as_of ? words(*l.as_of) + "\n" : ""));
+  if (more) complain(fmt::format("there are more: go on with --after '{}'", l.values.back().key));
   return ok;
 }
 
@@ -127,6 +221,7 @@ void show_change(const common& c, const char* what, const wire::kv_out& v) {
   if (!c.as_json)
     return print_text(fmt::format("{}  {}  {}{}\n", v.revision, what, v.key, v.value ? "  " + visible(*v.value) : ""));
   json j{{"what", what}, {"key", v.key}, {"revision", v.revision}};
+  if (v.more) j["more"] = true;
   if (v.value) put_value(j, *v.value);
   print_line(j);
 }
@@ -150,13 +245,16 @@ std::uint64_t begin_watch(const common& c, client& node, wire::watch_kv w, bool 
 
 int kv_watch(const common& c, const std::string& key, bool exact, std::optional<std::uint64_t> after) {
   bool has_begun = false;
+  std::optional<wire::kv_out> within;  // the last change that was shown of a step with more
   const auto watch = [&](client& node) -> int {
     after = begin_watch(c, node, {key, !exact, after}, has_begun);
     has_begun = true;
     for (;;) {
       const auto v = node.next_of<wire::kv_out>();
+      if (within && within->revision == v.revision && v.key <= within->key) continue;
       show_change(c, v.value ? "put" : v.ended ? "ended" : "removed", v);
-      after = v.revision;
+      after = v.more ? v.revision - 1 : v.revision;
+      within = v.more ? std::optional(v) : std::nullopt;
     }
   };
   return through_restarts([&] { return c.connect(); }, {}, watch);

@@ -35,10 +35,14 @@ int cache_list(const common& c) {
   return ok;
 }
 
-int cache_invalidate(const common& c, const std::string& name, const std::optional<std::string>& key) {
-  c.connect().ask(wire::invalidate_cache{name, key, true, 0}, c.patience(), true);
+int cache_invalidate(const common& c, const std::string& name, const std::optional<std::string>& key,
+                     const std::string& mark) {
+  c.connect().ask(wire::invalidate_cache{name, key, true, 0, {}, {}, mark}, c.patience(), true);
   if (c.as_json)
-    print(json{{"cache", name}, {"key", key ? json(*key) : json(nullptr)}, {"confirmed", true}});
+    print(
+        json{{"cache", name}, {"key", key ? json(*key) : json(nullptr)}, {"mark", or_null(mark)}, {"confirmed", true}});
+  else if (!mark.empty())
+    print_text(fmt::format("what {} had with the mark {} is gone on every live node\n", name, mark));
   else
     print_text(key ? fmt::format("{} of {} is gone on every live node\n", *key, name)
                    : fmt::format("{} is empty on every live node\n", name));

@@ -29,6 +29,7 @@ class job_words : word_group {
     a->add_option("--cron", job_.cron.expression, "'second minute hour day-of-month month day-of-week [year]'");
     a->add_option("--every", job_.every, "an interval, as 10m");
     a->add_option("--at", job_.at, "one time, as 2026-11-21T02:30:00Z");
+    a->add_option("--after", job_.after, "after each success of that job")->type_name("JOB")->check(not_empty());
     a->add_option("--runner", job_.runner, "what runs it")->required();
     add_zone(a, job_.cron);
     a->add_option("--param", job_.params, "k=v for the runner; any number of times")->allow_extra_args(false);
@@ -41,6 +42,9 @@ class job_words : word_group {
     a->add_flag("--replace", job_.replace, "when there is a job of this id");
     a->add_flag("--rerun-if-lost", job_.rerun_if_lost, "start a run again whose node died");
     a->add_option("--retries", job_.retries, "start a run again that failed: so often")->check(CLI::Range(0, 99));
+    a->add_option("--on-failure", job_.on_failure, "a runner that is told when a run has failed for good")
+        ->type_name("RUNNER")
+        ->check(not_empty());
     a->add_option("--tag", job_.tags, "k=v: only nodes with that tag run it; any number of times")
         ->allow_extra_args(false);
     a->add_option("--keep", job_.keep, "how long it stays when it never runs again [7d]");

@@ -17,10 +17,11 @@ class message_words : word_group {
     auto* g = add_group("cache", "caches of the processes");
     add(g, "list", "caches of this node", [this] { return cache_list(c); });
     auto* i = add(g, "invalidate", "remove a key, or everything, on all live nodes", [this] {
-      return cache_invalidate(c, name_, has_key_->count() > 0 ? std::optional(key_) : std::nullopt);
+      return cache_invalidate(c, name_, has_key_->count() > 0 ? std::optional(key_) : std::nullopt, mark_);
     });
     i->add_option("NAME", name_)->required();
     has_key_ = i->add_option("KEY", key_);
+    i->add_option("--mark", mark_, "only the entries with this mark")->check(not_empty())->excludes(has_key_);
   }
 
   void messages() {
@@ -43,7 +44,7 @@ class message_words : word_group {
   }
 
   CLI::Option* has_key_ = nullptr;
-  std::string name_, text_, key_;
+  std::string name_, text_, key_, mark_;
 };
 
 }  // namespace

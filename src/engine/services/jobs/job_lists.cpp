@@ -6,13 +6,13 @@
 #include <fmt/format.h>
 
 #include "engine/services/lists.hpp"
-#include "wire/codec.hpp"
+#include "engine/services/rows.hpp"
 
 namespace coterie::engine {
 
 namespace {
-constexpr std::size_t history_limit = 1'000;
-}
+constexpr std::size_t history_limit = 1'000, most_successes = 10'000;
+}  // namespace
 
 void job_lists::list(call_id id, const wire::list_jobs& wanted, const std::optional<wire::as_of>& as_of,
                      const machine::machine& m) {
@@ -60,6 +60,23 @@ void job_lists::begin(history h, bytes from, bytes to, std::size_t max, replica&
                  .reverse = true});
 }
 
+void job_lists::successes(call_id id, const std::optional<replica>& r) {
+  wire::job_successes out;
+  const auto add = [&](const machine::job_record& j) {
+    if (std::holds_alternative<calendar::once_schedule>(j.config.when) && j.config.after.empty()) return;
+    const auto last = last_success(j);
+    const auto age = std::max(ctx_.now.wall - last.value_or(j.created), wire::milliseconds(0));
+    out.jobs.push_back({j.id, last.value_or(wall_time()), age});
+  };
+  for (const auto& own : local_.list({})) add(own.job);
+  if (r && r->machine().globals().level >= level_with::job_outcomes) {
+    const auto& all = r->machine().jobs();
+    for (auto it = all.begin(); it != all.end() && out.jobs.size() < most_successes; ++it)
+      if (!local_.has(it->first)) add(it->second);
+  }
+  ctx_.reply(id, std::move(out));
+}
+
 void job_lists::on_read(const read_done& r) {
   const auto it = reads_.find(r.id);
   if (it == reads_.end()) return;
@@ -67,15 +84,13 @@ void job_lists::on_read(const read_done& r) {
   reads_.erase(it);
   if (output) {
     wire::job_output_text out;
-    for (const auto& [key, value] : r.items)
-      if (const auto record = wire::decode_record(key, value))
-        if (const auto* x = std::get_if<machine::job_output_record>(&*record)) out.text = x->text;
+    for (const auto& row : r.items)
+      if (auto x = record_in<machine::job_output_record>(row)) out.text = std::move(x->text);
     return ctx_.reply(id, std::move(out));
   }
   wire::run_list out{{}, as_of};
-  for (const auto& [key, value] : r.items) {
-    auto record = wire::decode_record(key, value);
-    if (auto* run = record ? std::get_if<machine::job_run_record>(&*record) : nullptr) {
+  for (const auto& row : r.items) {
+    if (auto run = record_in<machine::job_run_record>(row)) {
       auto node = run->node ? names_.of(run->node) : std::string();
       out.runs.push_back({std::move(*run), std::move(node)});
     }

@@ -18,6 +18,8 @@ class job_lists {
   void list(call_id, const wire::list_jobs&, const std::optional<wire::as_of>&, const machine::machine&);
   void begin_history(call_id, const wire::job_history&, const std::optional<wire::as_of>&, replica&);
   void begin_output(call_id, const wire::job_output&, replica&);
+  /// Of the cluster's jobs as this node has them, and of its own.
+  void successes(call_id, const std::optional<replica>&);
   void on_read(const read_done&);
 
  private:

@@ -179,6 +179,9 @@ void local_jobs::answer(call_id id, const machine::answer& a, wire::response r) 
 }
 
 void local_jobs::add(call_id id, machine::schedule_job job) {
+  if (!job.config.after.empty() || !job.config.on_failure.empty())
+    return ctx_.refuse(id, errc::bad_argument,
+                       "only jobs of the cluster run after another, or have their failure told");
   if (auto* cron = std::get_if<calendar::cron_schedule>(&job.config.when); cron != nullptr && cron->zone != "UTC") {
     if (!ctx_.zones) return ctx_.refuse(id, errc::unavailable, "this node has not read its time zones yet: try again");
     const auto spelled = ctx_.zones->spelled(cron->zone);

@@ -56,7 +56,7 @@ void bus::register_cache(call_id id, const wire::register_cache& r) {
 }
 
 void bus::deliver(const std::string& cache, const std::optional<std::string>& key, node_id origin, std::uint64_t except,
-                  const std::optional<wire::cache_copy>& copy) {
+                  const std::optional<wire::cache_copy>& copy, const std::string& mark) {
   if (seen_.size() < 10'000) seen_.push_back({cache, key, origin});
   const auto it = caches_.find(cache);
   if (it == caches_.end()) return;
@@ -68,12 +68,15 @@ void bus::deliver(const std::string& cache, const std::optional<std::string>& ke
                                         origin == ctx_.self ? members_.self().name
                                         : m                 ? m->info.name
                                                             : origin.str(),
-                                        origin != ctx_.self, origin, copy},
+                                        origin != ctx_.self, origin, copy, mark},
                  false);
 }
 
 void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadline) {
   if (auto ok = machine::check_name("cache", i.cache); !ok) return ctx_.reply(id, ok.error());
+  if (i.key && !i.mark.empty()) return ctx_.refuse(id, errc::bad_argument, "give a key or a mark, not both");
+  if (auto ok = i.mark.empty() ? result<void>() : machine::check_name("mark", i.mark); !ok)
+    return ctx_.reply(id, ok.error());
   const auto most = ctx_.opt->max_cached;
   if (i.key && i.key->size() > most)
     return ctx_.refuse(id, errc::limit, fmt::format("the key has {} bytes, the limit is {}", i.key->size(), most));
@@ -83,7 +86,7 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
   if (!own_.contains(i.cache) && own_.size() >= max_caches)
     return ctx_.refuse(id, errc::limit, fmt::format("{} caches are in use on this node", max_caches));
   auto& mine = own_[i.cache];
-  const wire::invalidation v{i.cache, ++mine.last, i.key, i.wait, i.copy};
+  const wire::invalidation v{i.cache, ++mine.last, i.key, i.wait, i.copy, i.mark};
   mine.ring.push_back(v);
   if (v.copy) mine.ring.back().copy->value.reset();  // who missed it forgets the key instead
   if (mine.ring.size() > ctx_.opt->invalidation_ring) mine.ring.pop_front();
@@ -94,7 +97,7 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
     ctx_.stats.add("cache.digest_refused");
   const auto& others = live();
   for (const auto n : others) links_.send(n, wire::invalidations{ctx_.boot, {v}});
-  deliver(i.cache, i.key, ctx_.self, i.except, i.copy);
+  deliver(i.cache, i.key, ctx_.self, i.except, i.copy, i.mark);
   if (!i.wait || others.empty()) return ctx_.reply(id, wire::done{});
   waits_[i.cache].open.emplace(v.seq, waiting{id, {others.begin(), others.end()}, deadline});
   wait_of_.emplace(id, std::pair(i.cache, v.seq));
@@ -140,7 +143,7 @@ void bus::apply(node_id from, boot_epoch boot, const wire::invalidation& v) {
   p.known = std::max(p.known, v.seq);
   if (v.seq > p.applied) {
     ++c->second.in;
-    deliver(v.cache, v.key, from, 0, v.copy);  // removing once more than needed does no harm
+    deliver(v.cache, v.key, from, 0, v.copy, v.mark);  // removing once more than needed does no harm
     if (v.seq == p.applied + 1) p.applied = v.seq;
   }
   if (p.applied < p.known)
@@ -189,7 +192,7 @@ void bus::on_pull(node_id from, const wire::invalidation_pull& p) {
   }
   wire::invalidations out{ctx_.boot, {}};
   for (const auto& v : it->second.ring)
-    if (v.seq > p.after) out.list.push_back({v.cache, v.seq, v.key, false, v.copy});
+    if (v.seq > p.after) out.list.push_back({v.cache, v.seq, v.key, false, v.copy, v.mark});
   if (!out.list.empty()) links_.send(from, std::move(out));
 }
 

@@ -112,7 +112,7 @@ class bus {
   };
 
   void deliver(const std::string& cache, const std::optional<std::string>& key, node_id origin, std::uint64_t except,
-               const std::optional<wire::cache_copy>& = {});
+               const std::optional<wire::cache_copy>& = {}, const std::string& mark = {});
   void apply(node_id from, boot_epoch, const wire::invalidation&);
   progress& of(node_id, boot_epoch, const std::string& cache, std::uint64_t first_seen);
   void pull(node_id, const std::string& cache, progress&);

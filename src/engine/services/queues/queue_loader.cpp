@@ -34,7 +34,7 @@ void queue_loader::settle() {
 void queue_loader::look() {
   const auto& all = replica_->machine().queues();
   const auto& max = ctx_.opt->limits;
-  const auto lived = all.timed().empty() ? wall_time() : lived_now(*replica_);
+  const auto lived = all.timed().empty() ? wall_time() : replica_->lived();
   next_ = never;
   for (const auto& [name, from] : all.timed()) {
     const auto most = std::min(lived - from > far_behind ? max.line_cards : few_cards, max.line_cards);
@@ -69,8 +69,7 @@ bool queue_loader::on_read(const read_done& r) {
   auto found = reads_.extract(r.id);
   if (!found) return false;
   auto& load = read_.emplace_back(std::move(found.mapped()));
-  const auto due =
-      load.lane.place == machine::entry_place::later ? machine::order_of_time(lived_now(*replica_)) : ~0ull;
+  const auto due = load.lane.place == machine::entry_place::later ? machine::order_of_time(replica_->lived()) : ~0ull;
   load.next = ~0ull;
   for (const auto& row : r.items) {
     auto filed = record_in<machine::filed_card>(row);

@@ -33,11 +33,9 @@ wire::queue_entry entry_of(const machine::entry_card& c, machine::entry_text t) 
           c.error};
 }
 
-wall_time lived_now(const replica& r) { return r.time() - r.machine().globals().leapt - r.untold_leaps(); }
-
 wire::queue_info described(const machine::queue& q, const replica& log) {
   const auto& r = q.record();
-  const auto lived = lived_now(log);
+  const auto lived = log.lived();
   wire::queue_info out{.name = r.name, .options = r.options, .due = q.lanes().due(), .later = r.later.count};
   for (const auto& [session, ids] : q.taken()) out.taken += ids.size();
   out.aside = r.aside.count;

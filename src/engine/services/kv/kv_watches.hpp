@@ -1,5 +1,5 @@
-// The kv store as this node's callers see it: what stands there, and what changes. The last changes are remembered, for
-// who saw the state of a moment ago (docs/kv.md). Watchers are told a part in each turn, however many there are.
+// What changes in the kv store, for this node's watchers. The last changes are remembered, for who saw the state of a
+// moment ago (docs/kv.md). Watchers are told a part in each turn, however many there are.
 #pragma once
 
 #include <cstddef>
@@ -12,18 +12,17 @@
 #include <string>
 
 #include "engine/context.hpp"
-#include "engine/members/names.hpp"
 #include "machine/machine.hpp"
 
 namespace coterie::engine {
 
-class kv_calls {
+class kv_watches {
  public:
-  kv_calls(context& c, const names& n) : ctx_(c), names_(n) {}
+  explicit kv_watches(context& c) : ctx_(c) {}
 
-  void list(call_id, const wire::get_kv&, const std::optional<wire::as_of>&, const machine::machine&);
   /// After a read barrier: nothing that anybody was told is later than the state here.
   void watch(call_id, const wire::watch_kv&, const machine::machine&);
+  /// Changes of one revision come in the order of their keys, and before the next tell().
   void on_changed(const machine::kv_changed&);
   /// The state came from another node: what led to it is not known here.
   void on_installed(const machine::machine&);
@@ -34,29 +33,32 @@ class kv_calls {
   instant next_wake() const;
 
  private:
+  /// Counts the changes that came here. A revision may have several.
+  using place = std::uint64_t;
   struct watcher {
     std::string key;
     bool prefix = false;
-    std::uint64_t told = 0;  // it knows all changes up to this revision that concern it
+    place next = 0;  // it knows all changes before this one that concern it
+    bool is_concerned(const wire::kv_out& c) const { return prefix ? c.key.starts_with(key) : c.key == key; }
   };
   using callers = std::map<std::string, std::map<call_id, watcher*>, std::less<>>;
-  using changes = std::deque<wire::kv_out>;
   /// Calls f(call, watcher) for those who watch the key, until it says false. Whether it never did.
   template <class F>
   bool each_watcher(const std::string& key, F f) const;
-  changes::const_iterator after(std::uint64_t revision) const;
-  bool all_told() const { return last_changes_.empty() || last_changes_.back().revision <= told_; }
-  bool pass_on(call_id, watcher&, const wire::kv_out&, std::size_t& work);
+  place end_place() const { return first_ + last_changes_.size(); }
+  const wire::kv_out& at(place p) const { return last_changes_[p - first_]; }
+  bool pass_on(call_id, watcher&, place, std::size_t& work);
   bool catch_up(call_id, std::size_t& work);
   void forget_oldest();
-  void end(call_id, std::uint64_t from);
+  void end(call_id);
 
   context& ctx_;
-  const names& names_;
-  changes last_changes_;    // with one revision after the other
-  std::size_t bytes_ = 0;   // bytes of the keys and values in last_changes_
-  std::uint64_t seen_ = 0;  // the last revision whose change came here
-  std::uint64_t told_ = 0;  // up to here all watchers but the late ones know the changes
+  std::deque<wire::kv_out> last_changes_;
+  place first_ = 0;              // of last_changes_
+  place untold_ = 0;             // all watchers but the late ones know the changes before it
+  std::uint64_t forgotten_ = 0;  // the last revision that last_changes_ lacks something of, unless that is empty
+  std::size_t bytes_ = 0;        // bytes of the keys and values in last_changes_
+  std::uint64_t seen_ = 0;       // the last revision whose change came here
   std::map<call_id, watcher> watchers_;
   std::set<call_id> late_;  // who began further back
   callers of_key_, of_prefix_;

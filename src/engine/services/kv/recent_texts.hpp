@@ -1,0 +1,35 @@
+// The long values that were written or read last, up to a number of bytes: they need no look at the disk.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "machine/kv_types.hpp"
+
+namespace coterie::engine {
+
+class recent_texts {
+ public:
+  explicit recent_texts(std::size_t most_bytes) : most_bytes_(most_bytes) {}
+
+  /// Null when that revision of the key is not here. Valid until the next change.
+  const std::string* find(std::string_view key, std::uint64_t revision);
+  /// Unless a later revision is here.
+  void keep(const std::string& key, const std::string& value, std::uint64_t revision);
+  void forget(std::string_view key);
+  std::size_t bytes() const { return bytes_; }
+
+ private:
+  using list = std::list<machine::kv_text>;
+  void drop(list::iterator);
+
+  std::size_t most_bytes_, bytes_ = 0;
+  list by_use_;  // the one that was used last is at the end
+  std::map<std::string_view, list::iterator> by_key_;
+};
+
+}  // namespace coterie::engine

@@ -1,0 +1,203 @@
+// Steps, counters, values that end, and long values on the disk (docs/kv.md).
+#include <limits>
+
+#include "catch.hpp"
+#include "unit/machine/world.hpp"
+
+using namespace coterie;
+using namespace coterie::machine;
+
+namespace {
+
+using texts = std::vector<std::string>;
+
+kv_op putting(std::string key, std::string value, milliseconds lasts = {}) {
+  return {kv_action::put, std::move(key), std::move(value), 0, lasts};
+}
+kv_op adding(std::string key, std::int64_t amount, milliseconds lasts = {}) {
+  return {kv_action::add, std::move(key), {}, amount, lasts};
+}
+kv_op touching(std::string key, milliseconds lasts) { return {kv_action::touch, std::move(key), {}, 0, lasts}; }
+
+struct step_world : world {
+  client c;
+  explicit step_world(limits l = {}, feature_level level = newest_level) : world(l) {
+    duty(raise_level{level});
+    c = open(1);
+  }
+  answer step(std::vector<kv_op> ops, std::vector<kv_condition> conditions = {}) {
+    return ask(c, step_kv{std::move(conditions), std::move(ops)});
+  }
+  std::int64_t gives(kv_op op) {
+    const auto a = step({std::move(op)});
+    REQUIRE(a.value2 == 1);
+    return static_cast<std::int64_t>(a.ids.at(0));
+  }
+  /// As a reader finds it now.
+  std::string value(const std::string& key) const {
+    const auto* v = m.kv().find(key, now - m.globals().leapt);
+    if (v == nullptr) return "nothing";
+    return v->apart == 0 ? v->value : std::get<kv_text>(disk.records.at(to_text(kv_text_key(key)))).value;
+  }
+  texts told() const {
+    texts all;
+    for (const auto& x : seen<kv_changed>())
+      all.push_back(fmt::format("{} {}{}", x.revision, x.key,
+                                x.value   ? "=" + *x.value
+                                : x.ended ? " ended"
+                                          : " removed"));
+    return all;
+  }
+};
+
+}  // namespace
+
+TEST_CASE("steps: all changes have one revision, and each key is told once") {
+  step_world w;
+  w.step({putting("p/1", "old"), putting("p/2", "old"), putting("q", "stays")});
+  const auto a = w.step({{kv_action::remove_all, "p/"},
+                         putting("p/2", "new"),
+                         putting("n", "40"),
+                         adding("n", 2),
+                         putting("x", "passing"),
+                         {kv_action::remove, "x"}},
+                        {{"q", 1}, {"n", 0}});
+  CHECK(a.value == 2);
+  CHECK(w.told() == texts{"2 n=42", "2 p/1 removed", "2 p/2=new"});
+  CHECK(w.value("q") == "stays");
+  CHECK(w.step({{kv_action::remove, "x"}}).value == 2);  // nothing changed
+}
+
+TEST_CASE("steps: one that fails changes nothing, and says why") {
+  limits l;
+  l.kv_keys = 4;
+  l.kv_bytes = 100;
+  l.kv_keys_by_prefix = 2;
+  step_world w(l);
+  w.step({putting("a1", "1"), putting("a2", "text"), putting("a3", "1")});
+  const auto before = w.m.kv().bytes();
+  const auto failed = w.step({putting("b", "x")}, {{"a1", 1}, {"a2", 7}});
+  CHECK(failed == answer{errc{}, 1, 0, {}, {1}});
+  CHECK(w.step({putting("b", "x"), adding("a2", 1)}).code == errc::bad_argument);
+  CHECK(w.step({putting("b", "x"), adding("a1", std::numeric_limits<std::int64_t>::max())}).code == errc::limit);
+  CHECK(w.step({putting("b", "x"), putting("c", "x")}).code == errc::limit);
+  CHECK(w.step({putting("b", std::string(95, 'x'))}).code == errc::limit);
+  CHECK(w.step({putting("b", "x"), {kv_action::remove_all, "a"}}).code == errc::limit);
+  CHECK(w.step({{kv_action::remove_all, ""}}).code == errc::bad_argument);
+  CHECK(w.step({}).code == errc::bad_argument);
+  CHECK(w.step({putting("b", "x", -1ms)}).code == errc::bad_argument);
+  CHECK(w.step(std::vector(1'001, putting("b", "x"))).code == errc::limit);
+  CHECK(w.step(std::vector(9, putting("b", std::string(1u << 20, 'x')))).code == errc::limit);
+  CHECK(w.m.globals().revision == 1);
+  CHECK(w.m.kv().bytes() == before);
+  CHECK(w.step({{kv_action::remove, "a2"}, putting("b", std::string(97, 'x')), putting("c", "x")}).ok());
+  w.step({{kv_action::remove, "b"}, putting("a2", "x", 1ms)});
+  w.pass(2ms);
+  CHECK(w.step({{kv_action::remove_some, "a"}}) == answer{errc{}, 5, 2, {}, {1}});  // a2 had ended
+  CHECK(w.gives({kv_action::remove_some, "a"}) == 1);
+}
+
+TEST_CASE("counters: they begin at zero, take what people put, and keep their first end") {
+  step_world w;
+  CHECK(w.gives(adding("tries", 1, 10s)) == 1);
+  w.pass(9s);
+  CHECK(w.gives(adding("tries", -3, 10s)) == -2);
+  w.pass(1'001ms);
+  CHECK(w.gives(adding("tries", 1, 10s)) == 1);
+  CHECK(w.told() == texts{"3 tries ended", "4 tries=1"});
+  w.step({putting("echoed", " 41\r\n")});
+  CHECK(w.gives(adding("echoed", 1)) == 42);
+  for (const auto* text : {"", "1.5", "4 2", "99999999999999999999"}) {
+    w.step({putting("other", text)});
+    CHECK(w.step({adding("other", 1)}).code == errc::bad_argument);
+  }
+}
+
+TEST_CASE("ends: a value is there until its time, and gone for all from then on") {
+  step_world w;
+  w.step({putting("a", "1", 10s), putting("b", "1", 10s), putting("c", "1", 10s), putting("d", "1", 10s)});
+  w.pass(10s);
+  w.do_duties();
+  CHECK(w.value("a") == "1");
+  CHECK(w.gives(touching("b", 5s)) == 1);
+  CHECK(w.told().empty());
+  w.ask(w.c, change_kv{"c", "for ever"});
+  w.pass(1ms);
+  CHECK(w.value("a") == "nothing");
+  CHECK(w.gives(touching("a", 5s)) == 0);
+  CHECK(w.ask(w.c, change_kv{"a"}) == done(0, 0));
+  CHECK(w.ask(w.c, change_kv{"d", "again", false, 0}).value2 == 1);
+  CHECK(w.told() == texts{"3 d ended", "4 d=again"});
+  w.do_duties();
+  CHECK(w.told() == texts{"5 a ended"});
+  CHECK(w.m.kv().all().at("b").revision == 1);
+  w.pass(5s);
+  w.do_duties();
+  CHECK(w.told() == texts{"6 b ended"});
+  CHECK(w.value("c") == "for ever");
+}
+
+TEST_CASE("ends: a clock that leaps by a year ends nothing") {
+  step_world w;
+  const milliseconds leap = GENERATE(1, -1) * 365 * 24h;
+  w.step({putting("a", "1", 10s)});
+  w.pass(leap);
+  w.duty(set_time{w.now, leap});
+  w.pass(10s);
+  w.do_duties();
+  CHECK(w.value("a") == "1");
+  w.pass(1ms);
+  w.do_duties();
+  CHECK(w.m.kv().all().empty());
+}
+
+TEST_CASE("ends: thousands at once go in parts") {
+  step_world w;
+  for (int part = 0; part < 5; ++part) {
+    std::vector<kv_op> ops;
+    for (int i = 0; i < 1'000; ++i) ops.push_back(putting(fmt::format("{}/{}", part, i), "x", 1s));
+    w.step(std::move(ops));
+  }
+  w.pass(2s);
+  CHECK(w.m.next_duty(w.now) == w.now + 1ms);
+  w.duty(end_kv{});
+  CHECK(w.told().size() == 500);
+  w.do_duties();
+  CHECK(w.m.kv().all().empty());
+  CHECK(w.m.globals().revision == 5'005);
+}
+
+TEST_CASE("long values are on the disk alone, and leave nothing there") {
+  step_world w;
+  const std::string large(1u << 20, 'x');
+  w.ask(w.c, change_kv{"a", large});
+  w.step({putting("b", std::string(33, 'b'), 1s), putting("c", std::string(32, 'c'))});
+  CHECK(w.m.kv().all().at("a").value.capacity() < 100);
+  CHECK(w.value("a") == large);
+  CHECK(w.disk.all<kv_text>().size() == 2);
+  w.gives(touching("b", 5s));
+  CHECK(w.value("b") == std::string(33, 'b'));
+  decltype(w.m) again;
+  again.restore(w.disk.in_memory_part());
+  CHECK(again.digest() == w.m.digest());
+  CHECK(again.kv().bytes() == large.size() + 65);
+  CHECK(again.kv().end_after(wall_time()) == w.now + 5'001ms);
+  w.ask(w.c, change_kv{"a", "short"});
+  w.pass(6s);
+  w.do_duties();
+  CHECK(w.disk.all<kv_text>().empty());
+}
+
+TEST_CASE("values of level 3 stay as they were stored, until they are written") {
+  step_world w({}, 3);
+  const std::string text(1'000, 'x');
+  w.ask(w.c, change_kv{"a", text});
+  CHECK(w.disk.all<kv_text>().empty());
+  CHECK(w.step({putting("b", "x")}).code == errc::unavailable);
+  w.duty(raise_level{newest_level});
+  w.gives(touching("a", 1h));
+  CHECK(w.value("a") == text);
+  w.ask(w.c, change_kv{"a", text});
+  CHECK(w.disk.all<kv_text>().size() == 1);
+  CHECK(w.m.kv().bytes() == text.size());
+}
