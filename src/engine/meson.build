@@ -58,6 +58,7 @@ sources = files(
   'services/jobs/job_intake.cpp',
   'services/jobs/job_lists.cpp',
   'services/jobs/local_jobs.cpp',
+  'services/kv/kv_pace.cpp',
   'services/kv/kv_reads.cpp',
   'services/kv/kv_texts.cpp',
   'services/kv/kv_watches.cpp',

@@ -94,6 +94,11 @@ struct disk_space {
   bool low = false;
 };
 
+/// The disk is behind with merging its tables, or no more so.
+struct disk_pace {
+  std::size_t bytes_a_second = 0;  ///< of long values that it can take now; 0 = any
+};
+
 /// The short names of the keys that this node knows, at the start and after each change; the first is what it encrypts
 /// with.
 struct keys_in {
@@ -127,8 +132,8 @@ struct cancel_call {
 };
 
 using event = std::variant<datagram_in, stream_up, stream_down, frame_in, unreachable_in, datagrams_dropped, wake,
-                           written, read_done, disk_failed, disk_space, shared_home_seen, keys_in, key_file_changed,
-                           zones_in, call, cancel_call>;
+                           written, read_done, disk_failed, disk_space, disk_pace, shared_home_seen, keys_in,
+                           key_file_changed, zones_in, call, cancel_call>;
 
 // ---- actions -------------------------------------------------------------------------------------------------------
 struct send_datagram {

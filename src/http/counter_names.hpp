@@ -53,6 +53,7 @@ inline constexpr std::array counter_names = std::to_array<std::string_view>({
     "keepalive.passed_back",
     "keys.unencrypted_order",
     "kv.disk_reads",
+    "kv.paced",
     "link.no_hello",
     "link.no_stream",
     "log.compactions",

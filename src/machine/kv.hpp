@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "machine/digest.hpp"
@@ -59,6 +60,7 @@ class kv_table {
   void remove(turn&, map::iterator, bool ended, std::uint64_t revision);
   void link(map::const_iterator);
   void unlink(map::const_iterator);
+  void collect_texts(std::vector<write>&);
 
   map values_;
   // Derived; the views are keys of values_.
@@ -66,7 +68,8 @@ class kv_table {
   std::set<std::pair<session_epoch, std::string_view>> owned_;  // what ends with a session
   std::set<std::pair<wall_time, std::string_view>> timed_;      // what ends at a time
   dirty_keys<std::string> changed_;
-  std::map<std::string, std::optional<kv_text>> texts_;  // that the disk is still to be told; nothing = it goes
+  // What the disk is still to be told of long values: one to keep, or the size of one that goes.
+  std::map<std::string, std::variant<kv_text, std::uint32_t>> texts_;
 };
 
 }  // namespace coterie::machine

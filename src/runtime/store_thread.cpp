@@ -184,6 +184,7 @@ void store_thread::watch_space() {
     low_ = low;
     sink_({engine::disk_space{low}});
   }
+  if (const auto pace = store_->pace(); std::exchange(pace_, pace) != pace) sink_({engine::disk_pace{pace}});
 }
 
 bool store_thread::check(const result<void>& r) {

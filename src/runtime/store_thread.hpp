@@ -66,6 +66,7 @@ class store_thread {
   std::uint64_t steps_ = 0;  // since the last look around
   std::size_t written_ = 0;  // bytes since the last look at free space
   bool low_ = false;
+  std::size_t pace_ = 0;  // as the engine was told
 
   std::mutex mutex_;
   std::condition_variable more_;

@@ -84,6 +84,7 @@ std::vector<rocksdb::ColumnFamilyDescriptor> families_of(const store::options& o
     rocksdb::ColumnFamilyOptions f;
     f.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
     f.write_buffer_size = name == "state" ? o.write_buffer : std::min(small_buffer, o.write_buffer);
+    f.max_write_buffer_number = 3;  // one slow flush holds up no write
     f.target_file_size_base = 16 << 20;
     f.max_bytes_for_level_base = 64 << 20;
     if (name == "state") {
@@ -92,6 +93,9 @@ std::vector<rocksdb::ColumnFamilyDescriptor> families_of(const store::options& o
       // has one class of keys, RocksDB moves those with entries down as they are, and the first level is small.
       f.target_file_size_base = std::min(small_table, o.write_buffer);
       f.max_bytes_for_level_base = 8 << 20;
+      // Far beyond where store::pace() is at its least: RocksDB would hold up the thread that writes the log, too.
+      f.level0_slowdown_writes_trigger = 48;
+      f.level0_stop_writes_trigger = 64;
       f.sst_partitioner_factory = rocksdb::NewSstPartitionerFixedPrefixFactory(state_class);
     }
     f.compression = name == "state" || name == "local" ? compression() : rocksdb::kNoCompression;

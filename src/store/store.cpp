@@ -470,6 +470,18 @@ bool store::low_space() {
   return free < threshold + lacking;
 }
 
+// Half as much for every few tables that wait to be merged.
+std::size_t store::pace() const {
+  constexpr std::size_t from_tables = 6, tables_a_halving = 3, first = 64u << 20, least = 1u << 20;
+  std::string text;
+  if (impl_->latch->closed() ||
+      !impl_->database.db->GetProperty(impl_->database[disk::space::state], "rocksdb.num-files-at-level0", &text))
+    return 0;
+  const std::size_t tables = std::stoul(text);
+  if (tables < from_tables) return 0;
+  return std::max(least, first >> std::min<std::size_t>((tables - from_tables) / tables_a_halving, 16));
+}
+
 std::uint64_t store::syncs() const { return impl_->syncs; }
 
 }  // namespace coterie

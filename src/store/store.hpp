@@ -128,6 +128,9 @@ class store {
   /// the reserve back to the file system, and takes it again when there is space. So call it about once a second, and
   /// after some MiB were written.
   bool low_space();
+  /// Bytes a second that may be written under keys all over the state, so that merging keeps up; 0 = any. Who writes
+  /// more for long has all writes held up.
+  std::size_t pace() const;
   /// Gives back to the file system what much that was erased has there, step by step. Call it about once a second.
   result<void> free_erased();
   /// Allocates a file for the next writes, so that they are quicker. It may take tens of milliseconds, so call it when

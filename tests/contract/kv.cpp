@@ -356,6 +356,24 @@ TEST_CASE("readers of long values wait in line while the disk is slow") {
   CHECK(expect<wire::kv_list>(w.take_answer(readers[38])).values.at(0).value == large);
 }
 
+TEST_CASE("while the disk is behind, long values come at its pace, and all else at once") {
+  step_nodes w(1);
+  w.tell(0, engine::disk_pace{100'000});
+  const auto puts = w.calls(0, std::vector<wire::request>(8, wire::set_kv{{"long", std::string(100'000, 'x')}}));
+  const auto done = [&] {
+    return std::ranges::count_if(
+        puts, [&](auto id) { return w.answers(id).over && is<wire::kv_set>(w.answers(id).list[0]); });
+  };
+  CHECK(done() == 1);
+  CHECK(refusal(w.answers(puts.back()).list.at(0)) == errc::timeout);
+  CHECK(is<wire::kv_set>(w.ask(0, wire::set_kv{{"short", "x"}}, 0ms)));
+  w.run(2'500ms);
+  CHECK(done() == 3);
+  w.cancel(0, puts[3]);
+  w.tell(0, engine::disk_pace{0});
+  CHECK(done() == 5);
+}
+
 TEST_CASE("pages show one revision, whatever is written between them") {
   step_nodes w(GENERATE(1, 3, 5), little_memory());
   texts wanted;

@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <functional>
+#include <optional>
 #include <random>
 #include <string>
 #include <string_view>
@@ -72,19 +73,47 @@ void fill_with_keys(node& n, std::size_t count) {
   if (listed != count || n.kv().remove_all("session/") != count) fail("not all keys are there");
 }
 
+template <class F>
+void timed(const char* what, F f) {
+  const auto began = clock_type::now();
+  f();
+  std::printf("  %s: %.1f s\n", what, seconds_since(began));
+  std::fflush(stdout);
+}
+
+/// Then a fourth node comes while values are replaced, and starts once more.
 void fill_with_bytes(node& n, std::size_t count) {
-  const auto key = [](std::size_t i) { return std::to_string(i); };
-  by_many(
-      count, [&](std::size_t i) { n.kv().put(key(i), large_value(i)); }, 4);
-  by_many(count, [&](std::size_t i) {
-    if (n.kv().get(key(i)).value_or(kv_entry()).value != large_value(i)) fail("a value came back as another");
-  });
+  const auto key = [](std::size_t i) { return std::to_string(std::mt19937_64(i)()); };
+  const auto put = [&](std::size_t i) { n.kv().put(key(i), large_value(i)); };
+  timed("written", [&] { by_many(count, put, 4); });
+  const test::temporary_directory home;
+  std::optional<node> fourth;
+  const auto start = [&] {
+    fourth.emplace(test::start_node("d", home, {n.address()}, {.session_ttl = std::chrono::seconds(30)}));
+    if (!fourth->wait_ready(std::chrono::minutes(10))) fail("the fourth node is not ready");
+  };
+  std::size_t replaced = 0;
+  {
+    const std::jthread writer([&](const std::stop_token& stop) {
+      for (; !stop.stop_requested(); std::this_thread::sleep_for(std::chrono::milliseconds(200)))
+        put(replaced++ % count);
+    });
+    timed("a new node is ready", start);
+  }
+  std::printf("  %zu were replaced meanwhile\n", replaced);
+  fourth.reset();
+  timed("it is ready again", start);
+  const auto get = [&](std::size_t i) {
+    if (fourth->kv().get(key(i)).value_or(kv_entry()).value != large_value(i)) fail("a value came back as another");
+  };
+  timed("read there", [&] { by_many(count, get, 4); });
 }
 
 struct task {
   std::string_view name;
   std::size_t count;
   std::function<void(node&, std::size_t)> run;
+  ms session_ttl{1'000};
 };
 
 const std::vector<task> tasks{
@@ -125,7 +154,7 @@ const std::vector<task> tasks{
        by_many(count, [&](std::size_t i) { n.open_journal("journal_" + std::to_string(i)).enqueue("t", "x"); });
      }},
     {"keys", 2'000'000, fill_with_keys},
-    {"mebibytes", 8'192, fill_with_bytes},
+    {"mebibytes", 8'192, fill_with_bytes, node_options().session_ttl + ms(1)},  // three nodes write to one disk
 };
 
 }  // namespace
@@ -134,7 +163,7 @@ int main(int argc, char** argv) {
   const arguments a(argc, argv);
   for (const auto& t : tasks) {
     if (!a.want(t.name)) continue;
-    test::three_nodes w;
+    test::three_nodes w(t.session_ttl);
     const auto leader = leader_of(w[0]);
     auto& n = w[leader == "b" ? 2 : 1];
     auto mine = n.locks().get("mine");

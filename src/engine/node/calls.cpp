@@ -21,6 +21,14 @@ result<void> fits_level(const machine::change_kv& c, const std::optional<replica
   return fail(errc::limit, fmt::format("the value has {} bytes, at most {} are allowed until all members are upgraded",
                                        c.value->size(), machine::memory_value_bytes));
 }
+
+std::size_t value_bytes_in(const machine::command_body& b) {
+  if (const auto* change = std::get_if<machine::change_kv>(&b)) return change->value ? change->value->size() : 0;
+  std::size_t n = 0;
+  if (const auto* step = std::get_if<machine::step_kv>(&b))
+    for (const auto& op : step->ops) n += op.value.size();
+  return n;
+}
 }  // namespace
 
 std::string node::no_state() const {
@@ -241,7 +249,10 @@ void node::submit_guarded(call_id id, machine::command_body body, const std::opt
                           duration timeout) {
   const auto needed = machine::level_of(body);
   auto submit = [this, id, body = std::move(body)](duration left) mutable {
-    submissions.submit(id, std::move(body), left);
+    const auto bytes = value_bytes_in(body);
+    kv_pace.pass(id, bytes, left, [this, id, paced = std::move(body)](duration rest) mutable {
+      submissions.submit(id, std::move(paced), rest);
+    });
   };
   if (!guard) return from_level(needed, id, timeout, std::move(submit));
   with_lock(id, *guard, timeout, std::move(submit), needed);

@@ -63,7 +63,7 @@ struct node : parts {
   /// The same for an effect that a lock guards.
   void with_lock(call_id, const machine::lock_guard&, duration timeout, std::function<void(duration left)> go,
                  feature_level = level_with::lock_guards);
-  /// A command, once the cluster has its level, and its lock is known here.
+  /// A command, once the cluster has its level, its lock is known here, and the disk has time for its values.
   void submit_guarded(call_id, machine::command_body, const std::optional<machine::lock_guard>&, duration timeout);
   void discard(call_id, cluster_id record);
   result<void> set_tags(const wire::set_tags&);

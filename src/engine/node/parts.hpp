@@ -42,6 +42,7 @@
 #include "engine/services/jobs/job_lists.hpp"
 #include "engine/services/jobs/local_jobs.hpp"
 #include "engine/services/journal_calls.hpp"
+#include "engine/services/kv/kv_pace.hpp"
 #include "engine/services/kv/kv_reads.hpp"
 #include "engine/services/kv/kv_watches.hpp"
 #include "engine/services/locks/lock_calls.hpp"
@@ -117,6 +118,7 @@ struct parts {
   job_calls jobs{ctx, outbox, session, local_jobs, replica};
   coterie::engine::job_lists job_lists{ctx, names, local_jobs};
   journal_calls journals{ctx, disk, initial.cursors};
+  coterie::engine::kv_pace kv_pace{ctx};
   coterie::engine::kv_reads kv_reads{ctx, replica, names};
   coterie::engine::kv_watches kv_watches{ctx};
   queue_work queues{ctx, outbox, session, replica};
@@ -172,8 +174,9 @@ void each_part(parts& all, F f) {
   opt, initial, ctx, links, members, genesis, disk, crossing, other_clusters, replica, healer, outbox, relay,         \
       relay_up, tree, reads, forwards, pace, names, levels, events, electorate, leadership, hellos, joining, session, \
       handovers, gate, member_waits, zones, submissions, early, inquiries, locks, guards, lock_lists, intake,         \
-      local_jobs, jobs, job_lists, journals, kv_reads, kv_watches, queues, queue_loader, queue_lists, queue_orders,   \
-      snapshots, bus, questions, cache_settings, overview, key_changes, plugins, activity, activities, ending, report
+      local_jobs, jobs, job_lists, journals, kv_pace, kv_reads, kv_watches, queues, queue_loader, queue_lists,        \
+      queue_orders, snapshots, bus, questions, cache_settings, overview, key_changes, plugins, activity, activities,  \
+      ending, report
   auto& [COTERIE_PARTS] = all;
   [&give](auto&... part) { (give(part), ...); }(COTERIE_PARTS);
 #undef COTERIE_PARTS

@@ -55,6 +55,7 @@ void node::handle(const event& e) {
                  [&](const read_done& x) { on_read(x); },
                  [&](const disk_failed& x) { on_disk_failed(x); },
                  [&](const disk_space& x) { handovers.on_disk_space(x.low); },
+                 [&](const disk_pace& x) { kv_pace.on_pace(x); },
                  [&](const shared_home_seen& x) { plugins.on_home(x); },
                  [&](const zones_in& x) { zones.on_read(x); },
                  [&](const keys_in& x) { tell_keys(members, x.names, ctx.now); },

@@ -188,6 +188,21 @@ TEST_CASE("long values are on the disk alone, and leave nothing there") {
   CHECK(w.disk.all<kv_text>().empty());
 }
 
+TEST_CASE("long values that go side by side are erased as ranges, which spare those between them") {
+  step_world w;
+  const std::string large(600'000, 'x');
+  for (const auto* key : {"a", "a1", "a2", "a3", "a4", "a5", "a6"}) w.step({putting(key, large)});
+  step_kv s;
+  for (const auto* key : {"a", "a1", "a3", "a5", "a6"}) s.ops.push_back({kv_action::remove, key});
+  w.m.apply(++w.index, w.term, {{}, {}, {}, w.now, s});
+  const auto writes = w.m.take_writes();
+  CHECK(std::ranges::count_if(writes, [](const auto& x) { return std::holds_alternative<erase_range>(x); }) == 2);
+  w.disk.carry_out(writes);
+  texts left;
+  for (const auto& text : w.disk.all<kv_text>()) left.push_back(text.key);
+  CHECK(left == texts{"a2", "a4"});
+}
+
 TEST_CASE("values of level 3 stay as they were stored, until they are written") {
   step_world w({}, 3);
   const std::string text(1'000, 'x');
