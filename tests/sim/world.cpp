@@ -390,7 +390,8 @@ void world::damage(std::size_t i) {
   n.rotten =
       where != disk::space::log || entries.empty() || !n.disk.contains(where, engine::log_key(entries.front().index));
   trace(i, where == disk::space::log ? "has lost a record of its log" : "has a bit of its state turned over");
-  if (watch.damaged) watch.damaged(i, before->state.log);
+  // Nobody counts on the memory of a node that has no place yet: it may begin anew.
+  if (watch.damaged && !engine::gives_way_to_seeds(before->state)) watch.damaged(i, before->state.log);
 }
 
 bool world::refused(std::size_t i) const { return nodes_[i]->refused; }
