@@ -18,7 +18,7 @@ incoming_tables::~incoming_tables() {
 
 rocksdb::Status incoming_tables::begin() {
   ::mkdir(directory_.c_str(), 0700);  // where it can't be, neither can the file, which tells why
-  files_.push_back(directory_ / (name_ + "-" + std::to_string(files_.size()) + ".sst"));
+  files_.push_back(directory_ / (name_ + "-" + std::to_string(begun_++) + ".sst"));
   table_ = std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(options_), options_);
   return table_->Open(files_.back());
 }
@@ -43,18 +43,22 @@ rocksdb::Status incoming_tables::add(const rocksdb::Slice& key, const rocksdb::S
 rocksdb::Status incoming_tables::move_to(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family) {
   if (table_)
     if (auto s = finish(); !s.ok()) return s;
-  if (files_.empty()) return {};
+  return move_finished(db, family);
+}
+
+// Tables that overlap and come together would all lie in the first level, where many of them stop all writes.
+rocksdb::Status incoming_tables::move_finished(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family) {
   rocksdb::IngestExternalFileOptions how;
   how.move_files = true;
   how.write_global_seqno = false;  // the manifest has it
-  // Tables that overlap and come together would all lie in the first level, where thousands of them stop all writes.
-  run_ends_.push_back(files_.size());
+  run_ends_.push_back(files_.size() - (table_ ? 1 : 0));
   auto first = files_.begin();
-  for (const auto end : run_ends_) {
+  for (const auto end : std::exchange(run_ends_, {})) {
     const auto behind = files_.begin() + static_cast<std::ptrdiff_t>(end);
+    if (first == behind) continue;
     if (auto s = db.IngestExternalFile(family, {std::exchange(first, behind), behind}, how); !s.ok()) return s;
   }
-  files_.clear();
+  files_.erase(files_.begin(), first);
   return {};
 }
 

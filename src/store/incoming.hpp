@@ -27,8 +27,13 @@ class incoming_tables {
   rocksdb::Status add(const rocksdb::Slice& key, const rocksdb::Slice& value);
   /// Durably. Nothing may have been added to the database for these keys that is not flushed.
   rocksdb::Status move_to(rocksdb::DB&, rocksdb::ColumnFamilyHandle*);
+  /// The same but for the table that is being written. It takes time for each table, so it is not left to the end.
+  rocksdb::Status move_finished(rocksdb::DB&, rocksdb::ColumnFamilyHandle*);
+  bool has_many() const { return files_.size() > many; }
+  bool has_moved_any() const { return begun_ > files_.size(); }
 
  private:
+  static constexpr std::size_t many = 16;
   rocksdb::Status begin();
   rocksdb::Status finish();
 
@@ -36,7 +41,8 @@ class incoming_tables {
   const std::string name_;
   const rocksdb::Options options_;
   std::unique_ptr<rocksdb::SstFileWriter> table_;
-  std::vector<std::string> files_;
+  std::vector<std::string> files_;  ///< that are not moved yet
+  std::size_t begun_ = 0;
   std::vector<std::size_t> run_ends_;  ///< places in files_ at which keys begin anew
   std::string last_;                   ///< the key
 };

@@ -385,7 +385,10 @@ result<void> store::install_chunk(std::span<const disk::item> items) {
     key += as_text(k);
     if (auto r = impl_->checked(to->add(key, slice(v))); !r) return r;
   }
-  return {};
+  if (!to->has_many()) return {};
+  if (!to->has_moved_any())  // as in install_commit
+    if (auto r = impl_->flush_tables(true); !r) return r;
+  return impl_->checked(to->move_finished(*impl_->database.db, impl_->database[disk::space::state]));
 }
 
 result<void> store::install_commit(const disk::batch& what) {

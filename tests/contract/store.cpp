@@ -189,7 +189,14 @@ TEMPLATE_TEST_CASE("an unfinished install is dropped by a restart and by the nex
   TestType d;
   write(d, {put(space::state, "a", "1")});
   d.install_begin();
-  d.install_chunk(std::vector{item("x", "1")});
+  for (int tables = GENERATE(1, 40); tables > 0; --tables)  // so many are in the database before the commit
+    d.install_chunk(std::vector{item("x", std::to_string(tables))});
+  CHECK(text(d, space::state) == "a=1");
+  SECTION("but is whole when it is committed") {
+    d.install_commit({});
+    d.restart();
+    CHECK(text(d, space::state) == "x=1");
+  }
   SECTION("restart") {
     d.restart();
     CHECK(text(d, space::state) == "a=1");
