@@ -371,6 +371,7 @@ TEST_CASE("while the disk is behind, long values come at its pace, and all else 
   CHECK(done() == 3);
   w.cancel(0, puts[3]);
   w.tell(0, engine::disk_pace{0});
+  w.settle();
   CHECK(done() == 5);
 }
 
