@@ -24,8 +24,8 @@ struct outcome_world : world {
     now = t;
     do_duties();
   }
-  void finish(const std::string& id, outcome what, std::string message = {}) {
-    REQUIRE(ask(a, finish_run{id, job(id).running.at(0).fence, what, std::move(message), now, 5ms}).ok());
+  void finish(const std::string& id, outcome what, const std::string& message = {}) {
+    REQUIRE(ask(a, finish_run{id, job(id).running.at(0).fence, what, message, now, 5ms}).ok());
     do_duties();
   }
   void run(const std::string& id, outcome what) {

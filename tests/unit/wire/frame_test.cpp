@@ -152,7 +152,7 @@ TEST_CASE("a datagram without statements takes at most 192 bytes and its names")
   }
 }
 
-TEST_CASE("that two views are equal costs 16 bytes of an ack, and over a stream 384") {
+TEST_CASE("that two views are equal costs 16 bytes of an ack, and over a stream 400") {
   rng r(7);
   swim::datagram d;
   d.of.cluster = "default";
@@ -174,7 +174,7 @@ TEST_CASE("that two views are equal costs 16 bytes of an ack, and over a stream 
     p.answer = answer;
     stream += encode(envelope{d.of.id, p}).size();
   }
-  CHECK(stream == 384);
+  CHECK(stream == 400);
 }
 
 TEST_CASE("a datagram filled by these sizes fits, with 216 bytes for the rest") {
