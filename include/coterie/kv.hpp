@@ -172,7 +172,7 @@ class [[gnu::visibility("default")]] kv_store {
                                                                      const std::optional<held_lock>& only_with = {});
   [[nodiscard("false: it was not removed")]] bool compare_and_remove(
       std::string_view key, std::uint64_t revision, const std::optional<held_lock>& only_with, std::error_code&);
-  /// All keys that begin with the prefix, which is not empty; returns how many. Up to 10 000 go in one step, more in
+  /// All keys that begin with the prefix, which is not empty; returns how many. Up to 1 000 go in one step, more in
   /// several. After a failure some may be gone.
   std::uint64_t remove_all(std::string_view prefix);
   std::uint64_t remove_all(std::string_view prefix, std::error_code&);

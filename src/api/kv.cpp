@@ -45,6 +45,9 @@ result<kv_list> values_of(node_core& n, std::string_view prefix) {
 
 result<wire::kv_set> change_one(node_core& n, std::string_view key, std::optional<std::string> value,
                                 std::optional<std::uint64_t> expected, const kv_options& o) {
+  if (value && value->size() > machine::memory_value_bytes && n.calls.with_old_headers())  // which say so
+    return fail(errc::limit, fmt::format("the value has {} bytes, at most {} are allowed", value->size(),
+                                         machine::memory_value_bytes));
   return n.calls.ask<wire::kv_set>(
       wire::set_kv{{std::string(key), std::move(value), o.ends_with_node, expected, guard_of(o.only_with)}});
 }

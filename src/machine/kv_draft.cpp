@@ -60,12 +60,15 @@ result<std::int64_t> kv_draft::add(kv_op&& op) {
 
 // What is over goes, too, and is counted against the limit: else a step could have to look at millions.
 result<std::int64_t> kv_draft::remove_all(const kv_op& op) {
+  constexpr std::size_t some = 1'000;  // such steps follow each other, and no turn may be long
+  const auto most =
+      op.what == kv_action::remove_some ? std::min(some, turn_.max.kv_keys_by_prefix) : turn_.max.kv_keys_by_prefix;
   std::int64_t n = 0;
   for (auto it = keys_.lower_bound(op.key); it != keys_.end() && it->first.starts_with(op.key); ++it)
     n += std::exchange(it->second, std::nullopt).has_value();
   const auto& all = table_.all();
   for (auto it = all.lower_bound(op.key); it != all.end() && it->first.starts_with(op.key); ++it) {
-    has_left_some_ = ++by_prefix_ > turn_.max.kv_keys_by_prefix;
+    has_left_some_ = ++by_prefix_ > most;
     if (has_left_some_ && op.what == kv_action::remove_some) break;
     if (has_left_some_)
       return fail(errc::limit, fmt::format("one step removes at most {} keys by prefix: remove them apart from it",

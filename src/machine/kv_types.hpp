@@ -48,7 +48,7 @@ enum class kv_action : std::uint8_t {
   put,
   remove,       ///< gives 1 when the key was there
   remove_all,   ///< all keys with that prefix; gives how many
-  remove_some,  ///< the same, but where they are too many for a step, the first of them
+  remove_some,  ///< the same, but at most the first thousand
   add,          ///< to a decimal number, or to none; gives the sum
   touch,        ///< moves the value's end, and makes no revision; gives 1 when the key is there
 };

@@ -153,7 +153,7 @@ const std::vector<task> tasks{
      [](node& n, std::size_t count) {
        by_many(count, [&](std::size_t i) { n.open_journal("journal_" + std::to_string(i)).enqueue("t", "x"); });
      }},
-    {"keys", 2'000'000, fill_with_keys, node_options().session_ttl + ms(1)},    // a step of 10 000 keys is a long turn
+    {"keys", 2'000'000, fill_with_keys, node_options().session_ttl + ms(1)},
     {"mebibytes", 8'192, fill_with_bytes, node_options().session_ttl + ms(1)},  // three nodes write to one disk
 };
 

@@ -33,6 +33,7 @@ class calls {
   /// False in a child that was forked off, which has none of the node's threads.
   bool here() const noexcept { return born_.here(); }
   bool on_loop_thread() const;
+  bool with_old_headers() const noexcept { return with_old_headers_; }
   /// Tells the engine what only the API can know.
   void happened(engine::event);
 

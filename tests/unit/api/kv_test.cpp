@@ -202,5 +202,5 @@ TEST_CASE("a host lets values end, counts, takes steps and reads pages") {
   CHECK(kv.remove_all("p/") == 11'000);
   for (auto page = pages.next(); !page.empty(); page = pages.next()) count += page.size();
   CHECK(count == 11'000);
-  CHECK(pages.revision() == kv.list().revision - 2);
+  CHECK(pages.revision() == kv.list().revision - 11);
 }
