@@ -167,10 +167,7 @@ result<restored> from_home_once(const std::filesystem::path& old, const new_home
     if (!page) return tl::unexpected(page.error());
     if (auto ok = home->add(page->items); !ok) return tl::unexpected(ok.error());
     more = page->more;
-    if (!page->items.empty()) {
-      q.from = page->items.back().first;
-      q.from.push_back(std::byte{0});
-    }
+    if (!page->items.empty()) q.from = disk::key_behind(page->items.back().first);
   }
   machine::machine m;
   engine::restore(m, r);

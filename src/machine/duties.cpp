@@ -158,15 +158,7 @@ class duty_list {
       const bool newer_is_due = job.next && *job.next + delay_of(job) <= look_.now;
       if (run.what == outcome::failed && newer_is_due && job.config.on_overlap != overlap_policy::allow) continue;
       const bool over = is_over(job, run, look_.now);
-      add(fire_job{.id = job.id,
-                   .version = run.version,
-                   .scheduled = run.scheduled,
-                   .attempt = run.attempt + 1,
-                   .coalesced = run.coalesced,
-                   .owner = over ? session_epoch{} : owner,
-                   .what = over ? std::optional(outcome::skipped) : std::nullopt,
-                   .next = {},
-                   .by_hand = run.by_hand});
+      add(next_attempt(run, over ? session_epoch{} : owner));
       if (over) continue;
       ++given_[owner];
       if (job_table::waits_for_end(job)) return;

@@ -33,13 +33,12 @@ wall_time kv_draft::end_of(const kv_op& op) const {
 }
 
 result<std::int64_t> kv_draft::add(kv_op&& op) {
-  const auto* now = find(op.key);
   switch (op.what) {
     case kv_action::put:
       keys_[op.key] = kv_value{std::move(op.value), 0, op.ends ? turn_.session : session_epoch(), end_of(op)};
       return 1;
     case kv_action::remove:
-      if (now == nullptr) return 0;
+      if (find(op.key) == nullptr) return 0;
       keys_[op.key].reset();
       return 1;
     case kv_action::remove_all:
@@ -48,6 +47,7 @@ result<std::int64_t> kv_draft::add(kv_op&& op) {
     case kv_action::add:
       return count(op);
     case kv_action::touch: {
+      const auto* now = find(op.key);
       if (now == nullptr) return 0;
       auto touched = *now;
       touched.ends = end_of(op);

@@ -19,7 +19,8 @@ bool makes_up(const job_record& job, const outlook& look) {
          *job.next + delay_of(job) + misfire_tolerance < look.now;
 }
 
-/// Of a run that is owed. Without a node it is skipped.
+}  // namespace
+
 fire_job next_attempt(const job_run_record& run, session_epoch node) {
   return {.id = run.job,
           .version = run.version,
@@ -31,8 +32,6 @@ fire_job next_attempt(const job_run_record& run, session_epoch node) {
           .next = {},
           .by_hand = run.by_hand};
 }
-
-}  // namespace
 
 // ---- places --------------------------------------------------------------------------------------------------------
 

@@ -14,6 +14,9 @@
 
 namespace coterie::machine {
 
+/// Of a run that is owed. Without a node it is skipped.
+fire_job next_attempt(const job_run_record& run, session_epoch node);
+
 /// Runs that a node has, and may have.
 class node_places {
  public:

@@ -210,8 +210,8 @@ schedule generate_founding(std::uint64_t seed) {
 }
 
 namespace {
-/// Keeps the faults, and what operators do. The clients are of that kind, with pauses of up to `pause` between them.
-void give_to(operation_kind kind, duration pause, schedule& s, rng& r) {
+/// Keeps the faults, and what operators do. The clients are of that kind.
+void give_to(operation_kind kind, schedule& s, rng& r) {
   s.set.flood = 0;
   std::erase_if(s.faults, [](const fault& f) { return f.what == fault_kind::founding; });
   std::erase_if(s.operations, [](const operation& o) {
@@ -219,7 +219,7 @@ void give_to(operation_kind kind, duration pause, schedule& s, rng& r) {
     return o.what != passivate && o.what != lead && o.what != read_lease;
   });
   const auto end = std::chrono::milliseconds(s.set.end_ms);
-  for (virtual_time t = draw_time(r, 1s, 6s); t < end; t += draw_time(r, 1ms, r.chance(0.5) ? 20ms : pause))
+  for (virtual_time t = draw_time(r, 1s, 6s); t < end; t += draw_time(r, 1ms, r.chance(0.5) ? 20ms : 500ms))
     s.operations.push_back({t, kind, any_node(r, s.set), static_cast<std::uint32_t>(r.below(3) / 2), r.next()});
   std::ranges::stable_sort(s.operations, {}, &operation::at);
 }
@@ -229,7 +229,7 @@ schedule generate_queues(std::uint64_t seed) {
   auto s = generate(seed);
   rng r = rng(seed ^ 17ull << 56).fork();
   s.set.queue_cards = r.chance(0.8) ? 2 + r.below(6) : 1'000;
-  give_to(operation_kind::queue, 500ms, s, r);
+  give_to(operation_kind::queue, s, r);
   return s;
 }
 
@@ -238,7 +238,7 @@ schedule generate_values(std::uint64_t seed) {
   rng r = rng(seed ^ 18ull << 56).fork();
   s.set.value_bytes = r.chance(0.7) ? 1'000 + r.below(3'000) : 1u << 20;
   s.set.chunk_bytes = 300 + r.below(1'000);
-  give_to(operation_kind::value, 500ms, s, r);
+  give_to(operation_kind::value, s, r);
   return s;
 }
 

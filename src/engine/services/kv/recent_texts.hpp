@@ -21,7 +21,6 @@ class recent_texts {
   /// Unless a later revision is here.
   void keep(const std::string& key, const std::string& value, std::uint64_t revision);
   void forget(std::string_view key);
-  std::size_t bytes() const { return bytes_; }
 
  private:
   using list = std::list<machine::kv_text>;
