@@ -79,7 +79,10 @@ TEST_CASE("without a majority calls of a thread fail as soon as it wants, and sa
         }) < much_less_than_usual);
   CHECK(time_of([&] {
           const thrown e([&] { m.lock(); });
-          CHECK((e.code == errc::no_quorum || e.code == errc::timeout));
+          INFO(e.text);
+          // Its request may have gone to a leader that was not known to be gone, or the session may have ended.
+          CHECK((e.code == errc::no_quorum || e.code == errc::indeterminate || e.code == errc::timeout));
+          CHECK_FALSE(m.held());
           CHECK(e.says("this call had 200 ms"));
         }) < much_less_than_usual);
 }
