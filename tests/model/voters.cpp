@@ -20,6 +20,7 @@ struct Config {
   bool hidden = false, cut = false, pauses = false, accident = false;  // what else happens
   // Without a rule:
   bool even = false;            // V1: voters grow one by one
+  bool even_stays = false;      // V1: four that live stay four
   bool dead_stay = false;       // V2
   bool last_stays = false;      // V2: the only dead one of five keeps its vote
   bool no_swap = false;         // V3
@@ -67,6 +68,16 @@ struct Model {
     int may_fail(const State& s) const { return living(s, true) - voters(s) / 2 - 1; }
   };
   View view(bool far) const { return {far, far ? OTHERS_VOTE : VOTE}; }
+  bool one_of_four_goes(const State& s, const View& v, int wanted, State& t) const {
+    const bool any = v.living(s, true) == 4 && wanted < 4 && !c.even_stays;
+    for (int i = 0; i < N; i++)
+      if ((s.m[i] & v.vote) != 0 && (any || (v.silent(s, i) && !c.dead_stay))) {
+        t = s;
+        t.m[i] &= ~v.vote;
+        return true;
+      }
+    return false;
+  }
   // The next configuration of a side, if one is due.
   bool choose(const State& s, const View& v, State& t) const {
     auto allowed = [&] { return c.minority || (v.majority(s) && v.majority(t)); };
@@ -102,7 +113,7 @@ struct Model {
         if ((t.m[i] & v.vote) != 0) t.m[i] &= ~v.vote, gone++;
       if (gone == 2 && allowed()) return true;
     }
-    return false;
+    return v.voters(s) == 4 && !c.even && one_of_four_goes(s, v, wanted, t) && allowed();
   }
   bool open(const State& s) const {
     const int heard = static_cast<int>(std::count_if(s.m, s.m + N, [&](auto m) { return m & VOTE && m & SEEN; }));
@@ -167,6 +178,7 @@ struct Model {
           break;
         case SILENT:
           if (c.accident) becomes(i, with(m, FIT) | SEEN, 13);
+          if (c.accident && view(false).voters(s) == MAX && view(false).majority(s)) becomes(i, ABSENT, 16);
           if (c.forgets_voters && m & VOTE && view(false).majority(s)) becomes(i, (m & ~VOTE) | FORGOTTEN, 14);
           break;
       }
@@ -205,6 +217,8 @@ struct Model {
     if (rests && dead_votes && v.may_fail(s) >= 1 &&
         !(c.hidden || c.even || c.dead_stay || c.no_swap || choose(s, v, t)))
       return "a dead machine votes for ever";
+    if (rests && v.living(s, true) == 4 && v.voters(s) == 4 && !(c.hidden || c.even || choose(s, v, t)))
+      return "four vote for ever";
     return nullptr;
   }
   void show(uint32_t l, const State&, const State& s) {
@@ -223,7 +237,8 @@ struct Model {
                        "30 s pass: it is silent for long",
                        "a dead machine is back",
                        "72 h pass: it is forgotten",
-                       "the network is cut in two"};
+                       "the network is cut in two",
+                       "a dead machine is removed, or another takes its name"};
     printf("%-52s", f[l]);
     for (auto m : s.m)
       if (life(m) != ABSENT)
@@ -240,6 +255,7 @@ int main(int argc, char** argv) {
       {.name = "7 machines, the network is cut", .cut = true},
       {.name = "7 machines, some are cut off, or die without being asked", .pauses = true, .accident = true},
       {.name = "drop V1, odd", .even = true},
+      {.name = "drop V1, one of four", .accident = true, .even_stays = true},
       {.name = "drop V2", .dead_stay = true},
       {.name = "drop V2, one of five", .last_stays = true},
       {.name = "drop V3", .no_swap = true},

@@ -24,7 +24,7 @@ class selection {
     const auto wanted = std::clamp(wanted_voters(living_members(), rules_), std::min<std::size_t>(3, most), most);
     if (voters_.size() > most)
       take_out(voters_.size() - most);
-    else if (!replace_one() && !grow(wanted) && !drop_dead(wanted) && may_spread)
+    else if (!replace_one() && !grow(wanted) && !drop_dead(wanted) && !make_odd(wanted) && may_spread)
       spread_zones();
     choose_standbys(wanted);
     // Everybody with a vote is gone from the registry: they keep it until a standby is there to take it.
@@ -154,6 +154,12 @@ class selection {
     if (out.size() == count) return change(out);
     const auto living = std::ranges::count_if(voters_, [this](node_id id) { return of(id).living; });
     return static_cast<std::size_t>(living) + 1 == voters_.size() && wanted < voters_.size() && take_out(count);
+  }
+
+  /// One left, and no living member is there to make up for it: another becomes a standby.
+  bool make_odd(std::size_t wanted) {
+    const bool all_live = std::ranges::all_of(voters_, [this](node_id id) { return of(id).living; });
+    return voters_.size() % 2 == 0 && wanted < voters_.size() && all_live && take_out(1);
   }
 
   /// Zones with half of the voters, when there are three zones or more to choose from.

@@ -181,6 +181,15 @@ TEST_CASE("the number of voters follows who lives") {
   SECTION("of an even number, as older versions made it, one") {
     CHECK(choose(conf({1, 2, 3, 4}), members) == conf({1, 2, 3}, {4}));
   }
+  SECTION("four that live are made three, though a fifth is still a member") {
+    members = fit_up_to(5);
+    members[4] = dead(5, 60s);
+    CHECK(choose(conf({1, 2, 3, 4}, {5}), members) == conf({1, 3, 4}, {2, 5}));
+    // Unless that one is about to vote.
+    members[4] = fit(5);
+    members[4].alive_for = 1s;
+    CHECK(!choose(conf({1, 2, 3, 4}, {5}), members));
+  }
   SECTION("who is dead makes no room for more") {
     members = fit_up_to(7);
     for (const auto i : {3, 4, 5}) members[i] = dead(i + 1, 60s);
