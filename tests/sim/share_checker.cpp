@@ -27,8 +27,9 @@ void share_checker::extended(std::uint64_t id, virtual_time until) {
   const auto it = holds_.find(id);
   if (it == holds_.end()) return;
   if (exclusion_ && it->second.until <= world_.now() && until > world_.now())
-    world_.watch.violation(
-        fmt::format("{}: a hold of {} that had ended was extended", it->second.name, world_.name(it->second.node)));
+    world_.watch.violation(fmt::format("{}: a hold of {} that had ended {} us ago was extended", it->second.name,
+                                       world_.name(it->second.node),
+                                       (world_.now() - it->second.until).count() / 1'000));
   it->second.until = std::max(it->second.until, until);
 }
 

@@ -106,6 +106,20 @@ TEST_CASE("a holder is told at each renewal until when it may believe, and no mo
   REQUIRE(w.run_until([&] { return !w[0].look().machine->locks().contains("l"); }, 6s));
 }
 
+TEST_CASE("who shares a lock is told of a renewal in the same turn as who owns one") {
+  lock_world w(3);
+  const auto owner = w.wait(1);
+  const auto sharer = w.call(1, wire::acquire_lock{"s", "", {}, false, true});
+  REQUIRE(w.run_until([&] { return w.granted(sharer); }));
+  const auto told = [&](engine::call_id id) { return w.answers(id).list.size(); };
+  const auto owner_before = told(owner), sharer_before = told(sharer);
+  std::size_t turns_behind = 0;
+  w.took = [&](std::size_t, duration) { turns_behind += told(sharer) - sharer_before < told(owner) - owner_before; };
+  w.run(8s);
+  CHECK(told(owner) > owner_before + 2);
+  CHECK(turns_behind == 0);
+}
+
 TEST_CASE("one that went away before its grant came leaves nothing held") {
   lock_world w(1);
   w.hold_disk(0);

@@ -265,7 +265,7 @@ void lock_calls::on_renewed() {
   callers_.on_renewed();
   for (const auto& name : std::exchange(postponed_, {}))
     if (const auto it = lines_.find(name); it != lines_.end()) serve(it);
-  shares_.look_at_all();
+  shares_.on_renewed();
 }
 
 void lock_calls::on_lapsed() {

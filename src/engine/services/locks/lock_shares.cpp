@@ -130,6 +130,15 @@ void lock_shares::take_away(shares::iterator it) {
   refuse(it, errc::lock_lost, fmt::format("{} was taken away from its owner", it->second.what.name));
 }
 
+// At once, for who is told too late believes that its share is lost. The rest of very many hears of it in the next
+// turns.
+void lock_shares::on_renewed() {
+  auto budget = max_shares_a_turn;
+  for (auto h = held_.begin(); budget > 0 && h != held_.end(); --budget, ++h)
+    if (const auto it = shares_.find(h->second); it->second.epoch == session_.epoch() && !closed_) tend(it);
+  look_at_all();
+}
+
 void lock_shares::on_lapsed() {
   places_.clear();
   look_at_all();

@@ -35,8 +35,7 @@ class lock_shares {
   void on_broken(const machine::lock_broken&);
   void on_installed();
   void on_lapsed();
-  /// Something holds for all of them: the session was renewed, or the node takes no locks any more.
-  void look_at_all() { next_ = call_id(); }
+  void on_renewed();
   void close(failure why, bool holders);
   void open() { closed_.reset(); }
   bool idle() const { return held_.empty(); }
@@ -60,6 +59,8 @@ class lock_shares {
     inquiry_id asked{};              // its keeper
   };
   using shares = std::map<call_id, share>;
+  /// Something holds for all of them, and the next turns go through them.
+  void look_at_all() { next_ = call_id(); }
   void arm(call_id, share&, instant);
   void look_at(shares::iterator, instant contact, bool quorum);
   void tend(shares::iterator);
