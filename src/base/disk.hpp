@@ -26,9 +26,10 @@ struct op {
   /// need_format: versions that don't know the format `value` (u64, big endian) refuse the directory from then on.
   enum class kind : std::uint8_t { put, erase, erase_range, need_format } what = kind::put;
   space in = space::meta;
-  bytes key;           ///< erase_range: first key
-  shared_bytes value;  ///< put: the value
-  bytes end;           ///< erase_range: first key that stays; empty = to the end of the space
+  bytes key;                ///< erase_range: first key
+  shared_bytes value;       ///< put: the value
+  bytes end;                ///< erase_range: first key that stays; empty = to the end of the space
+  std::uint32_t frees = 0;  ///< erase: the size of the row, where that is known and worth to be given back
 };
 /// Applied as a whole or not at all, after all earlier batches and before all later ones, also across a crash.
 using batch = std::vector<op>;
@@ -43,7 +44,9 @@ inline bytes key_behind(bytes key) {
 inline op put(space in, bytes key, shared_bytes value) {
   return {op::kind::put, in, std::move(key), std::move(value), {}};
 }
-inline op erase(space in, bytes key) { return {op::kind::erase, in, std::move(key), {}, {}}; }
+inline op erase(space in, bytes key, std::uint32_t frees = 0) {
+  return {op::kind::erase, in, std::move(key), {}, {}, frees};
+}
 inline op erase_range(space in, bytes from, bytes to) {
   return {op::kind::erase_range, in, std::move(from), {}, std::move(to)};
 }

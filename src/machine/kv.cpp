@@ -170,32 +170,13 @@ void kv_table::restore(const kv_record& r) {
   if (values_.size() > before) link(it);
 }
 
-// Much that goes side by side is erased as a range: only of those a disk knows that they are worth to be given back.
-void kv_table::collect_texts(std::vector<write>& out) {
-  constexpr std::uint64_t much = 1u << 20;
-  const auto goes = [&](auto it) { return it != texts_.end() && std::holds_alternative<std::uint32_t>(it->second); };
-  for (auto first = texts_.begin(); first != texts_.end();) {
-    if (!goes(first)) {
-      out.emplace_back(put{std::get<kv_text>(std::move(first++->second))});
-      continue;
-    }
-    const auto stays = values_.upper_bound(first->first);
-    auto behind = first;
-    std::uint64_t bytes = 0;
-    for (; goes(behind) && (stays == values_.end() || behind->first < stays->first); ++behind)
-      bytes += std::get<std::uint32_t>(behind->second);
-    if (bytes >= much) {
-      auto end = kv_text_key(std::prev(behind)->first);
-      end.back() = std::byte{1};
-      out.emplace_back(erase_range{kv_text_key(std::exchange(first, behind)->first), std::move(end)});
-    }
-    for (; first != behind; ++first) out.emplace_back(erase{kv_text_key(first->first)});
-  }
-  texts_.clear();
-}
-
 void kv_table::collect(std::vector<write>& out) {
-  collect_texts(out);
+  for (auto& [key, text] : std::exchange(texts_, {})) {
+    if (const auto* size = std::get_if<std::uint32_t>(&text))
+      out.emplace_back(erase{kv_text_key(key), *size});
+    else
+      out.emplace_back(put{std::get<kv_text>(std::move(text))});
+  }
   changed_.drain([&](const std::string& key) {
     if (const auto it = values_.find(key); it != values_.end())
       out.emplace_back(put{kv_record{key, it->second}});

@@ -60,7 +60,6 @@ class kv_table {
   void remove(turn&, map::iterator, bool ended, std::uint64_t revision);
   void link(map::const_iterator);
   void unlink(map::const_iterator);
-  void collect_texts(std::vector<write>&);
 
   map values_;
   // Derived; the views are keys of values_.

@@ -557,6 +557,7 @@ struct put {
 
 struct erase {
   bytes key;
+  std::uint32_t frees = 0;  ///< as of disk::op
 };
 
 /// from <= key < to.

@@ -18,6 +18,7 @@
 #include "store/directory.hpp"
 #include "store/durable_mark.hpp"
 #include "store/erased_ranges.hpp"
+#include "store/erased_rows.hpp"
 #include "store/incoming.hpp"
 #include "store/log_rows.hpp"
 #include "store/rocks.hpp"
@@ -171,7 +172,8 @@ struct store::impl {
   std::uint64_t generation = 1;  ///< the present state's generation; an unfinished install writes under the next one
   std::optional<incoming_tables> installing{};
   std::map<std::uint64_t, view> views;
-  erased_ranges erased;         ///< ranges erased from the present state
+  erased_ranges erased;  ///< ranges erased from the present state
+  erased_rows erased_singly;
   rocksdb::WriteBatch pending;  ///< empty between calls; kept for its memory
   std::uint64_t syncs = 0;
 };

@@ -4,6 +4,7 @@ sources = files(
   'directory.cpp',
   'durable_mark.cpp',
   'erased_ranges.cpp',
+  'erased_rows.cpp',
   'failure_latch.cpp',
   'incoming.cpp',
   'log_rows.cpp',

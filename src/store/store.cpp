@@ -39,6 +39,7 @@ void store::impl::add(const disk::op& op, const region& in) {
       break;
     case disk::op::kind::erase:
       pending.Delete(family, rocksdb::SliceParts(key, 2));
+      if (op.in == disk::space::state && op.frees > 0) erased_singly.add(in.prefix + to_text(op.key), op.frees);
       break;
     case disk::op::kind::erase_range: {
       if (!op.end.empty() && op.end <= op.key) break;
@@ -110,6 +111,7 @@ result<void> store::impl::flush_tables(bool wait) {
   f.wait = wait;
   f.allow_write_stall = true;
   erased.flushed();
+  erased_singly.flushed();
   return checked(database.db->Flush(f, {database.families.begin(), database.families.end()}));
 }
 
@@ -457,7 +459,9 @@ result<void> store::free_erased() {
   const auto worth = i.o.much_erased / (i.directory.free_bytes() < 2 * i.low_space_threshold() ? 16 : 1);
   auto& db = *i.database.db;
   auto* family = i.database[disk::space::state];
-  if (i.erased.worth_a_flush(db, family, worth)) return i.begin_flush();
+  if (i.erased.worth_a_flush(db, family, worth) || i.erased_singly.worth_a_flush(db, family, worth))
+    return i.begin_flush();
+  if (auto r = i.checked(i.erased_singly.merge(db, family, worth)); !r) return r;
   return i.checked(i.erased.merge(db, family, worth));
 }
 

@@ -484,7 +484,12 @@ TEST_CASE("what was erased gives its place back, also where nothing more is writ
     }
     must(s->write(b, false));
   }
-  must(s->write({put(space::state, "k", "stays"), erase_range(space::state, "j", "k")}, true));
+  const bool as_a_range = GENERATE(true, false);
+  disk::batch last{put(space::state, "k", "stays")};
+  if (as_a_range) last.push_back(erase_range(space::state, "j", "k"));
+  for (int i = 0; i < 20'000 && !as_a_range; ++i)
+    if (i % 10 != 0) last.push_back(disk::erase(space::state, to_bytes(fmt::format("j{:08}", i)), 1'000));
+  must(s->write(last, true));
   const auto before = tables();
   REQUIRE(before > 10'000'000);
   for (int i = 0; i < 200 && tables() > before / 4; ++i) {
@@ -492,7 +497,7 @@ TEST_CASE("what was erased gives its place back, also where nothing more is writ
     std::this_thread::sleep_for(std::chrono::milliseconds(100));  // RocksDB works
   }
   CHECK(tables() <= before / 4);
-  CHECK(must(s->range(whole(space::state))).items.size() == 1);
+  CHECK(must(s->range(whole(space::state))).items.size() == (as_a_range ? 1 : 2'001));
 }
 
 // ---- what only the simulated disk can lose -------------------------------------------------------------------------

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <functional>
 #include <optional>
 #include <random>
@@ -59,7 +60,7 @@ std::string large_value(std::size_t number) {
   return text;
 }
 
-void fill_with_keys(node& n, std::size_t count) {
+void fill_with_keys(test::three_nodes&, node& n, std::size_t count) {
   constexpr std::size_t at_once = 1'000;
   for (std::size_t i = 0; i < count;) {
     kv_step step;
@@ -81,8 +82,39 @@ void timed(const char* what, F f) {
   std::fflush(stdout);
 }
 
+std::uintmax_t mebibytes_of_tables(const std::filesystem::path& homes) {
+  std::uintmax_t sum = 0;
+  for (const auto* name : {"a", "b", "c"})
+    for (const auto& file : std::filesystem::directory_iterator(homes / name / "db")) {
+      std::error_code gone;
+      if (const auto size = file.file_size(gone); !gone && file.path().extension() == ".sst") sum += size;
+    }
+  return sum >> 20;
+}
+
+/// Each node may keep a third more than it has, and what is too little to be given back.
+void wait_for_room(const std::filesystem::path& homes, std::size_t values) {
+  const auto until = clock_type::now() + std::chrono::minutes(15);
+  for (; mebibytes_of_tables(homes) > 3 * (values + values / 3 + 72); std::this_thread::sleep_for(ms(200)))
+    if (clock_type::now() > until) fail(std::to_string(mebibytes_of_tables(homes)) + " MiB stay on the disks");
+  std::printf("  %zu values take %ju MiB on three disks\n", values, mebibytes_of_tables(homes));
+}
+
+/// Every second value is removed, then the others.
+void fill_and_remove(test::three_nodes& w, node& n, std::size_t count) {
+  const auto key = [](std::size_t i) { return std::to_string(std::mt19937_64(i)()); };
+  timed("written", [&] {
+    by_many(
+        count, [&](std::size_t i) { n.kv().put(key(i), large_value(i)); }, 4);
+  });
+  by_many(count / 2, [&](std::size_t i) { n.kv().remove(key(2 * i)); });
+  timed("half is given back", [&] { wait_for_room(w.home.path(), count - count / 2); });
+  n.kv().remove_all("");
+  timed("all is given back", [&] { wait_for_room(w.home.path(), 0); });
+}
+
 /// Then a fourth node comes while values are replaced, and starts once more.
-void fill_with_bytes(node& n, std::size_t count) {
+void fill_with_bytes(test::three_nodes&, node& n, std::size_t count) {
   const auto key = [](std::size_t i) { return std::to_string(std::mt19937_64(i)()); };
   const auto put = [&](std::size_t i) { n.kv().put(key(i), large_value(i)); };
   timed("written", [&] { by_many(count, put, 4); });
@@ -112,13 +144,13 @@ void fill_with_bytes(node& n, std::size_t count) {
 struct task {
   std::string_view name;
   std::size_t count;
-  std::function<void(node&, std::size_t)> run;
+  std::function<void(test::three_nodes&, node&, std::size_t)> run;
   ms session_ttl{1'000};
 };
 
 const std::vector<task> tasks{
     {"locks", 100'000,
-     [](node& n, std::size_t count) {
+     [](test::three_nodes&, node& n, std::size_t count) {
        std::vector<lock_lease> held(count);
        std::atomic<std::size_t> got = 0;
        for (std::size_t i = 0; i < count; ++i) {
@@ -136,13 +168,13 @@ const std::vector<task> tasks{
          if (!l.held()) fail("a lock was lost");
      }},
     {"listeners", 200'000,
-     [](node& n, std::size_t count) {
+     [](test::three_nodes&, node& n, std::size_t count) {
        std::vector<subscription> all;
        for (std::size_t i = 0; i < count; ++i)
          all.push_back(n.messages().listen("channel-" + std::to_string(i), [](const message&) {}));
      }},
     {"jobs", 100'000,
-     [](node& n, std::size_t count) {
+     [](test::three_nodes&, node& n, std::size_t count) {
        const auto runner = n.jobs().register_runner("r", [](const job_run&) { return job_result{}; });
        by_many(count, [&](std::size_t i) {
          n.jobs().schedule_job("job-" + std::to_string(i), {.runner = "r", .when = interval{std::chrono::hours(1)}});
@@ -150,11 +182,12 @@ const std::vector<task> tasks{
        if (n.jobs().jobs().size() != count) fail("not all jobs are listed");
      }},
     {"journals", 100'000,
-     [](node& n, std::size_t count) {
+     [](test::three_nodes&, node& n, std::size_t count) {
        by_many(count, [&](std::size_t i) { n.open_journal("journal_" + std::to_string(i)).enqueue("t", "x"); });
      }},
     {"keys", 2'000'000, fill_with_keys, node_options().session_ttl + ms(1)},
     {"mebibytes", 8'192, fill_with_bytes, node_options().session_ttl + ms(1)},  // three nodes write to one disk
+    {"room", 8'192, fill_and_remove, node_options().session_ttl + ms(1)},
 };
 
 }  // namespace
@@ -170,7 +203,7 @@ int main(int argc, char** argv) {
     mine.lock();
     const auto count = a.part_of(t.count);
     const auto began = clock_type::now();
-    t.run(n, count);
+    t.run(w, n, count);
     const auto took = seconds_since(began);
     if (!mine.held() || mine.lost().stop_requested()) fail("the node lost its lock");
     if (leader_of(n) != leader) fail("another node leads");

@@ -390,7 +390,7 @@ disk::batch state_writes(machine::machine& m) {
     if (auto* p = std::get_if<machine::put>(&w))
       b.push_back(disk::put(in, machine::key_of(p->value), wire::encode(p->value)));
     else if (auto* e = std::get_if<machine::erase>(&w))
-      b.push_back(disk::erase(in, std::move(e->key)));
+      b.push_back(disk::erase(in, std::move(e->key), e->frees));
     else if (auto* r = std::get_if<machine::erase_range>(&w))
       b.push_back(disk::erase_range(in, std::move(r->from), std::move(r->to)));
   }

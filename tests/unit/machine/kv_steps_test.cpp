@@ -188,7 +188,7 @@ TEST_CASE("long values are on the disk alone, and leave nothing there") {
   CHECK(w.disk.all<kv_text>().empty());
 }
 
-TEST_CASE("long values that go side by side are erased as ranges, which spare those between them") {
+TEST_CASE("the disk is told how much room long values leave") {
   step_world w;
   const std::string large(600'000, 'x');
   for (const auto* key : {"a", "a1", "a2", "a3", "a4", "a5", "a6"}) w.step({putting(key, large)});
@@ -196,7 +196,10 @@ TEST_CASE("long values that go side by side are erased as ranges, which spare th
   for (const auto* key : {"a", "a1", "a3", "a5", "a6"}) s.ops.push_back({kv_action::remove, key});
   w.m.apply(++w.index, w.term, {{}, {}, {}, w.now, s});
   const auto writes = w.m.take_writes();
-  CHECK(std::ranges::count_if(writes, [](const auto& x) { return std::holds_alternative<erase_range>(x); }) == 2);
+  std::size_t freed = 0;
+  for (const auto& x : writes)
+    if (const auto* e = std::get_if<machine::erase>(&x)) freed += e->frees;
+  CHECK(freed == 5 * large.size());
   w.disk.carry_out(writes);
   texts left;
   for (const auto& text : w.disk.all<kv_text>()) left.push_back(text.key);
