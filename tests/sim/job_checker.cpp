@@ -285,7 +285,7 @@ void job_checker::fired(const machine::job_run_record& r, const committed_log::i
     accounted(a, r, log_.state().globals().last_stamp, r.what && replaces(item, r.job));
   else if (!owed && a.config.retries == 0)
     fail(r.job, r.scheduled, fmt::format("attempt {} follows no lost one", r.attempt));
-  if (!owed && !r.what && is_one_by_one(a.config)) {
+  if (!owed && is_one_by_one(a.config)) {  // a newer time, whether it runs or not
     a.failed.clear();
     drop_refused(r.job, a);
   }
