@@ -2,10 +2,13 @@
 public_include = include_directories('.')
 public_headers = files(
   'coterie/abi.hpp',
+  'coterie/asio.hpp',
+  'coterie/async.hpp',
   'coterie/backup.hpp',
   'coterie/caches.hpp',
   'coterie/common.hpp',
   'coterie/config.hpp',
+  'coterie/coterie.h',
   'coterie/coterie.hpp',
   'coterie/election.hpp',
   'coterie/error.hpp',

@@ -11,6 +11,16 @@ if have_libcoterie
       timeout: 60,
     )
   endforeach
+  test('example_asio_service',
+    executable('example_asio_service', 'asio_service.cpp', dependencies: [coterie_dep, asio_dep], override_options: 'optimization=0'),
+    suite: 'examples',
+    timeout: 60,
+  )
+  if add_languages('c', native: false, required: false)
+    c_host = executable('example_c_host', 'c_host.c', dependencies: [coterie_dep, dependency('threads')], override_options: 'c_std=c11')
+    in_a_new_home = 'home=$(mktemp -d) && "$0" "$home" | grep -x "welcome: ann" && rm -r "$home"'
+    test('example_c_host', find_program('sh'), args: ['-c', in_a_new_home, c_host], suite: 'examples', timeout: 60)
+  endif
   # A server: tests/integration/balancers.py runs it.
   executable('example_web_host', 'web_host.cpp', dependencies: [coterie_dep, libmicrohttpd_dep])
 endif

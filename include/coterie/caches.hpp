@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "coterie/async.hpp"
 #include "coterie/common.hpp"
 #include "coterie/serializer.hpp"
 
@@ -106,6 +107,7 @@ class [[gnu::visibility("default")]] cache_core {
   void invalidate_and_wait(const std::string& key, ms timeout, std::error_code&);
   void invalidate_and_wait(const held_lock&, const std::string& key, ms timeout);
   void invalidate_and_wait(const held_lock&, const std::string& key, ms timeout, std::error_code&);
+  async_call<void> async_invalidate(std::optional<held_lock> by, std::string key, ms timeout);
   std::vector<std::string> keys() const;
   cache_stats stats() const;
   const std::string& name() const noexcept;
@@ -253,6 +255,19 @@ class cache {
   }
   void invalidate_and_wait(const held_lock& by, const K& key, ms timeout, std::error_code& ec) {
     core_.invalidate_and_wait(by, detail::encode_key(key), timeout, ec);
+  }
+  /// These two without a thread that waits (coterie/async.hpp), and with a completion token (coterie/asio.hpp).
+  async_call<void> async_invalidate(const K& key, ms timeout) {
+    return core_.async_invalidate({}, detail::encode_key(key), timeout);
+  }
+  async_call<void> async_invalidate(const held_lock& by, const K& key, ms timeout) {
+    return core_.async_invalidate(by, detail::encode_key(key), timeout);
+  }
+  auto async_invalidate(const K& key, ms timeout, auto token) {
+    return async_invalidate(key, timeout)(std::move(token));
+  }
+  auto async_invalidate(const held_lock& by, const K& key, ms timeout, auto token) {
+    return async_invalidate(by, key, timeout)(std::move(token));
   }
 
   /// What is here now, in no order.

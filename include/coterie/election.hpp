@@ -30,6 +30,8 @@ class [[gnu::visibility("default"), nodiscard("a handle is no candidate: call st
   /// Who leads now; nothing = nobody. Waits for a majority, and fails as cluster_mutex::info does.
   std::optional<lock_info> leader() const;
   std::optional<lock_info> leader(std::error_code&) const;
+  async_call<std::optional<lock_info>> async_leader() const;
+  auto async_leader(auto token) const { return async_leader()(std::move(token)); }
 
   /// Tells who leads, or that nobody does: when this node first knows it, and then at each change that it hears of. It
   /// may skip short terms. Needs no majority, so a node that is cut off tells nothing new. Throws closed, limit.

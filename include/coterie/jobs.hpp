@@ -13,6 +13,7 @@
 #include <variant>
 #include <vector>
 
+#include "coterie/async.hpp"
 #include "coterie/common.hpp"
 
 namespace coterie {
@@ -274,6 +275,65 @@ class [[gnu::visibility("default")]] job_service {
                                                 std::optional<ms> max_age = {}) const;
   stale<std::vector<run_details>> stale_history(std::string_view id, std::size_t max, std::optional<ms> max_age,
                                                 std::error_code&) const;
+
+  // ---- without a thread that waits (coterie/async.hpp)
+  async_call<bool> async_schedule_job(std::string_view id, const job_config& config, if_exists how = if_exists::keep);
+  async_call<bool> async_schedule_job(std::string_view id, const job_config& config, const job_terms& terms,
+                                      if_exists how);
+  async_call<std::string> async_schedule_job(const job_config& config, const job_terms& terms = {});
+  async_call<bool> async_unschedule(std::string_view id);
+  async_call<bool> async_pause(std::string_view id);
+  async_call<bool> async_resume(std::string_view id);
+  async_call<bool> async_run_now(std::string_view id);
+  async_call<std::size_t> async_cancel(std::string_view id);
+  async_call<std::optional<job_details>> async_details(std::string_view id) const;
+  async_call<std::optional<wall_time>> async_last_success(std::string_view id) const;
+  async_call<std::vector<job_details>> async_jobs(std::string_view of_runner = {}) const;
+  async_call<std::vector<run_details>> async_history(std::string_view id, std::size_t max) const;
+  async_call<std::string> async_output(std::string_view id, std::uint64_t run) const;
+  async_call<stale<std::vector<job_details>>> async_stale_jobs(std::string_view of_runner, std::optional<ms> max_age)
+      const;
+  async_call<stale<std::vector<run_details>>> async_stale_history(std::string_view id, std::size_t max,
+                                                                  std::optional<ms> max_age) const;
+  /// The same with a completion token (coterie/asio.hpp).
+  auto async_schedule_job(std::string_view id, const job_config& config, detail::token_but<if_exists> auto token) {
+    return async_schedule_job(id, config)(std::move(token));
+  }
+  auto async_schedule_job(std::string_view id, const job_config& config, if_exists how,
+                          detail::token_but<if_exists> auto token) {
+    return async_schedule_job(id, config, how)(std::move(token));
+  }
+  auto async_schedule_job(std::string_view id, const job_config& config, const job_terms& terms, if_exists how,
+                          auto token) {
+    return async_schedule_job(id, config, terms, how)(std::move(token));
+  }
+  auto async_schedule_job(const job_config& config, detail::token_but<job_terms> auto token) {
+    return async_schedule_job(config)(std::move(token));
+  }
+  auto async_schedule_job(const job_config& config, const job_terms& terms, auto token) {
+    return async_schedule_job(config, terms)(std::move(token));
+  }
+  auto async_unschedule(std::string_view id, auto token) { return async_unschedule(id)(std::move(token)); }
+  auto async_pause(std::string_view id, auto token) { return async_pause(id)(std::move(token)); }
+  auto async_resume(std::string_view id, auto token) { return async_resume(id)(std::move(token)); }
+  auto async_run_now(std::string_view id, auto token) { return async_run_now(id)(std::move(token)); }
+  auto async_cancel(std::string_view id, auto token) { return async_cancel(id)(std::move(token)); }
+  auto async_details(std::string_view id, auto token) const { return async_details(id)(std::move(token)); }
+  auto async_last_success(std::string_view id, auto token) const { return async_last_success(id)(std::move(token)); }
+  auto async_jobs(detail::token_but<std::string_view> auto token) const { return async_jobs()(std::move(token)); }
+  auto async_jobs(std::string_view of_runner, auto token) const { return async_jobs(of_runner)(std::move(token)); }
+  auto async_history(std::string_view id, std::size_t max, auto token) const {
+    return async_history(id, max)(std::move(token));
+  }
+  auto async_output(std::string_view id, std::uint64_t run, auto token) const {
+    return async_output(id, run)(std::move(token));
+  }
+  auto async_stale_jobs(std::string_view of_runner, std::optional<ms> max_age, auto token) const {
+    return async_stale_jobs(of_runner, max_age)(std::move(token));
+  }
+  auto async_stale_history(std::string_view id, std::size_t max, std::optional<ms> max_age, auto token) const {
+    return async_stale_history(id, max, max_age)(std::move(token));
+  }
 
  private:
   friend struct detail::maker;

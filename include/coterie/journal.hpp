@@ -13,13 +13,15 @@
 #include <utility>
 #include <vector>
 
+#include "coterie/async.hpp"
 #include "coterie/common.hpp"
 
 namespace coterie {
 
 namespace detail {
 class node_core;
-}
+class journal_turn;
+}  // namespace detail
 
 /// One entry. Ids rise with the order of the log; a larger id happened after.
 struct journal_entry {
@@ -51,6 +53,30 @@ struct [[nodiscard("the handler has to return it")]] processed {
   static processed partial(std::uint64_t last_done) noexcept { return {kind::partial, last_done}; }
   /// Up to the entry before this one: it, and what is larger, comes again.
   static processed failure(std::uint64_t failed) noexcept { return {kind::failure, failed}; }
+};
+
+/// The next entries of a cursor, from journal::async_take. Nobody else processes by that cursor until it is finished or
+/// destroyed; then, without async_finish, the cursor stays. Move-only.
+class [[gnu::visibility("default")]] journal_batch {
+ public:
+  journal_batch() noexcept = default;
+  journal_batch(journal_batch &&) noexcept = default;
+  journal_batch& operator=(journal_batch&&) noexcept = default;
+  ~journal_batch() = default;
+
+  /// Empty = there was nothing.
+  const std::vector<journal_entry>& entries() const noexcept { return entries_; }
+  /// What journal::process does after its handler; gives how many were consumed. Once: then the batch is empty.
+  async_call<std::size_t> async_finish(processed how);
+  auto async_finish(processed how, auto token) { return async_finish(how)(std::move(token)); }
+
+ private:
+  friend struct detail::maker;
+  journal_batch(std::shared_ptr<detail::node_core>, std::shared_ptr<detail::journal_turn>,
+                std::vector<journal_entry>) noexcept;
+  std::shared_ptr<detail::node_core> core_;
+  std::shared_ptr<detail::journal_turn> turn_;
+  std::vector<journal_entry> entries_;
 };
 
 /// The journal of one name, and a place (cursor) in it: this node's, or that of one of its consumers. A handle; it
@@ -159,6 +185,62 @@ class [[gnu::visibility("default")]] journal {
   const std::string& name() const noexcept { return name_; }
   /// As given to consumer(); empty = the node itself.
   const std::string& consumer_name() const noexcept { return consumer_; }
+
+  // ---- without a thread that waits (coterie/async.hpp)
+  async_call<std::uint64_t> async_enqueue(std::string_view type, std::string_view message, std::string_view key = {});
+  async_call<std::vector<std::uint64_t>> async_enqueue_all(items list, std::string_view key = {});
+  async_call<std::uint64_t> async_enqueue(const held_lock& by, std::string_view type, std::string_view message,
+                                          std::string_view key = {});
+  /// What process() does before its handler: waits for its turn, and takes the next entries.
+  async_call<journal_batch> async_take(std::size_t max);
+  async_call<std::vector<journal_entry>> async_peek(std::size_t max) const;
+  async_call<journal_page> async_read(std::uint64_t after, std::size_t max) const;
+  async_call<std::uint64_t> async_count() const;
+  async_call<std::uint64_t> async_size() const;
+  async_call<std::uint64_t> async_cursor() const;
+  async_call<void> async_reset();
+  async_call<bool> async_wait_visible(ms timeout);
+  async_call<void> async_keep(ms retention);
+  async_call<void> async_allow(std::size_t characters);
+  async_call<std::vector<std::string>> async_consumers() const;
+  async_call<void> async_remove_consumer(std::string_view name);
+  /// The same with a completion token (coterie/asio.hpp).
+  auto async_enqueue(std::string_view type, std::string_view message, detail::token_but<std::string_view> auto token) {
+    return async_enqueue(type, message)(std::move(token));
+  }
+  auto async_enqueue(std::string_view type, std::string_view message, std::string_view key, auto token) {
+    return async_enqueue(type, message, key)(std::move(token));
+  }
+  auto async_enqueue_all(items list, detail::token_but<std::string_view> auto token) {
+    return async_enqueue_all(list)(std::move(token));
+  }
+  auto async_enqueue_all(items list, std::string_view key, auto token) {
+    return async_enqueue_all(list, key)(std::move(token));
+  }
+  auto async_enqueue(const held_lock& by, std::string_view type, std::string_view message,
+                     detail::token_but<std::string_view> auto token) {
+    return async_enqueue(by, type, message)(std::move(token));
+  }
+  auto async_enqueue(const held_lock& by, std::string_view type, std::string_view message, std::string_view key,
+                     auto token) {
+    return async_enqueue(by, type, message, key)(std::move(token));
+  }
+  auto async_take(std::size_t max, auto token) { return async_take(max)(std::move(token)); }
+  auto async_peek(std::size_t max, auto token) const { return async_peek(max)(std::move(token)); }
+  auto async_read(std::uint64_t after, std::size_t max, auto token) const {
+    return async_read(after, max)(std::move(token));
+  }
+  auto async_count(auto token) const { return async_count()(std::move(token)); }
+  auto async_size(auto token) const { return async_size()(std::move(token)); }
+  auto async_cursor(auto token) const { return async_cursor()(std::move(token)); }
+  auto async_reset(auto token) { return async_reset()(std::move(token)); }
+  auto async_wait_visible(ms timeout, auto token) { return async_wait_visible(timeout)(std::move(token)); }
+  auto async_keep(ms retention, auto token) { return async_keep(retention)(std::move(token)); }
+  auto async_allow(std::size_t characters, auto token) { return async_allow(characters)(std::move(token)); }
+  auto async_consumers(auto token) const { return async_consumers()(std::move(token)); }
+  auto async_remove_consumer(std::string_view name, auto token) {
+    return async_remove_consumer(name)(std::move(token));
+  }
 
  private:
   friend class index_feed;

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "coterie/async.hpp"
 #include "coterie/common.hpp"
 
 namespace coterie {
@@ -115,6 +116,9 @@ class [[gnu::visibility("default")]] kv_pages {
   /// with limit when 32 lists are being read on this node.
   [[nodiscard("it is not given again")]] std::vector<kv_entry> next();
   [[nodiscard("it is not given again")]] std::vector<kv_entry> next(std::error_code&);
+  /// One at a time, too. After a cancel the next call gives that page, or fails with retention_gap.
+  async_call<std::vector<kv_entry>> async_next();
+  auto async_next(auto token) { return async_next()(std::move(token)); }
   /// What the pages show, and where to watch from; 0 before the first of them.
   std::uint64_t revision() const noexcept;
 
@@ -188,6 +192,70 @@ class [[gnu::visibility("default")]] kv_store {
   subscription watch(std::string_view key, std::optional<std::uint64_t> after, handler, executor = {});
   /// The same for all keys that begin with the prefix.
   subscription watch_all(std::string_view prefix, std::optional<std::uint64_t> after, handler, executor = {});
+
+  // ---- without a thread that waits (coterie/async.hpp)
+  async_call<std::optional<kv_entry>> async_get(std::string_view key) const;
+  async_call<kv_list> async_list(std::string_view prefix) const;
+  async_call<std::optional<ms>> async_time_left(std::string_view key) const;
+  async_call<std::uint64_t> async_put(std::string_view key, std::string_view value, const kv_options& how = {});
+  async_call<std::uint64_t> async_put_for(std::string_view key, std::string_view value, ms lasts,
+                                          const kv_options& how = {});
+  async_call<bool> async_touch(std::string_view key, ms lasts);
+  async_call<std::int64_t> async_add(std::string_view key, std::int64_t amount, ms lasts = {});
+  async_call<std::optional<std::uint64_t>> async_compare_and_set(std::string_view key, std::uint64_t revision,
+                                                                 std::string_view value, const kv_options& how = {});
+  async_call<bool> async_remove(std::string_view key, const std::optional<held_lock>& only_with = {});
+  async_call<bool> async_compare_and_remove(std::string_view key, std::uint64_t revision,
+                                            const std::optional<held_lock>& only_with = {});
+  async_call<std::uint64_t> async_remove_all(std::string_view prefix);
+  async_call<std::optional<std::uint64_t>> async_change(const kv_step& step);
+  /// The same with a completion token (coterie/asio.hpp).
+  auto async_get(std::string_view key, auto token) const { return async_get(key)(std::move(token)); }
+  auto async_list(std::string_view prefix, auto token) const { return async_list(prefix)(std::move(token)); }
+  auto async_time_left(std::string_view key, auto token) const { return async_time_left(key)(std::move(token)); }
+  auto async_put(std::string_view key, std::string_view value, detail::token_but<kv_options> auto token) {
+    return async_put(key, value)(std::move(token));
+  }
+  auto async_put(std::string_view key, std::string_view value, const kv_options& how, auto token) {
+    return async_put(key, value, how)(std::move(token));
+  }
+  auto async_put_for(std::string_view key, std::string_view value, ms lasts, detail::token_but<kv_options> auto token) {
+    return async_put_for(key, value, lasts)(std::move(token));
+  }
+  auto async_put_for(std::string_view key, std::string_view value, ms lasts, const kv_options& how, auto token) {
+    return async_put_for(key, value, lasts, how)(std::move(token));
+  }
+  auto async_touch(std::string_view key, ms lasts, auto token) { return async_touch(key, lasts)(std::move(token)); }
+  auto async_add(std::string_view key, std::int64_t amount, detail::token_but<ms> auto token) {
+    return async_add(key, amount)(std::move(token));
+  }
+  auto async_add(std::string_view key, std::int64_t amount, ms lasts, auto token) {
+    return async_add(key, amount, lasts)(std::move(token));
+  }
+  auto async_compare_and_set(std::string_view key, std::uint64_t revision, std::string_view value,
+                             detail::token_but<kv_options> auto token) {
+    return async_compare_and_set(key, revision, value)(std::move(token));
+  }
+  auto async_compare_and_set(std::string_view key, std::uint64_t revision, std::string_view value,
+                             const kv_options& how, auto token) {
+    return async_compare_and_set(key, revision, value, how)(std::move(token));
+  }
+  auto async_remove(std::string_view key, detail::token_but<std::optional<held_lock>> auto token) {
+    return async_remove(key)(std::move(token));
+  }
+  auto async_remove(std::string_view key, const std::optional<held_lock>& only_with, auto token) {
+    return async_remove(key, only_with)(std::move(token));
+  }
+  auto async_compare_and_remove(std::string_view key, std::uint64_t revision,
+                                detail::token_but<std::optional<held_lock>> auto token) {
+    return async_compare_and_remove(key, revision)(std::move(token));
+  }
+  auto async_compare_and_remove(std::string_view key, std::uint64_t revision, const std::optional<held_lock>& only_with,
+                                auto token) {
+    return async_compare_and_remove(key, revision, only_with)(std::move(token));
+  }
+  auto async_remove_all(std::string_view prefix, auto token) { return async_remove_all(prefix)(std::move(token)); }
+  auto async_change(const kv_step& step, auto token) { return async_change(step)(std::move(token)); }
 
  private:
   friend struct detail::maker;

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "coterie/async.hpp"
 #include "coterie/common.hpp"
 
 namespace coterie {
@@ -68,6 +69,33 @@ struct lock_event {
   kind what = kind::lost;
   std::string name;
   std::uint64_t fence = 0;
+};
+
+/// A lock owned by this object instead of a thread: for coroutines, and for work that moves between threads. Move-only;
+/// the destructor releases. Thread-safe but for moving.
+class [[gnu::visibility("default"), nodiscard("it is given back with this object: keep it")]] lock_lease {
+ public:
+  /// Holds nothing.
+  lock_lease() noexcept;
+  lock_lease(lock_lease &&) noexcept;
+  lock_lease& operator=(lock_lease&&) noexcept;
+  ~lock_lease();
+
+  /// The name of the lock or semaphore; empty when this object has held nothing.
+  const std::string& name() const noexcept;
+  /// As for cluster_mutex.
+  std::uint64_t fence() const noexcept;
+  held_lock guard() const;
+  bool held() const noexcept;
+  ms lease_left() const noexcept;
+  std::stop_token lost() const;
+  /// Gives it up; does not wait. Does nothing when it holds nothing.
+  void release() noexcept;
+
+ private:
+  friend struct detail::maker;
+  explicit lock_lease(std::shared_ptr<detail::lease_core>) noexcept;
+  std::shared_ptr<detail::lease_core> core_;
 };
 
 /// The lock of one name. A handle: copies, and handles of the same name on the same node, are the same lock. The owner
@@ -172,6 +200,21 @@ class [[gnu::visibility("default"), nodiscard("a handle holds nothing: lock it")
   /// As given to lock_service::get.
   const std::string& name() const noexcept { return name_; }
 
+  // ---- without a thread that waits (coterie/async.hpp)
+  /// The lease owns the lock, and no thread does. So who asks again waits for it, as anybody does.
+  async_call<lock_lease> async_lock();
+  async_call<lock_lease> async_lock_shared();
+  /// Nothing when others have it for longer than `wait`; of 0, now.
+  async_call<std::optional<lock_lease>> async_try_lock(ms wait);
+  async_call<std::optional<lock_lease>> async_try_lock_shared(ms wait);
+  async_call<std::optional<lock_info>> async_info() const;
+  /// The same with a completion token (coterie/asio.hpp).
+  auto async_lock(auto token) { return async_lock()(std::move(token)); }
+  auto async_lock_shared(auto token) { return async_lock_shared()(std::move(token)); }
+  auto async_try_lock(ms wait, auto token) { return async_try_lock(wait)(std::move(token)); }
+  auto async_try_lock_shared(ms wait, auto token) { return async_try_lock_shared(wait)(std::move(token)); }
+  auto async_info(auto token) const { return async_info()(std::move(token)); }
+
  private:
   friend struct detail::maker;
   explicit cluster_mutex(std::shared_ptr<detail::lock_core>, std::string name, lock_options) noexcept;
@@ -182,33 +225,6 @@ class [[gnu::visibility("default"), nodiscard("a handle holds nothing: lock it")
   std::shared_ptr<detail::lock_core> core_;
   std::string name_;
   lock_options options_;
-};
-
-/// A lock owned by this object instead of a thread: for coroutines, and for work that moves between threads. Move-only;
-/// the destructor releases. Thread-safe but for moving.
-class [[gnu::visibility("default"), nodiscard("it is given back with this object: keep it")]] lock_lease {
- public:
-  /// Holds nothing.
-  lock_lease() noexcept;
-  lock_lease(lock_lease &&) noexcept;
-  lock_lease& operator=(lock_lease&&) noexcept;
-  ~lock_lease();
-
-  /// The name of the lock or semaphore; empty when this object has held nothing.
-  const std::string& name() const noexcept;
-  /// As for cluster_mutex.
-  std::uint64_t fence() const noexcept;
-  held_lock guard() const;
-  bool held() const noexcept;
-  ms lease_left() const noexcept;
-  std::stop_token lost() const;
-  /// Gives it up; does not wait. Does nothing when it holds nothing.
-  void release() noexcept;
-
- private:
-  friend struct detail::maker;
-  explicit lock_lease(std::shared_ptr<detail::lease_core>) noexcept;
-  std::shared_ptr<detail::lease_core> core_;
 };
 
 /// A lock for up to `permits` owners in the whole cluster. A handle; each permit is an object, whatever thread uses it.
@@ -226,6 +242,13 @@ class [[gnu::visibility("default"), nodiscard("a handle holds nothing: acquire a
   /// As given to lock_service::semaphore.
   const std::string& name() const noexcept { return name_; }
   std::uint32_t permits() const noexcept { return permits_; }
+
+  // ---- without a thread that waits (coterie/async.hpp)
+  async_call<lock_lease> async_acquire();
+  async_call<std::optional<lock_lease>> async_try_acquire(ms wait);
+  /// The same with a completion token (coterie/asio.hpp).
+  auto async_acquire(auto token) { return async_acquire()(std::move(token)); }
+  auto async_try_acquire(ms wait, auto token) { return async_try_acquire(wait)(std::move(token)); }
 
  private:
   friend struct detail::maker;
@@ -269,6 +292,19 @@ class [[gnu::visibility("default")]] lock_service {
 
   /// What happens to this node's holds by themselves.
   subscription on_event(std::function<void(const lock_event&)>, executor = {});
+
+  // ---- without a thread that waits (coterie/async.hpp)
+  async_call<void> async_break_lock(std::string_view name, std::uint64_t fence);
+  async_call<std::vector<lock_info>> async_list() const;
+  async_call<stale<std::vector<lock_info>>> async_stale_list(std::optional<ms> max_age) const;
+  /// The same with a completion token (coterie/asio.hpp).
+  auto async_break_lock(std::string_view name, std::uint64_t fence, auto token) {
+    return async_break_lock(name, fence)(std::move(token));
+  }
+  auto async_list(auto token) const { return async_list()(std::move(token)); }
+  auto async_stale_list(std::optional<ms> max_age, auto token) const {
+    return async_stale_list(max_age)(std::move(token));
+  }
 
  private:
   friend struct detail::maker;

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "coterie/async.hpp"
 #include "coterie/common.hpp"
 
 namespace coterie {
@@ -93,6 +94,18 @@ class [[gnu::visibility("default")]] messenger {
   using on_answers = std::function<void(std::error_code, std::vector<node_answer>)>;
   void async_ask(std::string_view node, std::string_view channel, std::string_view body, on_answers,
                  std::optional<ms> timeout = {});
+
+  // ---- without a thread that waits (coterie/async.hpp)
+  /// As ask and ask_all; async_call::within is their time-out.
+  async_call<std::string> async_ask_one(std::string_view node, std::string_view channel, std::string_view body);
+  async_call<std::vector<node_answer>> async_ask_all(std::string_view channel, std::string_view body);
+  /// The same with a completion token (coterie/asio.hpp).
+  auto async_ask_one(std::string_view node, std::string_view channel, std::string_view body, auto token) {
+    return async_ask_one(node, channel, body)(std::move(token));
+  }
+  auto async_ask_all(std::string_view channel, std::string_view body, auto token) {
+    return async_ask_all(channel, body)(std::move(token));
+  }
 
  private:
   friend struct detail::maker;

@@ -263,6 +263,34 @@ class [[gnu::visibility("default"), nodiscard("the node ends with this object: k
   /// host:port of node_options::http, with the real port; empty without it.
   std::string http_address() const;
 
+  // ---- without a thread that waits (coterie/async.hpp)
+  /// When the node ends meanwhile: false, or closed.
+  async_call<bool> async_wait_ready(ms timeout) const;
+  /// These two may end before the callbacks of on_state() have seen the state, and may be begun in callbacks.
+  async_call<void> async_activate(ms timeout);
+  async_call<void> async_passivate(ms drain, passive_until end = passive_until::restart);
+  async_call<std::vector<member>> async_members() const;
+  async_call<void> async_set_tags(const std::map<std::string, std::string>& set,
+                                  const std::vector<std::string>& remove = {});
+  /// The same with a completion token (coterie/asio.hpp).
+  auto async_wait_ready(ms timeout, auto token) const { return async_wait_ready(timeout)(std::move(token)); }
+  auto async_activate(ms timeout, auto token) { return async_activate(timeout)(std::move(token)); }
+  auto async_passivate(ms drain, detail::token_but<passive_until> auto token) {
+    return async_passivate(drain)(std::move(token));
+  }
+  auto async_passivate(ms drain, passive_until end, auto token) {
+    return async_passivate(drain, end)(std::move(token));
+  }
+  auto async_members(auto token) const { return async_members()(std::move(token)); }
+  auto async_set_tags(const std::map<std::string, std::string>& set,
+                      detail::token_but<std::vector<std::string>> auto token) {
+    return async_set_tags(set)(std::move(token));
+  }
+  auto async_set_tags(const std::map<std::string, std::string>& set, const std::vector<std::string>& remove,
+                      auto token) {
+    return async_set_tags(set, remove)(std::move(token));
+  }
+
  private:
   struct impl;
   friend struct detail::maker;

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "coterie/async.hpp"
 #include "coterie/common.hpp"
 
 namespace coterie {
@@ -153,6 +154,28 @@ class [[gnu::visibility("default")]] queue {
 
   /// As given to open_queue.
   const std::string& name() const noexcept { return name_; }
+
+  // ---- without a thread that waits (coterie/async.hpp)
+  async_call<std::uint64_t> async_add(const queue_item& item);
+  async_call<std::vector<std::uint64_t>> async_add(std::span<const queue_item> items);
+  async_call<queue_info> async_info() const;
+  async_call<std::vector<queue_entry>> async_aside(std::uint64_t after, std::size_t max) const;
+  async_call<bool> async_retry(std::uint64_t id);
+  async_call<bool> async_remove(std::uint64_t id);
+  async_call<bool> async_drop();
+  /// As node::open_queue with options.
+  async_call<void> async_declare(const queue_options& options);
+  /// The same with a completion token (coterie/asio.hpp).
+  auto async_add(const queue_item& item, auto token) { return async_add(item)(std::move(token)); }
+  auto async_add(std::span<const queue_item> items, auto token) { return async_add(items)(std::move(token)); }
+  auto async_info(auto token) const { return async_info()(std::move(token)); }
+  auto async_aside(std::uint64_t after, std::size_t max, auto token) const {
+    return async_aside(after, max)(std::move(token));
+  }
+  auto async_retry(std::uint64_t id, auto token) { return async_retry(id)(std::move(token)); }
+  auto async_remove(std::uint64_t id, auto token) { return async_remove(id)(std::move(token)); }
+  auto async_drop(auto token) { return async_drop()(std::move(token)); }
+  auto async_declare(const queue_options& options, auto token) { return async_declare(options)(std::move(token)); }
 
  private:
   friend struct detail::maker;

@@ -17,7 +17,7 @@
 #include <fmt/format.h>
 
 #include "api/cache_copies.hpp"
-#include "api/core/node_core.hpp"
+#include "api/core/under_way.hpp"
 #include "base/hash.hpp"
 #include "local/cache_contents.hpp"
 #include "machine/check.hpp"
@@ -229,39 +229,47 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   }
 
   result<void> usable(const std::string& key) const {
+    if (auto ok = takes(key); !ok) return ok;
+    return !settings.local && settings.synchronous ? node->calls.may_wait() : result<void>();
+  }
+  result<void> takes(const std::string& key) const {
     if (node->life.over())
       return fail(errc::closed, "the node has stopped: its caches are not kept up to date any more");
     if (!settings.local && key.size() > node->max_cached)
       return fail(errc::limit,
                   fmt::format("the key has {} bytes, at most {} are allowed", key.size(), node->max_cached));
-    if (!settings.local && settings.synchronous) return node->calls.may_wait();
     return {};
   }
 
   /// The others forget it too, or take the copy; this cache has done so already.
-  result<void> tell(std::optional<std::string> key, bool wait, std::optional<wire::cache_copy> copy = {},
-                    std::optional<ms> patience = {}) {
+  result<void> tell(std::optional<std::string> key, bool wait, std::optional<wire::cache_copy> copy = {}) {
     if (settings.local) return {};
-    return tell({name, std::move(key), wait, call.load().value, std::move(copy)}, patience);
+    return tell({name, std::move(key), wait, call.load().value, std::move(copy)});
   }
-  result<void> tell(wire::invalidate_cache request, std::optional<ms> patience) {
+  result<void> tell(wire::invalidate_cache request) {
+    if (request.wait) return node->calls.wait_for(until_told(std::move(request)));
     ++invalidations_out;
-    if (!request.wait) {
-      if (request.copy && request.copy->value) {
-        if (node->calls.tell(request)) return {};
-        request.copy->value.reset();  // too much is on its way
-      }
-      node->calls.submit(std::move(request));
-      return {};
+    if (request.copy && request.copy->value) {
+      if (node->calls.tell(request)) return {};
+      request.copy->value.reset();  // too much is on its way
     }
-    const auto r = node->calls.ask<wire::done>(request, patience);
-    if (r) return {};
-    if (r.error().code == errc::limit) {  // too many wait: then it is done without
-      request.wait = false;
-      if (request.copy) request.copy->value.reset();
-      node->calls.submit(std::move(request));
-    }
-    return tl::unexpected(node->calls.as_headers_say(r.error()));
+    node->calls.submit(std::move(request));
+    return {};
+  }
+  detail::errand<void> until_told(wire::invalidate_cache request) {
+    ++invalidations_out;
+    wire::request first = request;
+    return detail::reading<void, wire::done>(
+        std::move(first),
+        [n = node, request = std::move(request)](const result<wire::done>& r) mutable -> result<void> {
+          if (r) return {};
+          if (r.error().code == errc::limit) {  // too many wait: then it is done without
+            request.wait = false;
+            if (request.copy) request.copy->value.reset();
+            n->calls.submit(std::move(request));
+          }
+          return tl::unexpected(n->calls.as_headers_say(r.error()));
+        });
   }
 
   /// Does something here and tells the others if it changed anything. `fresh`: what the key has then; null = nothing.
@@ -376,51 +384,81 @@ void cache_core::remove_marked(std::string_view mark) {
   const wire::invalidate_cache request{c.name, {}, c.settings.synchronous, c.call.load().value,
                                        {},     {}, std::string(mark)};
   c.contents.remove_marked(request.mark);
-  if (!c.settings.local) runtime::or_throw(c.tell(request, {}));
+  if (!c.settings.local) runtime::or_throw(c.tell(request));
 }
 
 namespace {
-result<void> remove_everywhere(cache_core::impl& i, const std::string& key, ms timeout) {
-  if (auto ok = i.usable(key); !ok) return ok;
-  if (auto ok = i.node->calls.may_wait(); !ok) return ok;
+/// Removes it here at once.
+errand<void> remove_everywhere(cache_core::impl& i, const std::string& key) {
+  if (auto ok = i.takes(key); !ok) return tl::unexpected(ok.error());
   std::optional<wire::cache_copy> copy;
   i.contents.remove(key, i.now(), [&] {
     if (i.copies) copy = wire::cache_copy{.time = i.copies->stamp(key)};
     return true;
   });
-  return i.tell(key, true, std::move(copy), timeout);
+  if (i.settings.local) return errand<void>(result<void>());
+  return i.until_told({i.name, key, true, i.call.load().value, std::move(copy)});
 }
 
-/// First it is asked whether the lock is held.
-result<void> remove_everywhere(cache_core::impl& i, const held_lock& by, const std::string& key, ms timeout) {
+result<void> may_be_guarded(const cache_core::impl& i) {
   if (i.settings.local) return fail(errc::bad_argument, "a local cache has no other owners: guard shared ones");
-  if (auto ok = i.usable(key); !ok) return ok;
-  if (auto ok = i.node->calls.may_wait(); !ok) return ok;
-  std::optional<wire::cache_copy> copy;
-  if (i.copies) copy = wire::cache_copy{.time = i.copies->stamp(key)};
-  const auto r =
-      i.node->calls.ask<wire::done>(wire::invalidate_cache{i.name, key, true, i.call.load().value, std::move(copy),
-                                                           machine::lock_guard{by.name, by.fence}},
-                                    timeout);
-  if (!r) return tl::unexpected(i.node->calls.as_headers_say(r.error()));
-  ++i.invalidations_out;
-  i.contents.remove(key, i.now());
   return {};
+}
+
+/// First it is asked whether the lock is held. `then` removes it here.
+errand<void> remove_with_lock(const std::shared_ptr<cache_core::impl>& i, const held_lock& by, const std::string& key,
+                              void (*then)(cache_core::impl&, const std::string&)) {
+  if (auto ok = may_be_guarded(*i).and_then([&] { return i->takes(key); }); !ok) return tl::unexpected(ok.error());
+  std::optional<wire::cache_copy> copy;
+  if (i->copies) copy = wire::cache_copy{.time = i->copies->stamp(key)};
+  return reading<void, wire::done>(wire::invalidate_cache{i->name, key, true, i->call.load().value, std::move(copy),
+                                                          machine::lock_guard{by.name, by.fence}},
+                                   [i, key, then](const result<wire::done>& r) -> result<void> {
+                                     if (!r) return tl::unexpected(i->node->calls.as_headers_say(r.error()));
+                                     ++i->invalidations_out;
+                                     then(*i, key);
+                                     return {};
+                                   });
+}
+
+void remove_now(cache_core::impl& i, const std::string& key) { i.contents.remove(key, i.now()); }
+
+/// The value is the host's, and is destroyed on another thread.
+void forget_on_the_loop(cache_core::impl& i, const std::string& key) {
+  if (i.contents.forget(key, false)) i.threads.cleaner->post([self = i.shared_from_this()] { self->tidy(); });
+}
+
+result<void> remove_and_wait(const std::shared_ptr<cache_core::impl>& i, const std::optional<held_lock>& by,
+                             const std::string& key, ms timeout) {
+  if (auto ok = by ? may_be_guarded(*i) : result<void>(); !ok) return ok;
+  if (auto ok = i->takes(key); !ok) return ok;
+  if (auto ok = i->node->calls.may_wait(); !ok) return ok;
+  auto e = by ? remove_with_lock(i, *by, key, remove_now) : remove_everywhere(*i, key);
+  return i->node->calls.wait_for(std::move(e).with_patience(timeout));
 }
 }  // namespace
 
 void cache_core::invalidate_and_wait(const std::string& key, ms timeout) {
-  runtime::or_throw(remove_everywhere(*impl_, key, timeout));
+  runtime::or_throw(remove_and_wait(impl_, {}, key, timeout));
 }
 void cache_core::invalidate_and_wait(const std::string& key, ms timeout, std::error_code& ec) {
-  runtime::or_code(remove_everywhere(*impl_, key, timeout), ec);
+  runtime::or_code(remove_and_wait(impl_, {}, key, timeout), ec);
 }
 
 void cache_core::invalidate_and_wait(const held_lock& by, const std::string& key, ms timeout) {
-  runtime::or_throw(remove_everywhere(*impl_, by, key, timeout));
+  runtime::or_throw(remove_and_wait(impl_, by, key, timeout));
 }
 void cache_core::invalidate_and_wait(const held_lock& by, const std::string& key, ms timeout, std::error_code& ec) {
-  runtime::or_code(remove_everywhere(*impl_, by, key, timeout), ec);
+  runtime::or_code(remove_and_wait(impl_, by, key, timeout), ec);
+}
+
+async_call<void> cache_core::async_invalidate(std::optional<held_lock> by, std::string key, ms timeout) {
+  return beginning_with<void>(
+      *impl_->node, effect::some,
+      [i = impl_, by = std::move(by), key = std::move(key), timeout](std::optional<ms>, finish<void> f) {
+        auto e = by ? remove_with_lock(i, *by, key, forget_on_the_loop) : remove_everywhere(*i, key);
+        return begin_errand(i->node, std::move(e).with_patience(timeout), {}, std::move(f));
+      });
 }
 
 std::vector<std::string> cache_core::keys() const {

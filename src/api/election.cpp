@@ -121,7 +121,7 @@ class leader_watch : public std::enable_shared_from_this<leader_watch> {
                   });
   }
   void tell(wire::lock_list list) {
-    auto leader = *detail::only_lock(detail::owned(std::move(list)));
+    auto leader = detail::only_lock(std::move(list));
     const auto fence = leader ? leader->fence : 0;
     if (std::exchange(told_, fence) != fence)
       strand_->post([self = shared_from_this(), leader = std::move(leader)] { self->f_(leader); });
@@ -147,9 +147,11 @@ subscription election::stand(term f, std::string label) {
   return detail::made<subscription>(std::move(c));
 }
 
-std::optional<lock_info> election::leader() const { return runtime::or_throw(detail::only_lock(locks_->list(name_))); }
+std::optional<lock_info> election::leader() const {
+  return runtime::or_throw(locks_->node()->calls.wait_for(detail::look_at_lock(name_)));
+}
 std::optional<lock_info> election::leader(std::error_code& ec) const {
-  return runtime::or_code(detail::only_lock(locks_->list(name_)), ec);
+  return runtime::or_code(locks_->node()->calls.wait_for(detail::look_at_lock(name_)), ec);
 }
 
 subscription election::watch(std::function<void(const std::optional<lock_info>&)> f, executor e) {
@@ -165,6 +167,10 @@ subscription election::watch(std::function<void(const std::optional<lock_info>&)
   if (!id) runtime::raise({errc::limit, "the node has too much to do: watch again later"});
   return detail::made<subscription>(
       std::make_shared<runtime::strand_subscription>(strand, [node, id] { node->calls.cancel(id); }));
+}
+
+async_call<std::optional<lock_info>> election::async_leader() const {
+  return not_waiting(locks_->node(), detail::effect::none, detail::look_at_lock(name_));
 }
 
 }  // namespace coterie

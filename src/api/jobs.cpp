@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "api/core/node_core.hpp"
+#include "api/core/under_way.hpp"
 #include "api/job_types.hpp"
 #include "calendar/schedule.hpp"
 #include "machine/check.hpp"
@@ -211,8 +211,7 @@ result<subscription> add_runner(job_core& c, std::string_view key, job_service::
   return made<subscription>(std::move(entry));
 }
 
-result<wire::job_added> add_job(job_core& c, std::string_view id, const job_config& config, const job_terms& terms,
-                                if_exists how) {
+result<wire::add_job> job_to_add(std::string_view id, const job_config& config, const job_terms& terms, if_exists how) {
   wire::add_job add;
   add.job.id = id;
   add.job.config = to_machine(config);
@@ -224,29 +223,36 @@ result<wire::job_added> add_job(job_core& c, std::string_view id, const job_conf
     if (auto ok = calendar::validate(add.job.config.when); !ok) return tl::unexpected(ok.error());
   add.job.replace = how == if_exists::replace;
   add.local = config.mode == run_mode::local;
-  return c.node->calls.ask<wire::job_added>(std::move(add));
+  return add;
 }
 
-result<bool> add_named(job_core& c, std::string_view id, const job_config& config, const job_terms& terms,
+errand<bool> add_named(job_core& c, std::string_view id, const job_config& config, const job_terms& terms,
                        if_exists how) {
   if (auto ok = machine::check_name("job", id); !ok) return tl::unexpected(ok.error());
-  const auto added = add_job(c, id, config, terms, how);
-  if (added) return added->changed;
-  // Hosts schedule their jobs at each start, also those that ran long ago and have left the table.
-  if (!added.error().message.starts_with(machine::time_has_passed)) return tl::unexpected(added.error());
-  c.node->host->report(log_level::warn, fmt::format("job '{}' was not made: {}", id, added.error().message));
-  return false;
+  auto add = job_to_add(id, config, terms, how);
+  if (!add) return tl::unexpected(add.error());
+  return reading<bool, wire::job_added>(
+      std::move(*add),
+      [host = c.node->host, id = std::string(id)](const result<wire::job_added>& added) -> result<bool> {
+        if (added) return added->changed;
+        // Hosts schedule their jobs at each start, also those that ran long ago and have left the table.
+        if (!added.error().message.starts_with(machine::time_has_passed)) return tl::unexpected(added.error());
+        host->report(log_level::warn, fmt::format("job '{}' was not made: {}", id, added.error().message));
+        return false;
+      });
 }
 
-result<std::string> add_generated(job_core& c, const job_config& config, const job_terms& terms) {
-  return add_job(c, {}, config, terms, if_exists::keep).map([](const wire::job_added& a) { return a.id; });
+errand<std::string> add_generated(const job_config& config, const job_terms& terms) {
+  auto add = job_to_add({}, config, terms, if_exists::keep);
+  if (!add) return tl::unexpected(add.error());
+  return asking<std::string, wire::job_added>(std::move(*add), [](wire::job_added a) { return std::move(a.id); });
 }
 
-result<std::optional<wall_time>> success_of(job_core& c, std::string_view id) {
+errand<std::optional<wall_time>> success_of(std::string_view id) {
   if (auto ok = machine::check_name("job", id); !ok) return tl::unexpected(ok.error());
-  return c.node->calls.ask<wire::job_list>(wire::list_jobs{std::string(id), ""}).map([](const wire::job_list& l) {
-    return machine::last_success(l.jobs.front().job);
-  });
+  return asking<std::optional<wall_time>, wire::job_list>(
+      wire::list_jobs{std::string(id), ""},
+      [](const wire::job_list& l) { return machine::last_success(l.jobs.front().job); });
 }
 
 result<void> set_places(job_core& c, std::size_t n) {
@@ -256,27 +262,26 @@ result<void> set_places(job_core& c, std::size_t n) {
   return {};
 }
 
-result<bool> remove_job(job_core& c, std::string_view id) {
-  const auto r = c.node->calls.ask<wire::response>(wire::remove_job{std::string(id)});
-  if (r) return true;
-  if (r.error().code == errc::not_found) return false;
-  return tl::unexpected(r.error());
+errand<bool> remove_job(std::string_view id) {
+  return reading<bool, wire::response>(wire::remove_job{std::string(id)},
+                                       [](const result<wire::response>& r) -> result<bool> {
+                                         if (r || r.error().code == errc::not_found) return r.has_value();
+                                         return tl::unexpected(r.error());
+                                       });
 }
 
-result<std::size_t> order(job_core& c, std::string_view id, machine::job_order what) {
+/// Gives how many runs it was about, or whether there were any.
+template <class Count>
+errand<Count> order(std::string_view id, machine::job_order what) {
   if (auto ok = machine::check_name("job", id); !ok) return tl::unexpected(ok.error());
-  return c.node->calls.ask<wire::job_ordered>(wire::order_job{std::string(id), what})
-      .map([](const wire::job_ordered& o) { return static_cast<std::size_t>(o.count); });
+  return asking<Count, wire::job_ordered>(wire::order_job{std::string(id), what},
+                                          [](const wire::job_ordered& o) { return static_cast<Count>(o.count); });
 }
 
-result<bool> changes(job_core& c, std::string_view id, machine::job_order what) {
-  return order(c, id, what).map([](std::size_t n) { return n != 0; });
-}
-
-result<std::string> output_of(job_core& c, std::string_view id, std::uint64_t run) {
+errand<std::string> output_of(std::string_view id, std::uint64_t run) {
   if (auto ok = machine::check_name("job", id); !ok) return tl::unexpected(ok.error());
-  return c.node->calls.ask<wire::job_output_text>(wire::job_output{std::string(id), run})
-      .map([](wire::job_output_text t) { return std::move(t.text); });
+  return asking<std::string, wire::job_output_text>(wire::job_output{std::string(id), run},
+                                                    [](wire::job_output_text t) { return std::move(t.text); });
 }
 
 std::vector<job_details> from_wire(const wire::job_list& list) {
@@ -301,35 +306,34 @@ result<stale<std::vector<Details>>> with_age(result<Answer> r) {
 
 std::uint32_t lines(std::size_t max) { return static_cast<std::uint32_t>(std::clamp<std::size_t>(max, 1, 1'000)); }
 
-result<std::vector<job_details>> list_jobs(job_core& c, std::string_view id, std::string_view runner) {
-  auto list = c.node->calls.ask_all<wire::job_list>(wire::list_jobs{std::string(id), std::string(runner)});
-  if (!list) return tl::unexpected(list.error());
-  return from_wire(*list);
+errand<std::vector<job_details>> list_jobs(std::string_view runner) {
+  return listing<std::vector<job_details>, wire::job_list>(
+      wire::list_jobs{"", std::string(runner)},
+      [](const result<wire::job_list>& all) { return all.map([](const wire::job_list& l) { return from_wire(l); }); });
 }
 
-result<stale<std::vector<job_details>>> stale_jobs(job_core& c, std::string_view runner, std::optional<ms> max_age) {
-  return with_age<job_details>(
-      c.node->calls.ask_all<wire::job_list>(wire::list_jobs{"", std::string(runner), wire::staleness{max_age}}));
+errand<stale<std::vector<job_details>>> stale_jobs(std::string_view runner, std::optional<ms> max_age) {
+  return listing<stale<std::vector<job_details>>, wire::job_list>(
+      wire::list_jobs{"", std::string(runner), wire::staleness{max_age}}, with_age<job_details, wire::job_list>);
 }
 
-result<stale<std::vector<run_details>>> stale_history(job_core& c, std::string_view id, std::size_t max,
-                                                      std::optional<ms> max_age) {
-  return with_age<run_details>(
-      c.node->calls.ask<wire::run_list>(wire::job_history{std::string(id), lines(max), wire::staleness{max_age}}));
+errand<stale<std::vector<run_details>>> stale_history(std::string_view id, std::size_t max, std::optional<ms> max_age) {
+  return reading<stale<std::vector<run_details>>, wire::run_list>(
+      wire::job_history{std::string(id), lines(max), wire::staleness{max_age}}, with_age<run_details, wire::run_list>);
 }
 
-result<std::optional<job_details>> find_job(job_core& c, std::string_view id) {
+errand<std::optional<job_details>> find_job(std::string_view id) {
   if (auto ok = machine::check_name("job", id); !ok) return tl::unexpected(ok.error());
-  auto list = list_jobs(c, id, {});
-  if (!list && list.error().code == errc::not_found) return std::nullopt;
-  if (!list) return tl::unexpected(list.error());
-  return list->empty() ? std::nullopt : std::optional(std::move(list->front()));
+  return reading<std::optional<job_details>, wire::job_list>(
+      wire::list_jobs{std::string(id), ""}, [](const result<wire::job_list>& l) -> result<std::optional<job_details>> {
+        if (!l && l.error().code != errc::not_found) return tl::unexpected(l.error());
+        return !l || l->jobs.empty() ? std::nullopt : std::optional(details_of(l->jobs.front()));
+      });
 }
 
-result<std::vector<run_details>> history_of(job_core& c, std::string_view id, std::size_t max) {
-  auto list = c.node->calls.ask<wire::run_list>(wire::job_history{std::string(id), lines(max)});
-  if (!list) return tl::unexpected(list.error());
-  return from_wire(std::move(*list));
+errand<std::vector<run_details>> history_of(std::string_view id, std::size_t max) {
+  return asking<std::vector<run_details>, wire::run_list>(wire::job_history{std::string(id), lines(max)},
+                                                          [](wire::run_list l) { return from_wire(std::move(l)); });
 }
 
 }  // namespace
@@ -367,97 +371,150 @@ bool job_service::schedule_job(std::string_view id, const job_config& c, if_exis
   return schedule_job(id, c, job_terms(), how, ec);
 }
 bool job_service::schedule_job(std::string_view id, const job_config& c, const job_terms& t, if_exists how) {
-  return or_throw(detail::add_named(*core_, id, c, t, how));
+  return or_throw(core_->node->calls.wait_for(detail::add_named(*core_, id, c, t, how)));
 }
 bool job_service::schedule_job(std::string_view id, const job_config& c, const job_terms& t, if_exists how,
                                std::error_code& ec) {
-  return or_code(detail::add_named(*core_, id, c, t, how), ec);
+  return or_code(core_->node->calls.wait_for(detail::add_named(*core_, id, c, t, how)), ec);
 }
 std::string job_service::schedule_job(const job_config& c) { return schedule_job(c, job_terms()); }
 std::string job_service::schedule_job(const job_config& c, std::error_code& ec) {
   return schedule_job(c, job_terms(), ec);
 }
 std::string job_service::schedule_job(const job_config& c, const job_terms& t) {
-  return or_throw(detail::add_generated(*core_, c, t));
+  return or_throw(core_->node->calls.wait_for(detail::add_generated(c, t)));
 }
 std::string job_service::schedule_job(const job_config& c, const job_terms& t, std::error_code& ec) {
-  return or_code(detail::add_generated(*core_, c, t), ec);
+  return or_code(core_->node->calls.wait_for(detail::add_generated(c, t)), ec);
 }
 void job_service::set_places(std::size_t n) { or_throw(detail::set_places(*core_, n)); }
 void job_service::set_places(std::size_t n, std::error_code& ec) { or_code(detail::set_places(*core_, n), ec); }
-bool job_service::unschedule(std::string_view id) { return or_throw(detail::remove_job(*core_, id)); }
+bool job_service::unschedule(std::string_view id) {
+  return or_throw(core_->node->calls.wait_for(detail::remove_job(id)));
+}
 bool job_service::unschedule(std::string_view id, std::error_code& ec) {
-  return or_code(detail::remove_job(*core_, id), ec);
+  return or_code(core_->node->calls.wait_for(detail::remove_job(id)), ec);
 }
 bool job_service::pause(std::string_view id) {
-  return or_throw(detail::changes(*core_, id, machine::job_order::pause));
+  return or_throw(core_->node->calls.wait_for(detail::order<bool>(id, machine::job_order::pause)));
 }
 bool job_service::pause(std::string_view id, std::error_code& ec) {
-  return or_code(detail::changes(*core_, id, machine::job_order::pause), ec);
+  return or_code(core_->node->calls.wait_for(detail::order<bool>(id, machine::job_order::pause)), ec);
 }
 bool job_service::resume(std::string_view id) {
-  return or_throw(detail::changes(*core_, id, machine::job_order::resume));
+  return or_throw(core_->node->calls.wait_for(detail::order<bool>(id, machine::job_order::resume)));
 }
 bool job_service::resume(std::string_view id, std::error_code& ec) {
-  return or_code(detail::changes(*core_, id, machine::job_order::resume), ec);
+  return or_code(core_->node->calls.wait_for(detail::order<bool>(id, machine::job_order::resume)), ec);
 }
 bool job_service::run_now(std::string_view id) {
-  return or_throw(detail::changes(*core_, id, machine::job_order::run));
+  return or_throw(core_->node->calls.wait_for(detail::order<bool>(id, machine::job_order::run)));
 }
 bool job_service::run_now(std::string_view id, std::error_code& ec) {
-  return or_code(detail::changes(*core_, id, machine::job_order::run), ec);
+  return or_code(core_->node->calls.wait_for(detail::order<bool>(id, machine::job_order::run)), ec);
 }
 std::size_t job_service::cancel(std::string_view id) {
-  return or_throw(detail::order(*core_, id, machine::job_order::cancel));
+  return or_throw(core_->node->calls.wait_for(detail::order<std::size_t>(id, machine::job_order::cancel)));
 }
 std::size_t job_service::cancel(std::string_view id, std::error_code& ec) {
-  return or_code(detail::order(*core_, id, machine::job_order::cancel), ec);
+  return or_code(core_->node->calls.wait_for(detail::order<std::size_t>(id, machine::job_order::cancel)), ec);
 }
 std::optional<job_details> job_service::details(std::string_view id) const {
-  return or_throw(detail::find_job(*core_, id));
+  return or_throw(core_->node->calls.wait_for(detail::find_job(id)));
 }
 std::optional<job_details> job_service::details(std::string_view id, std::error_code& ec) const {
-  return or_code(detail::find_job(*core_, id), ec);
+  return or_code(core_->node->calls.wait_for(detail::find_job(id)), ec);
 }
 std::optional<wall_time> job_service::last_success(std::string_view id) const {
-  return or_throw(detail::success_of(*core_, id));
+  return or_throw(core_->node->calls.wait_for(detail::success_of(id)));
 }
 std::optional<wall_time> job_service::last_success(std::string_view id, std::error_code& ec) const {
-  return or_code(detail::success_of(*core_, id), ec);
+  return or_code(core_->node->calls.wait_for(detail::success_of(id)), ec);
 }
 std::vector<job_details> job_service::jobs(std::string_view of) const {
-  return or_throw(detail::list_jobs(*core_, {}, of));
+  return or_throw(core_->node->calls.wait_for(detail::list_jobs(of)));
 }
 std::vector<job_details> job_service::jobs(std::string_view of, std::error_code& ec) const {
-  return or_code(detail::list_jobs(*core_, {}, of), ec);
+  return or_code(core_->node->calls.wait_for(detail::list_jobs(of)), ec);
 }
 std::vector<run_details> job_service::history(std::string_view id, std::size_t max) const {
-  return or_throw(detail::history_of(*core_, id, max));
+  return or_throw(core_->node->calls.wait_for(detail::history_of(id, max)));
 }
 std::vector<run_details> job_service::history(std::string_view id, std::size_t max, std::error_code& ec) const {
-  return or_code(detail::history_of(*core_, id, max), ec);
+  return or_code(core_->node->calls.wait_for(detail::history_of(id, max)), ec);
 }
 std::string job_service::output(std::string_view id, std::uint64_t run) const {
-  return or_throw(detail::output_of(*core_, id, run));
+  return or_throw(core_->node->calls.wait_for(detail::output_of(id, run)));
 }
 std::string job_service::output(std::string_view id, std::uint64_t run, std::error_code& ec) const {
-  return or_code(detail::output_of(*core_, id, run), ec);
+  return or_code(core_->node->calls.wait_for(detail::output_of(id, run)), ec);
 }
 
 stale<std::vector<job_details>> job_service::stale_jobs(std::string_view of, std::optional<ms> max_age) const {
-  return or_throw(detail::stale_jobs(*core_, of, max_age));
+  return or_throw(core_->node->calls.wait_for(detail::stale_jobs(of, max_age)));
 }
 stale<std::vector<job_details>> job_service::stale_jobs(std::string_view of, std::optional<ms> max_age,
                                                         std::error_code& ec) const {
-  return or_code(detail::stale_jobs(*core_, of, max_age), ec);
+  return or_code(core_->node->calls.wait_for(detail::stale_jobs(of, max_age)), ec);
 }
 stale<std::vector<run_details>> job_service::stale_history(std::string_view id, std::size_t max,
                                                            std::optional<ms> max_age) const {
-  return or_throw(detail::stale_history(*core_, id, max, max_age));
+  return or_throw(core_->node->calls.wait_for(detail::stale_history(id, max, max_age)));
 }
 stale<std::vector<run_details>> job_service::stale_history(std::string_view id, std::size_t max,
                                                            std::optional<ms> max_age, std::error_code& ec) const {
-  return or_code(detail::stale_history(*core_, id, max, max_age), ec);
+  return or_code(core_->node->calls.wait_for(detail::stale_history(id, max, max_age)), ec);
+}
+
+// ---- without a thread that waits ------------------------------------------------------------------------------------
+
+async_call<bool> job_service::async_schedule_job(std::string_view id, const job_config& config, if_exists how) {
+  return not_waiting(core_->node, detail::effect::some, detail::add_named(*core_, id, config, {}, how));
+}
+async_call<bool> job_service::async_schedule_job(std::string_view id, const job_config& config, const job_terms& terms,
+                                                 if_exists how) {
+  return not_waiting(core_->node, detail::effect::some, detail::add_named(*core_, id, config, terms, how));
+}
+async_call<std::string> job_service::async_schedule_job(const job_config& config, const job_terms& terms) {
+  return not_waiting(core_->node, detail::effect::some, detail::add_generated(config, terms));
+}
+async_call<bool> job_service::async_unschedule(std::string_view id) {
+  return not_waiting(core_->node, detail::effect::some, detail::remove_job(id));
+}
+async_call<bool> job_service::async_pause(std::string_view id) {
+  return not_waiting(core_->node, detail::effect::some, detail::order<bool>(id, machine::job_order::pause));
+}
+async_call<bool> job_service::async_resume(std::string_view id) {
+  return not_waiting(core_->node, detail::effect::some, detail::order<bool>(id, machine::job_order::resume));
+}
+async_call<bool> job_service::async_run_now(std::string_view id) {
+  return not_waiting(core_->node, detail::effect::some, detail::order<bool>(id, machine::job_order::run));
+}
+async_call<std::size_t> job_service::async_cancel(std::string_view id) {
+  return not_waiting(core_->node, detail::effect::some, detail::order<std::size_t>(id, machine::job_order::cancel));
+}
+async_call<std::optional<job_details>> job_service::async_details(std::string_view id) const {
+  return not_waiting(core_->node, detail::effect::none, detail::find_job(id));
+}
+async_call<std::optional<wall_time>> job_service::async_last_success(std::string_view id) const {
+  return not_waiting(core_->node, detail::effect::none, detail::success_of(id));
+}
+async_call<std::vector<job_details>> job_service::async_jobs(std::string_view of_runner) const {
+  return not_waiting(core_->node, detail::effect::none, detail::list_jobs(of_runner));
+}
+async_call<std::vector<run_details>> job_service::async_history(std::string_view id, std::size_t max) const {
+  return not_waiting(core_->node, detail::effect::none, detail::history_of(id, max));
+}
+async_call<std::string> job_service::async_output(std::string_view id, std::uint64_t run) const {
+  return not_waiting(core_->node, detail::effect::none, detail::output_of(id, run));
+}
+async_call<stale<std::vector<job_details>>> job_service::async_stale_jobs(std::string_view of_runner,
+                                                                          std::optional<ms> max_age) const {
+  return not_waiting(core_->node, detail::effect::none, detail::stale_jobs(of_runner, max_age));
+}
+async_call<stale<std::vector<run_details>>> job_service::async_stale_history(std::string_view id, std::size_t max,
+                                                                             std::optional<ms> max_age) const {
+  return not_waiting(core_->node, detail::effect::none, detail::stale_history(id, max, max_age));
 }
 
 }  // namespace coterie

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "api/core/node_core.hpp"
+#include "api/core/under_way.hpp"
 #include "machine/check.hpp"
 
 namespace coterie {
@@ -14,6 +14,7 @@ using runtime::or_throw;
 
 namespace {
 
+using detail::errand;
 using detail::node_core;
 
 /// Whose place in which journal.
@@ -29,35 +30,44 @@ std::vector<journal_entry> from_machine(const std::string& journal, std::vector<
   return r;
 }
 
-result<std::vector<std::uint64_t>> append(node_core& n, const std::string& journal, std::string_view key,
-                                          std::vector<machine::journal_item> items,
-                                          std::optional<machine::lock_guard> guard = {}) {
+/// `make` takes the ids.
+template <class T, class Make>
+errand<T> append(wire::append_journal what, Make make) {
   constexpr std::size_t usual = 2'047;
-  const auto ids_of = [](result<wire::appended> a) {
-    return a ? result<std::vector<std::uint64_t>>(std::move(a->ids)) : tl::unexpected(a.error());
-  };
-  const bool has_long = std::ranges::any_of(items, [](const auto& i) { return i.message.size() > usual; });
-  wire::append_journal what{journal, std::string(key), std::move(items), std::move(guard)};
-  if (!has_long) return ids_of(n.calls.ask<wire::appended>(std::move(what)));
-  auto a = n.calls.ask<wire::appended>(what);
-  // Another node may have allowed it a moment ago.
-  if (!a && a.error().code == errc::limit && n.calls.ask<wire::done>(wire::wait_visible{}))
-    a = n.calls.ask<wire::appended>(std::move(what));
-  return ids_of(std::move(a));
+  if (std::ranges::none_of(what.items, [](const auto& i) { return i.message.size() > usual; }))
+    return detail::asking<T, wire::appended>(std::move(what),
+                                             [make](wire::appended a) { return make(std::move(a.ids)); });
+  // Another node may have allowed it a moment ago: when it is refused, this one catches up and tries once more.
+  wire::request first = what;
+  return {std::move(first),
+          [make, again = std::optional(std::move(what)),
+           refusal = std::optional<failure>()](result<wire::response> r) mutable -> detail::next_step<T> {
+            if (refusal && again) {
+              if (!r) return tl::unexpected(*refusal);
+              return wire::request(*std::exchange(again, std::nullopt));
+            }
+            if (!r && r.error().code == errc::limit && again) {
+              refusal = std::move(r.error());
+              return wire::request(wire::wait_visible{});
+            }
+            return detail::answer_as<wire::appended>(std::move(r)).map([&](wire::appended a) {
+              return make(std::move(a.ids));
+            });
+          }};
 }
 
-result<std::uint64_t> append_one(node_core& n, const std::string& journal, std::string_view type,
-                                 std::string_view message, std::string_view key,
-                                 std::optional<machine::lock_guard> guard = {}) {
-  return append(n, journal, key, {{std::string(type), std::string(message)}}, std::move(guard))
-      .map([](const auto& ids) { return ids.at(0); });
+errand<std::uint64_t> append_one(const std::string& journal, std::string_view type, std::string_view message,
+                                 std::string_view key, std::optional<machine::lock_guard> guard = {}) {
+  return append<std::uint64_t>(
+      {journal, std::string(key), {{std::string(type), std::string(message)}}, std::move(guard)},
+      [](const std::vector<std::uint64_t>& ids) { return ids.at(0); });
 }
 
-result<std::vector<std::uint64_t>> append_all(node_core& n, const std::string& name, journal::items items,
-                                              std::string_view key) {
+errand<std::vector<std::uint64_t>> append_all(const std::string& name, journal::items items, std::string_view key) {
   std::vector<machine::journal_item> list;
   for (const auto& [type, message] : items) list.push_back({type, message});
-  return append(n, name, key, std::move(list));
+  return append<std::vector<std::uint64_t>>({name, std::string(key), std::move(list), {}},
+                                            [](std::vector<std::uint64_t> ids) { return ids; });
 }
 
 /// Where the cursor goes; 0 = it stays. An id that is not in the batch is the handler's mistake.
@@ -72,6 +82,15 @@ result<std::uint64_t> cursor_after(const std::vector<journal_entry>& batch, cons
   return it == batch.begin() ? 0 : std::prev(it)->id;
 }
 
+std::size_t count_up_to(const std::vector<journal_entry>& batch, std::uint64_t cursor) {
+  return static_cast<std::size_t>(std::ranges::count_if(batch, [&](const auto& e) { return e.id <= cursor; }));
+}
+
+result<std::uint32_t> batch_size(std::size_t max) {
+  if (max < 1 || max > 10'000) return fail(errc::limit, "a batch has 1 to 10000 entries");
+  return static_cast<std::uint32_t>(max);
+}
+
 /// What a handler throws passes through.
 result<std::size_t> process(node_core& n, const place& at, std::size_t max, const journal::handler& f) {
   const auto& name = at.journal;
@@ -79,9 +98,9 @@ result<std::size_t> process(node_core& n, const place& at, std::size_t max, cons
   if (runtime::callback_scope::inside(mark))
     return fail(errc::in_callback,
                 fmt::format("{} is being processed by this thread already: it would wait for itself", name));
-  if (max < 1 || max > 10'000) return fail(errc::limit, "a batch has 1 to 10000 entries");
-  auto begun = n.calls.open(wire::begin_process{name, static_cast<std::uint32_t>(max), at.consumer},
-                            [](const wire::response&, bool) {});
+  const auto size = batch_size(max);
+  if (!size) return tl::unexpected(size.error());
+  auto begun = n.calls.open(wire::begin_process{name, *size, at.consumer}, [](const wire::response&, bool) {});
   if (!begun) return tl::unexpected(begun.error());
   auto* found = std::get_if<wire::entries>(&begun->first);
   if (found == nullptr || found->list.empty()) return 0;
@@ -105,67 +124,60 @@ result<std::size_t> process(node_core& n, const place& at, std::size_t max, cons
     n.calls.cancel(begun->id);
     return tl::unexpected(ended.error());
   }
-  return static_cast<std::size_t>(
-      std::count_if(batch.begin(), batch.end(), [&](const auto& e) { return e.id <= *cursor; }));
+  return count_up_to(batch, *cursor);
 }
 
-result<std::vector<journal_entry>> peek_at(node_core& n, const place& at, std::size_t max) {
-  if (max < 1 || max > 10'000) return fail(errc::limit, "a batch has 1 to 10000 entries");
-  auto e = n.calls.ask<wire::entries>(wire::peek_journal{at.journal, static_cast<std::uint32_t>(max), {}, at.consumer});
-  if (!e) return tl::unexpected(e.error());
-  return from_machine(at.journal, std::move(e->list));
+errand<std::vector<journal_entry>> peek_at(const place& at, std::size_t max) {
+  const auto size = batch_size(max);
+  if (!size) return tl::unexpected(size.error());
+  return detail::asking<std::vector<journal_entry>, wire::entries>(
+      wire::peek_journal{at.journal, *size, {}, at.consumer},
+      [name = at.journal](wire::entries e) { return from_machine(name, std::move(e.list)); });
 }
 
 journal_page page_of(const std::string& name, wire::entries e) {
   return {from_machine(name, std::move(e.list)), e.next, e.behind, e.gap};
 }
 
-result<journal_page> read_after(node_core& n, const std::string& name, std::uint64_t after, std::size_t max) {
-  if (max < 1 || max > 10'000) return fail(errc::limit, "a batch has 1 to 10000 entries");
-  auto e = n.calls.ask<wire::entries>(wire::read_journal{name, after, static_cast<std::uint32_t>(max)});
-  if (!e) return tl::unexpected(e.error());
-  return page_of(name, std::move(*e));
+errand<journal_page> read_after(const std::string& name, std::uint64_t after, std::size_t max) {
+  const auto size = batch_size(max);
+  if (!size) return tl::unexpected(size.error());
+  return detail::asking<journal_page, wire::entries>(wire::read_journal{name, after, *size},
+                                                     [name](wire::entries e) { return page_of(name, std::move(e)); });
 }
 
-result<std::uint64_t> counts(node_core& n, const place& at, std::uint64_t wire::journal_counts::*which) {
-  return n.calls.ask<wire::journal_counts>(wire::count_journal{at.journal, {}, at.consumer}).map([&](const auto& c) {
-    return c.*which;
-  });
+errand<std::uint64_t> counts(const place& at, std::uint64_t wire::journal_counts::*which) {
+  return detail::asking<std::uint64_t, wire::journal_counts>(
+      wire::count_journal{at.journal, {}, at.consumer}, [which](const wire::journal_counts& c) { return c.*which; });
 }
 
-result<void> done_by(node_core& n, wire::request what) {
-  const auto r = n.calls.ask<wire::done>(std::move(what));
-  return r ? result<void>() : tl::unexpected(r.error());
+errand<std::vector<std::string>> consumers_of(const std::string& name) {
+  return detail::asking<std::vector<std::string>, wire::consumer_list>(wire::list_consumers{name},
+                                                                       [](wire::consumer_list l) {
+                                                                         std::vector<std::string> r;
+                                                                         r.reserve(l.consumers.size());
+                                                                         for (auto& c : l.consumers)
+                                                                           r.push_back(std::move(c.name));
+                                                                         return r;
+                                                                       });
 }
 
-result<std::vector<std::string>> consumers_of(node_core& n, const std::string& name) {
-  auto l = n.calls.ask<wire::consumer_list>(wire::list_consumers{name});
-  if (!l) return tl::unexpected(l.error());
-  std::vector<std::string> r;
-  r.reserve(l->consumers.size());
-  for (auto& c : l->consumers) r.push_back(std::move(c.name));
-  return r;
-}
-
-result<void> set_allowed(node_core& n, const std::string& name, std::size_t characters) {
+errand<void> set_allowed(const std::string& name, std::size_t characters) {
   const auto most = std::min<std::size_t>(characters, ~std::uint32_t{0});
-  return done_by(n, wire::limit_messages{name, static_cast<std::uint32_t>(most)});
+  return detail::ordering(wire::limit_messages{name, static_cast<std::uint32_t>(most)});
 }
 
-result<void> set_keep(node_core& n, const std::string& name, ms retention) {
-  const auto r = n.calls.ask<wire::response>(wire::keep_journal{name, retention});
-  return r ? result<void>() : tl::unexpected(r.error());
-}
-
-result<bool> is_visible(node_core& n, ms timeout) {
-  const auto r = n.calls.ask<wire::done>(wire::wait_visible{}, timeout);
-  if (r) return true;
-  if (r.error().code == errc::timeout || r.error().code == errc::indeterminate) return false;
-  return tl::unexpected(r.error());
+/// `late`: what else says that time is up. A caller that does not wait leaves it to the node to say so.
+errand<bool> is_visible(ms timeout, errc late = errc::indeterminate) {
+  const auto in_time = [late](const result<wire::done>& r) -> result<bool> {
+    if (r || r.error().code == errc::timeout || r.error().code == late) return r.has_value();
+    return tl::unexpected(r.error());
+  };
+  return detail::reading<bool, wire::done>(wire::wait_visible{}, in_time).with_patience(timeout);
 }
 
 /// Asks the node again and again, one call at a time, and tells the host what comes of it.
-class asking : public detail::subscription_state {
+class asking_again : public detail::subscription_state {
  public:
   void close() noexcept override {
     {
@@ -177,7 +189,7 @@ class asking : public detail::subscription_state {
   }
 
  protected:
-  asking(std::shared_ptr<node_core> n, std::shared_ptr<runtime::strand> calls)
+  asking_again(std::shared_ptr<node_core> n, std::shared_ptr<runtime::strand> calls)
       : node_(std::move(n)), calls_(std::move(calls)) {}
   /// Nothing when it is over.
   std::optional<engine::call_id> ask(const wire::request& what, runtime::driver::on_answer f) {
@@ -197,11 +209,11 @@ class asking : public detail::subscription_state {
 
 /// Tells that a journal has something for this node. Before the cluster is formed nothing can be watched: it asks
 /// again.
-class watch final : public asking, public std::enable_shared_from_this<watch> {
+class watch final : public asking_again, public std::enable_shared_from_this<watch> {
  public:
   watch(std::shared_ptr<node_core> n, wire::watch_journal what, std::shared_ptr<runtime::strand> calls,
         std::function<void()> f)
-      : asking(std::move(n), std::move(calls)), what_(std::move(what)), f_(std::move(f)) {}
+      : asking_again(std::move(n), std::move(calls)), what_(std::move(what)), f_(std::move(f)) {}
 
   result<void> begin() {
     const auto call = ask(what_, [self = shared_from_this()](const wire::response& r, bool) { self->on(r); });
@@ -223,11 +235,11 @@ class watch final : public asking, public std::enable_shared_from_this<watch> {
 };
 
 /// Reads on when the host is done with a page: one is in memory at a time.
-class following final : public asking, public std::enable_shared_from_this<following> {
+class following final : public asking_again, public std::enable_shared_from_this<following> {
  public:
   following(std::shared_ptr<node_core> n, wire::read_journal next, std::shared_ptr<runtime::strand> calls,
             std::function<void(const journal_page&)> f)
-      : asking(std::move(n), std::move(calls)), next_(std::move(next)), f_(std::move(f)) {}
+      : asking_again(std::move(n), std::move(calls)), next_(std::move(next)), f_(std::move(f)) {}
 
   void read() {
     ask(next_, [self = shared_from_this()](const wire::response& r, bool) { self->on(r); });
@@ -260,29 +272,106 @@ class following final : public asking, public std::enable_shared_from_this<follo
 
 }  // namespace
 
+/// Others who process by that cursor wait as long as it lives.
+class detail::journal_turn {
+ public:
+  journal_turn(std::shared_ptr<under_way> call, wire::end_process end) : call_(std::move(call)), end_(std::move(end)) {}
+  journal_turn(const journal_turn&) = delete;
+  journal_turn& operator=(const journal_turn&) = delete;
+  ~journal_turn() { call_->hang_up(); }
+  wire::end_process end_at(std::uint64_t cursor) const { return {end_.journal, end_.token, cursor, end_.consumer}; }
+
+ private:
+  const std::shared_ptr<under_way> call_;
+  const wire::end_process end_;
+};
+
+namespace {
+
+class taking_batch final : public detail::under_way {
+ public:
+  taking_batch(std::shared_ptr<node_core> n, wire::begin_process what, detail::finish<journal_batch> f)
+      : under_way(std::move(n), {}), what_(std::move(what)), finish_(std::move(f)) {}
+  ~taking_batch() override { end_as_closed(); }
+
+ private:
+  void on_answer(result<wire::response> r) override {
+    if (!unless_over([] { return true; })) return;
+    std::exchange(finish_, nullptr)(detail::result_for_host(r.map([this](wire::response& a) { return batch_of(a); })));
+  }
+  void tell_failure(detail::call_failure f) override {
+    std::exchange(finish_, nullptr)(detail::failed_call<journal_batch>(std::move(f)));
+  }
+  journal_batch batch_of(wire::response& a) {
+    auto* found = std::get_if<wire::entries>(&a);
+    if (found == nullptr || found->list.empty())
+      return detail::made<journal_batch>(node_, nullptr, std::vector<journal_entry>());
+    auto turn = std::make_shared<detail::journal_turn>(
+        shared_from_this(), wire::end_process{what_.journal, found->token, 0, what_.consumer});
+    return detail::made<journal_batch>(node_, std::move(turn), from_machine(what_.journal, std::move(found->list)));
+  }
+
+  const wire::begin_process what_;
+  detail::finish<journal_batch> finish_;
+};
+
+async_call<journal_batch> take_batch(const std::shared_ptr<node_core>& n, const place& at, std::size_t max) {
+  const wire::begin_process what{at.journal, batch_size(max).value_or(0),
+                                 at.consumer};  // the node refuses 0, and says why
+  return detail::beginning_with<journal_batch>(
+      *n, detail::effect::none, [n, what](std::optional<ms> limit, detail::finish<journal_batch> f) {
+        const auto call = std::make_shared<taking_batch>(n, what, std::move(f));
+        call->ask(what);
+        if (limit) call->give_up_after(*limit, detail::not_its_turn(*limit));
+        return detail::made<pending_call>(call);
+      });
+}
+
+errand<std::size_t> finish_batch(std::shared_ptr<detail::journal_turn> turn, const std::vector<journal_entry>& batch,
+                                 const processed& how) {
+  if (!turn) return errand<std::size_t>(result<std::size_t>(0));
+  const auto cursor = cursor_after(batch, how);
+  if (!cursor) return tl::unexpected(cursor.error());
+  wire::request end = turn->end_at(*cursor);
+  return detail::asking<std::size_t, wire::done>(
+      std::move(end), [turn = std::move(turn), n = count_up_to(batch, *cursor)](wire::done) { return n; });
+}
+
+}  // namespace
+
+journal_batch::journal_batch(std::shared_ptr<detail::node_core> c, std::shared_ptr<detail::journal_turn> t,
+                             std::vector<journal_entry> e) noexcept
+    : core_(std::move(c)), turn_(std::move(t)), entries_(std::move(e)) {}
+
+async_call<std::size_t> journal_batch::async_finish(processed how) {
+  if (!core_) runtime::raise({errc::bad_argument, "this batch is of no journal: take one with async_take"});
+  return not_waiting(core_, detail::effect::some, finish_batch(std::move(turn_), std::exchange(entries_, {}), how));
+}
+
 journal::journal(std::shared_ptr<detail::node_core> c, std::string name) noexcept
     : core_(std::move(c)), name_(std::move(name)) {}
 
 std::uint64_t journal::enqueue(std::string_view type, std::string_view message, std::string_view key) {
-  return or_throw(append_one(*core_, name_, type, message, key));
+  return or_throw(core_->calls.wait_for(append_one(name_, type, message, key)));
 }
 std::uint64_t journal::enqueue(std::string_view type, std::string_view message, std::string_view key,
                                std::error_code& ec) {
-  return or_code(append_one(*core_, name_, type, message, key), ec);
+  return or_code(core_->calls.wait_for(append_one(name_, type, message, key)), ec);
 }
 std::uint64_t journal::enqueue(const held_lock& by, std::string_view type, std::string_view message,
                                std::string_view key) {
-  return or_throw(append_one(*core_, name_, type, message, key, machine::lock_guard{by.name, by.fence}));
+  return or_throw(core_->calls.wait_for(append_one(name_, type, message, key, machine::lock_guard{by.name, by.fence})));
 }
 std::uint64_t journal::enqueue(const held_lock& by, std::string_view type, std::string_view message,
                                std::string_view key, std::error_code& ec) {
-  return or_code(append_one(*core_, name_, type, message, key, machine::lock_guard{by.name, by.fence}), ec);
+  return or_code(core_->calls.wait_for(append_one(name_, type, message, key, machine::lock_guard{by.name, by.fence})),
+                 ec);
 }
 std::vector<std::uint64_t> journal::enqueue(items list, std::string_view key) {
-  return or_throw(append_all(*core_, name_, list, key));
+  return or_throw(core_->calls.wait_for(append_all(name_, list, key)));
 }
 std::vector<std::uint64_t> journal::enqueue(items list, std::string_view key, std::error_code& ec) {
-  return or_code(append_all(*core_, name_, list, key), ec);
+  return or_code(core_->calls.wait_for(append_all(name_, list, key)), ec);
 }
 
 std::size_t journal::process(std::size_t max, const handler& f) {
@@ -293,40 +382,48 @@ std::size_t journal::process(std::size_t max, const handler& f, std::error_code&
 }
 
 std::vector<journal_entry> journal::peek(std::size_t max) const {
-  return or_throw(peek_at(*core_, {name_, consumer_}, max));
+  return or_throw(core_->calls.wait_for(peek_at({name_, consumer_}, max)));
 }
 std::vector<journal_entry> journal::peek(std::size_t max, std::error_code& ec) const {
-  return or_code(peek_at(*core_, {name_, consumer_}, max), ec);
+  return or_code(core_->calls.wait_for(peek_at({name_, consumer_}, max)), ec);
 }
 std::uint64_t journal::count() const {
-  return or_throw(counts(*core_, {name_, consumer_}, &wire::journal_counts::count));
+  return or_throw(core_->calls.wait_for(counts({name_, consumer_}, &wire::journal_counts::count)));
 }
 std::uint64_t journal::count(std::error_code& ec) const {
-  return or_code(counts(*core_, {name_, consumer_}, &wire::journal_counts::count), ec);
+  return or_code(core_->calls.wait_for(counts({name_, consumer_}, &wire::journal_counts::count)), ec);
 }
 std::uint64_t journal::size() const {
-  return or_throw(counts(*core_, {name_, consumer_}, &wire::journal_counts::retained));
+  return or_throw(core_->calls.wait_for(counts({name_, consumer_}, &wire::journal_counts::retained)));
 }
 std::uint64_t journal::size(std::error_code& ec) const {
-  return or_code(counts(*core_, {name_, consumer_}, &wire::journal_counts::retained), ec);
+  return or_code(core_->calls.wait_for(counts({name_, consumer_}, &wire::journal_counts::retained)), ec);
 }
 std::uint64_t journal::cursor() const {
-  return or_throw(counts(*core_, {name_, consumer_}, &wire::journal_counts::cursor));
+  return or_throw(core_->calls.wait_for(counts({name_, consumer_}, &wire::journal_counts::cursor)));
 }
 std::uint64_t journal::cursor(std::error_code& ec) const {
-  return or_code(counts(*core_, {name_, consumer_}, &wire::journal_counts::cursor), ec);
+  return or_code(core_->calls.wait_for(counts({name_, consumer_}, &wire::journal_counts::cursor)), ec);
 }
 
-void journal::reset() { or_throw(done_by(*core_, wire::reset_journal{name_, consumer_})); }
-void journal::reset(std::error_code& ec) { or_code(done_by(*core_, wire::reset_journal{name_, consumer_}), ec); }
-void journal::keep(ms retention) { or_throw(set_keep(*core_, name_, retention)); }
-void journal::keep(ms retention, std::error_code& ec) { or_code(set_keep(*core_, name_, retention), ec); }
-void journal::allow(std::size_t characters) { or_throw(set_allowed(*core_, name_, characters)); }
-void journal::allow(std::size_t characters, std::error_code& ec) {
-  or_code(set_allowed(*core_, name_, characters), ec);
+void journal::reset() { or_throw(core_->calls.wait_for(detail::ordering(wire::reset_journal{name_, consumer_}))); }
+void journal::reset(std::error_code& ec) {
+  or_code(core_->calls.wait_for(detail::ordering(wire::reset_journal{name_, consumer_})), ec);
 }
-bool journal::wait_visible(ms timeout) { return or_throw(is_visible(*core_, timeout)); }
-bool journal::wait_visible(ms timeout, std::error_code& ec) { return or_code(is_visible(*core_, timeout), ec); }
+void journal::keep(ms retention) {
+  or_throw(core_->calls.wait_for(detail::ordering(wire::keep_journal{name_, retention})));
+}
+void journal::keep(ms retention, std::error_code& ec) {
+  or_code(core_->calls.wait_for(detail::ordering(wire::keep_journal{name_, retention})), ec);
+}
+void journal::allow(std::size_t characters) { or_throw(core_->calls.wait_for(set_allowed(name_, characters))); }
+void journal::allow(std::size_t characters, std::error_code& ec) {
+  or_code(core_->calls.wait_for(set_allowed(name_, characters)), ec);
+}
+bool journal::wait_visible(ms timeout) { return or_throw(core_->calls.wait_for(is_visible(timeout))); }
+bool journal::wait_visible(ms timeout, std::error_code& ec) {
+  return or_code(core_->calls.wait_for(is_visible(timeout)), ec);
+}
 
 journal journal::consumer(std::string_view name) const {
   or_throw(machine::check_journal(name, "consumer"));
@@ -340,22 +437,22 @@ journal journal::consumer(std::string_view name, std::error_code& ec) const {
   j.consumer_ = name;
   return j;
 }
-std::vector<std::string> journal::consumers() const { return or_throw(consumers_of(*core_, name_)); }
+std::vector<std::string> journal::consumers() const { return or_throw(core_->calls.wait_for(consumers_of(name_))); }
 std::vector<std::string> journal::consumers(std::error_code& ec) const {
-  return or_code(consumers_of(*core_, name_), ec);
+  return or_code(core_->calls.wait_for(consumers_of(name_)), ec);
 }
 void journal::remove_consumer(std::string_view name) {
-  or_throw(done_by(*core_, wire::remove_consumer{name_, std::string(name)}));
+  or_throw(core_->calls.wait_for(detail::ordering(wire::remove_consumer{name_, std::string(name)})));
 }
 void journal::remove_consumer(std::string_view name, std::error_code& ec) {
-  or_code(done_by(*core_, wire::remove_consumer{name_, std::string(name)}), ec);
+  or_code(core_->calls.wait_for(detail::ordering(wire::remove_consumer{name_, std::string(name)})), ec);
 }
 
 journal_page journal::read(std::uint64_t after, std::size_t max) const {
-  return or_throw(read_after(*core_, name_, after, max));
+  return or_throw(core_->calls.wait_for(read_after(name_, after, max)));
 }
 journal_page journal::read(std::uint64_t after, std::size_t max, std::error_code& ec) const {
-  return or_code(read_after(*core_, name_, after, max), ec);
+  return or_code(core_->calls.wait_for(read_after(name_, after, max)), ec);
 }
 subscription journal::follow(std::uint64_t after, std::function<void(const journal_page&)> f, executor e) const {
   or_throw(machine::check_journal(name_));
@@ -370,6 +467,55 @@ subscription journal::on_ready(std::function<void()> f, executor e) {
                                    std::move(f));
   or_throw(w->begin());
   return detail::made<subscription>(std::move(w));
+}
+
+// ---- without a thread that waits ------------------------------------------------------------------------------------
+
+async_call<std::uint64_t> journal::async_enqueue(std::string_view type, std::string_view message,
+                                                 std::string_view key) {
+  return not_waiting(core_, detail::effect::some, append_one(name_, type, message, key));
+}
+async_call<std::vector<std::uint64_t>> journal::async_enqueue_all(items list, std::string_view key) {
+  return not_waiting(core_, detail::effect::some, append_all(name_, list, key));
+}
+async_call<std::uint64_t> journal::async_enqueue(const held_lock& by, std::string_view type, std::string_view message,
+                                                 std::string_view key) {
+  return not_waiting(core_, detail::effect::some,
+                     append_one(name_, type, message, key, machine::lock_guard{by.name, by.fence}));
+}
+async_call<journal_batch> journal::async_take(std::size_t max) { return take_batch(core_, {name_, consumer_}, max); }
+async_call<std::vector<journal_entry>> journal::async_peek(std::size_t max) const {
+  return not_waiting(core_, detail::effect::none, peek_at({name_, consumer_}, max));
+}
+async_call<journal_page> journal::async_read(std::uint64_t after, std::size_t max) const {
+  return not_waiting(core_, detail::effect::none, read_after(name_, after, max));
+}
+async_call<std::uint64_t> journal::async_count() const {
+  return not_waiting(core_, detail::effect::none, counts({name_, consumer_}, &wire::journal_counts::count));
+}
+async_call<std::uint64_t> journal::async_size() const {
+  return not_waiting(core_, detail::effect::none, counts({name_, consumer_}, &wire::journal_counts::retained));
+}
+async_call<std::uint64_t> journal::async_cursor() const {
+  return not_waiting(core_, detail::effect::none, counts({name_, consumer_}, &wire::journal_counts::cursor));
+}
+async_call<void> journal::async_reset() {
+  return not_waiting(core_, detail::effect::some, detail::ordering(wire::reset_journal{name_, consumer_}));
+}
+async_call<bool> journal::async_wait_visible(ms timeout) {
+  return not_waiting(core_, detail::effect::none, is_visible(timeout, errc::no_quorum));
+}
+async_call<void> journal::async_keep(ms retention) {
+  return not_waiting(core_, detail::effect::some, detail::ordering(wire::keep_journal{name_, retention}));
+}
+async_call<void> journal::async_allow(std::size_t characters) {
+  return not_waiting(core_, detail::effect::some, set_allowed(name_, characters));
+}
+async_call<std::vector<std::string>> journal::async_consumers() const {
+  return not_waiting(core_, detail::effect::none, consumers_of(name_));
+}
+async_call<void> journal::async_remove_consumer(std::string_view name) {
+  return not_waiting(core_, detail::effect::some, detail::ordering(wire::remove_consumer{name_, std::string(name)}));
 }
 
 }  // namespace coterie

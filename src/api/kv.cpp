@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "api/core/node_core.hpp"
+#include "api/core/under_way.hpp"
 
 namespace coterie {
 
@@ -15,6 +15,8 @@ using runtime::or_throw;
 
 namespace {
 
+using detail::asking;
+using detail::errand;
 using detail::node_core;
 
 std::optional<machine::lock_guard> guard_of(const std::optional<held_lock>& l) {
@@ -25,92 +27,96 @@ kv_entry kv_entry_of(wire::kv_info&& v) {
   return {std::move(v.key), std::move(v.value), v.revision, std::move(v.node)};
 }
 
-result<std::optional<kv_entry>> value_of(node_core& n, std::string_view key) {
-  auto l = n.calls.ask<wire::kv_list>(wire::get_kv{std::string(key)});
-  if (!l) return tl::unexpected(std::move(l.error()));
-  if (l->values.empty()) return std::nullopt;
-  return kv_entry_of(std::move(l->values.front()));
+errand<std::optional<kv_entry>> value_of(std::string_view key) {
+  return asking<std::optional<kv_entry>, wire::kv_list>(wire::get_kv{std::string(key)}, [](wire::kv_list l) {
+    return l.values.empty() ? std::nullopt : std::optional(kv_entry_of(std::move(l.values.front())));
+  });
 }
 
-result<kv_list> values_of(node_core& n, std::string_view prefix) {
+std::vector<kv_entry> kv_entries_of(std::vector<wire::kv_info>&& values) {
+  std::vector<kv_entry> entries;
+  entries.reserve(values.size());
+  for (auto& v : values) entries.push_back(kv_entry_of(std::move(v)));
+  return entries;
+}
+
+errand<kv_list> values_of(std::string_view prefix) {
   wire::get_kv g{std::string(prefix)};
   g.prefix = true;
-  auto l = n.calls.ask_all<wire::kv_list>(std::move(g));
-  if (!l) return tl::unexpected(std::move(l.error()));
-  kv_list out{{}, l->revision};
-  out.entries.reserve(l->values.size());
-  for (auto& v : l->values) out.entries.push_back(kv_entry_of(std::move(v)));
-  return out;
+  return detail::listing<kv_list, wire::kv_list>(std::move(g), [](result<wire::kv_list> all) {
+    return all.map([](wire::kv_list& l) { return kv_list{kv_entries_of(std::move(l.values)), l.revision}; });
+  });
 }
 
-result<wire::kv_set> change_one(node_core& n, std::string_view key, std::optional<std::string> value,
-                                std::optional<std::uint64_t> expected, const kv_options& o) {
+template <class T, class Make>
+errand<T> change_one(const node_core& n, std::string_view key, std::optional<std::string> value,
+                     std::optional<std::uint64_t> expected, const kv_options& o, Make make) {
   if (value && value->size() > machine::memory_value_bytes && n.calls.with_old_headers())  // which say so
     return fail(errc::limit, fmt::format("the value has {} bytes, at most {} are allowed", value->size(),
                                          machine::memory_value_bytes));
-  return n.calls.ask<wire::kv_set>(
-      wire::set_kv{{std::string(key), std::move(value), o.ends_with_node, expected, guard_of(o.only_with)}});
+  return asking<T, wire::kv_set>(
+      wire::set_kv{{std::string(key), std::move(value), o.ends_with_node, expected, guard_of(o.only_with)}}, make);
 }
 
-result<std::uint64_t> put_value(node_core& n, std::string_view key, std::string_view value, const kv_options& o) {
-  return change_one(n, key, std::string(value), {}, o).map([](const auto& s) { return s.revision; });
+errand<std::uint64_t> put_value(const node_core& n, std::string_view key, std::string_view value, const kv_options& o) {
+  return change_one<std::uint64_t>(n, key, std::string(value), {}, o, [](wire::kv_set s) { return s.revision; });
 }
 
-result<std::optional<std::uint64_t>> compare_and_put(node_core& n, std::string_view key, std::uint64_t revision,
+errand<std::optional<std::uint64_t>> compare_and_put(const node_core& n, std::string_view key, std::uint64_t revision,
                                                      std::string_view value, const kv_options& o) {
-  return change_one(n, key, std::string(value), revision, o).map([](const auto& s) {
+  return change_one<std::optional<std::uint64_t>>(n, key, std::string(value), revision, o, [](wire::kv_set s) {
     return s.changed ? std::optional(s.revision) : std::nullopt;
   });
 }
 
-result<bool> remove_value(node_core& n, std::string_view key, std::optional<std::uint64_t> expected,
+errand<bool> remove_value(const node_core& n, std::string_view key, std::optional<std::uint64_t> expected,
                           const std::optional<held_lock>& only_with) {
-  kv_options o;
-  o.only_with = only_with;
-  return change_one(n, key, std::nullopt, expected, o).map([](const auto& s) { return s.changed; });
+  return change_one<bool>(n, key, std::nullopt, expected, {.only_with = only_with},
+                          [](wire::kv_set s) { return s.changed; });
 }
 
-result<std::optional<ms>> time_left_of(node_core& n, std::string_view key) {
-  const auto l = n.calls.ask<wire::kv_list>(wire::get_kv{std::string(key), false, true});
-  if (!l) return tl::unexpected(l.error());
-  if (l->values.empty()) return fail(errc::not_found, fmt::format("there is no key '{}'", key));
-  const auto left = l->values.front().left;
-  return left == ms(0) ? std::nullopt : std::optional(left);
+errand<std::optional<ms>> time_left_of(std::string_view key) {
+  return asking<std::optional<ms>, wire::kv_list>(
+      wire::get_kv{std::string(key), false, true},
+      [key = std::string(key)](const wire::kv_list& l) -> result<std::optional<ms>> {
+        if (l.values.empty()) return fail(errc::not_found, fmt::format("there is no key '{}'", key));
+        const auto left = l.values.front().left;
+        return left == ms(0) ? std::nullopt : std::optional(left);
+      });
 }
 
-result<wire::kv_stepped> do_op(node_core& n, machine::kv_op op, const std::optional<held_lock>& only_with = {}) {
+wire::step_kv step_of(machine::kv_op op, const std::optional<held_lock>& only_with = {}) {
   wire::step_kv s{{{}, {}, guard_of(only_with)}};
   s.step.ops.push_back(std::move(op));
-  return n.calls.ask<wire::kv_stepped>(std::move(s));
+  return s;
 }
 
-result<std::uint64_t> put_with_end(node_core& n, std::string_view key, std::string_view value, ms lasts,
-                                   const kv_options& o) {
+errand<std::uint64_t> put_with_end(std::string_view key, std::string_view value, ms lasts, const kv_options& o) {
   if (lasts <= ms(0)) return fail(errc::bad_argument, fmt::format("a value can't last for {} ms", lasts.count()));
-  return do_op(n, {machine::kv_action::put, std::string(key), std::string(value), 0, lasts, o.ends_with_node},
-               o.only_with)
-      .map([](const wire::kv_stepped& s) { return s.revision; });
+  return asking<std::uint64_t, wire::kv_stepped>(
+      step_of({machine::kv_action::put, std::string(key), std::string(value), 0, lasts, o.ends_with_node}, o.only_with),
+      [](const wire::kv_stepped& s) { return s.revision; });
 }
 
-result<bool> touch_value(node_core& n, std::string_view key, ms lasts) {
-  return do_op(n, {machine::kv_action::touch, std::string(key), {}, 0, lasts}).map([](const wire::kv_stepped& s) {
-    return s.gives != 0;
-  });
+errand<bool> touch_value(std::string_view key, ms lasts) {
+  return asking<bool, wire::kv_stepped>(step_of({machine::kv_action::touch, std::string(key), {}, 0, lasts}),
+                                        [](const wire::kv_stepped& s) { return s.gives != 0; });
 }
 
-result<std::int64_t> add_to(node_core& n, std::string_view key, std::int64_t amount, ms lasts) {
-  return do_op(n, {machine::kv_action::add, std::string(key), {}, amount, lasts}).map([](const wire::kv_stepped& s) {
-    return s.gives;
-  });
+errand<std::int64_t> add_to(std::string_view key, std::int64_t amount, ms lasts) {
+  return asking<std::int64_t, wire::kv_stepped>(step_of({machine::kv_action::add, std::string(key), {}, amount, lasts}),
+                                                [](const wire::kv_stepped& s) { return s.gives; });
 }
 
-result<std::uint64_t> remove_values(node_core& n, std::string_view prefix) {
-  for (std::uint64_t all = 0;;) {
-    const auto s = do_op(n, {machine::kv_action::remove_some, std::string(prefix)});
-    if (!s) return tl::unexpected(s.error());
-    all += static_cast<std::uint64_t>(s->gives);
-    if (!s->more) return all;
-  }
+errand<std::uint64_t> remove_values(std::string_view prefix) {
+  const auto step = step_of({machine::kv_action::remove_some, std::string(prefix)});
+  return detail::reading<std::uint64_t, wire::kv_stepped>(
+      step, [step, all = std::uint64_t{0}](result<wire::kv_stepped> s) mutable -> detail::next_step<std::uint64_t> {
+        if (!s) return tl::unexpected(std::move(s.error()));
+        all += static_cast<std::uint64_t>(s->gives);
+        if (s->more) return wire::request(step);
+        return result<std::uint64_t>(all);
+      });
 }
 
 /// Passes changes on, and ends with one that says so when some would be left out.
@@ -202,18 +208,17 @@ struct detail::kv_steps {
                                  kv_action::remove_all};
     return actions.at(static_cast<std::size_t>(a));
   }
-  static result<std::optional<std::uint64_t>> take(node_core& n, const kv_step& step) {
+  static errand<std::optional<std::uint64_t>> take(const kv_step& step) {
     wire::step_kv s{{{}, {}, guard_of(step.lock_)}};
     for (const auto& c : step.conditions_) s.step.conditions.push_back({c.key, c.revision});
     for (const auto& c : step.changes_) s.step.ops.push_back({action_of(c.what), c.key, c.value, c.amount, c.lasts});
-    return n.calls.ask<wire::kv_stepped>(std::move(s)).map([](const wire::kv_stepped& x) {
-      return x.done ? std::optional(x.revision) : std::nullopt;
-    });
+    return asking<std::optional<std::uint64_t>, wire::kv_stepped>(
+        std::move(s), [](const wire::kv_stepped& x) { return x.done ? std::optional(x.revision) : std::nullopt; });
   }
 };
 
 /// A view of the node's disk, from the first page until the last.
-class detail::kv_reader {
+class detail::kv_reader : public std::enable_shared_from_this<kv_reader> {
  public:
   kv_reader(std::shared_ptr<node_core> n, wire::page_kv first) : node_(std::move(n)), next_(std::move(first)) {}
   kv_reader(const kv_reader&) = delete;
@@ -223,22 +228,23 @@ class detail::kv_reader {
       runtime::guarded({}, "", [&] { node_->calls.submit(wire::close_pages{next_.view}); });
   }
 
-  result<std::vector<kv_entry>> next() {
-    std::vector<kv_entry> page;
-    if (is_over_) return page;
-    auto l = node_->calls.ask<wire::kv_list>(next_);
-    if (!l) return tl::unexpected(std::move(l.error()));
-    revision_ = l->revision;
-    is_over_ = !l->more;
-    next_.view = l->view;
-    if (l->more) next_.part.after = l->values.back().key;
-    page.reserve(l->values.size());
-    for (auto& v : l->values) page.push_back(kv_entry_of(std::move(v)));
-    return page;
+  errand<std::vector<kv_entry>> next() {
+    if (is_over_) return errand<std::vector<kv_entry>>(std::vector<kv_entry>());
+    return asking<std::vector<kv_entry>, wire::kv_list>(
+        next_, [self = shared_from_this()](wire::kv_list l) { return self->take(std::move(l)); });
   }
   std::uint64_t revision() const noexcept { return revision_; }
+  const std::shared_ptr<node_core>& node() const noexcept { return node_; }
 
  private:
+  std::vector<kv_entry> take(wire::kv_list l) {
+    revision_ = l.revision;
+    is_over_ = !l.more;
+    next_.view = l.view;
+    if (l.more) next_.part.after = l.values.back().key;
+    return kv_entries_of(std::move(l.values));
+  }
+
   const std::shared_ptr<node_core> node_;
   wire::page_kv next_;
   std::uint64_t revision_ = 0;
@@ -246,85 +252,95 @@ class detail::kv_reader {
 };
 
 kv_pages::kv_pages(std::shared_ptr<detail::kv_reader> r) noexcept : reader_(std::move(r)) {}
-std::vector<kv_entry> kv_pages::next() { return or_throw(reader_->next()); }
-std::vector<kv_entry> kv_pages::next(std::error_code& ec) { return or_code(reader_->next(), ec); }
+std::vector<kv_entry> kv_pages::next() { return or_throw(reader_->node()->calls.wait_for(reader_->next())); }
+std::vector<kv_entry> kv_pages::next(std::error_code& ec) {
+  return or_code(reader_->node()->calls.wait_for(reader_->next()), ec);
+}
 std::uint64_t kv_pages::revision() const noexcept { return reader_->revision(); }
 
 kv_store::kv_store(std::shared_ptr<detail::node_core> c) noexcept : core_(std::move(c)) {}
 
-std::optional<kv_entry> kv_store::get(std::string_view key) const { return or_throw(value_of(*core_, key)); }
-std::optional<kv_entry> kv_store::get(std::string_view key, std::error_code& ec) const {
-  return or_code(value_of(*core_, key), ec);
+std::optional<kv_entry> kv_store::get(std::string_view key) const {
+  return or_throw(core_->calls.wait_for(value_of(key)));
 }
-kv_list kv_store::list(std::string_view prefix) const { return or_throw(values_of(*core_, prefix)); }
+std::optional<kv_entry> kv_store::get(std::string_view key, std::error_code& ec) const {
+  return or_code(core_->calls.wait_for(value_of(key)), ec);
+}
+kv_list kv_store::list(std::string_view prefix) const { return or_throw(core_->calls.wait_for(values_of(prefix))); }
 kv_list kv_store::list(std::string_view prefix, std::error_code& ec) const {
-  return or_code(values_of(*core_, prefix), ec);
+  return or_code(core_->calls.wait_for(values_of(prefix)), ec);
 }
 kv_pages kv_store::pages(std::string_view prefix, std::size_t size) const {
   const auto most = static_cast<std::uint32_t>(std::clamp<std::size_t>(size, 1, 1'000));
   return detail::made<kv_pages>(
       std::make_shared<detail::kv_reader>(core_, wire::page_kv{std::string(prefix), 0, {{}, most}}));
 }
-std::optional<ms> kv_store::time_left(std::string_view key) const { return or_throw(time_left_of(*core_, key)); }
+std::optional<ms> kv_store::time_left(std::string_view key) const {
+  return or_throw(core_->calls.wait_for(time_left_of(key)));
+}
 std::optional<ms> kv_store::time_left(std::string_view key, std::error_code& ec) const {
-  return or_code(time_left_of(*core_, key), ec);
+  return or_code(core_->calls.wait_for(time_left_of(key)), ec);
 }
 
 std::uint64_t kv_store::put(std::string_view key, std::string_view value, const kv_options& o) {
-  return or_throw(put_value(*core_, key, value, o));
+  return or_throw(core_->calls.wait_for(put_value(*core_, key, value, o)));
 }
 std::uint64_t kv_store::put(std::string_view key, std::string_view value, const kv_options& o, std::error_code& ec) {
-  return or_code(put_value(*core_, key, value, o), ec);
+  return or_code(core_->calls.wait_for(put_value(*core_, key, value, o)), ec);
 }
 std::optional<std::uint64_t> kv_store::compare_and_set(std::string_view key, std::uint64_t revision,
                                                        std::string_view value, const kv_options& o) {
-  return or_throw(compare_and_put(*core_, key, revision, value, o));
+  return or_throw(core_->calls.wait_for(compare_and_put(*core_, key, revision, value, o)));
 }
 std::optional<std::uint64_t> kv_store::compare_and_set(std::string_view key, std::uint64_t revision,
                                                        std::string_view value, const kv_options& o,
                                                        std::error_code& ec) {
-  return or_code(compare_and_put(*core_, key, revision, value, o), ec);
+  return or_code(core_->calls.wait_for(compare_and_put(*core_, key, revision, value, o)), ec);
 }
 bool kv_store::remove(std::string_view key, const std::optional<held_lock>& only_with) {
-  return or_throw(remove_value(*core_, key, {}, only_with));
+  return or_throw(core_->calls.wait_for(remove_value(*core_, key, {}, only_with)));
 }
 bool kv_store::remove(std::string_view key, const std::optional<held_lock>& only_with, std::error_code& ec) {
-  return or_code(remove_value(*core_, key, {}, only_with), ec);
+  return or_code(core_->calls.wait_for(remove_value(*core_, key, {}, only_with)), ec);
 }
 bool kv_store::compare_and_remove(std::string_view key, std::uint64_t revision,
                                   const std::optional<held_lock>& only_with) {
-  return or_throw(remove_value(*core_, key, revision, only_with));
+  return or_throw(core_->calls.wait_for(remove_value(*core_, key, revision, only_with)));
 }
 bool kv_store::compare_and_remove(std::string_view key, std::uint64_t revision,
                                   const std::optional<held_lock>& only_with, std::error_code& ec) {
-  return or_code(remove_value(*core_, key, revision, only_with), ec);
+  return or_code(core_->calls.wait_for(remove_value(*core_, key, revision, only_with)), ec);
 }
 std::uint64_t kv_store::put_for(std::string_view key, std::string_view value, ms lasts, const kv_options& o) {
-  return or_throw(put_with_end(*core_, key, value, lasts, o));
+  return or_throw(core_->calls.wait_for(put_with_end(key, value, lasts, o)));
 }
 std::uint64_t kv_store::put_for(std::string_view key, std::string_view value, ms lasts, const kv_options& o,
                                 std::error_code& ec) {
-  return or_code(put_with_end(*core_, key, value, lasts, o), ec);
+  return or_code(core_->calls.wait_for(put_with_end(key, value, lasts, o)), ec);
 }
-bool kv_store::touch(std::string_view key, ms lasts) { return or_throw(touch_value(*core_, key, lasts)); }
+bool kv_store::touch(std::string_view key, ms lasts) {
+  return or_throw(core_->calls.wait_for(touch_value(key, lasts)));
+}
 bool kv_store::touch(std::string_view key, ms lasts, std::error_code& ec) {
-  return or_code(touch_value(*core_, key, lasts), ec);
+  return or_code(core_->calls.wait_for(touch_value(key, lasts)), ec);
 }
 std::int64_t kv_store::add(std::string_view key, std::int64_t amount, ms lasts) {
-  return or_throw(add_to(*core_, key, amount, lasts));
+  return or_throw(core_->calls.wait_for(add_to(key, amount, lasts)));
 }
 std::int64_t kv_store::add(std::string_view key, std::int64_t amount, ms lasts, std::error_code& ec) {
-  return or_code(add_to(*core_, key, amount, lasts), ec);
+  return or_code(core_->calls.wait_for(add_to(key, amount, lasts)), ec);
 }
-std::uint64_t kv_store::remove_all(std::string_view prefix) { return or_throw(remove_values(*core_, prefix)); }
+std::uint64_t kv_store::remove_all(std::string_view prefix) {
+  return or_throw(core_->calls.wait_for(remove_values(prefix)));
+}
 std::uint64_t kv_store::remove_all(std::string_view prefix, std::error_code& ec) {
-  return or_code(remove_values(*core_, prefix), ec);
+  return or_code(core_->calls.wait_for(remove_values(prefix)), ec);
 }
 std::optional<std::uint64_t> kv_store::change(const kv_step& step) {
-  return or_throw(detail::kv_steps::take(*core_, step));
+  return or_throw(core_->calls.wait_for(detail::kv_steps::take(step)));
 }
 std::optional<std::uint64_t> kv_store::change(const kv_step& step, std::error_code& ec) {
-  return or_code(detail::kv_steps::take(*core_, step), ec);
+  return or_code(core_->calls.wait_for(detail::kv_steps::take(step)), ec);
 }
 
 subscription kv_store::watch(std::string_view key, std::optional<std::uint64_t> after, handler f, executor e) {
@@ -332,6 +348,53 @@ subscription kv_store::watch(std::string_view key, std::optional<std::uint64_t> 
 }
 subscription kv_store::watch_all(std::string_view prefix, std::optional<std::uint64_t> after, handler f, executor e) {
   return begin_watch(core_, {std::string(prefix), true, after}, std::move(f), std::move(e));
+}
+
+// ---- without a thread that waits ------------------------------------------------------------------------------------
+
+async_call<std::optional<kv_entry>> kv_store::async_get(std::string_view key) const {
+  return not_waiting(core_, detail::effect::none, value_of(key));
+}
+async_call<kv_list> kv_store::async_list(std::string_view prefix) const {
+  return not_waiting(core_, detail::effect::none, values_of(prefix));
+}
+async_call<std::optional<ms>> kv_store::async_time_left(std::string_view key) const {
+  return not_waiting(core_, detail::effect::none, time_left_of(key));
+}
+async_call<std::uint64_t> kv_store::async_put(std::string_view key, std::string_view value, const kv_options& how) {
+  return not_waiting(core_, detail::effect::some, put_value(*core_, key, value, how));
+}
+async_call<std::uint64_t> kv_store::async_put_for(std::string_view key, std::string_view value, ms lasts,
+                                                  const kv_options& how) {
+  return not_waiting(core_, detail::effect::some, put_with_end(key, value, lasts, how));
+}
+async_call<bool> kv_store::async_touch(std::string_view key, ms lasts) {
+  return not_waiting(core_, detail::effect::some, touch_value(key, lasts));
+}
+async_call<std::int64_t> kv_store::async_add(std::string_view key, std::int64_t amount, ms lasts) {
+  return not_waiting(core_, detail::effect::some, add_to(key, amount, lasts));
+}
+async_call<std::optional<std::uint64_t>> kv_store::async_compare_and_set(std::string_view key, std::uint64_t revision,
+                                                                         std::string_view value,
+                                                                         const kv_options& how) {
+  return not_waiting(core_, detail::effect::some, compare_and_put(*core_, key, revision, value, how));
+}
+async_call<bool> kv_store::async_remove(std::string_view key, const std::optional<held_lock>& only_with) {
+  return not_waiting(core_, detail::effect::some, remove_value(*core_, key, {}, only_with));
+}
+async_call<bool> kv_store::async_compare_and_remove(std::string_view key, std::uint64_t revision,
+                                                    const std::optional<held_lock>& only_with) {
+  return not_waiting(core_, detail::effect::some, remove_value(*core_, key, revision, only_with));
+}
+async_call<std::uint64_t> kv_store::async_remove_all(std::string_view prefix) {
+  return not_waiting(core_, detail::effect::some, remove_values(prefix));
+}
+async_call<std::optional<std::uint64_t>> kv_store::async_change(const kv_step& step) {
+  return not_waiting(core_, detail::effect::some, detail::kv_steps::take(step));
+}
+
+async_call<std::vector<kv_entry>> kv_pages::async_next() {
+  return not_waiting(reader_->node(), detail::effect::some, reader_->next());
 }
 
 }  // namespace coterie

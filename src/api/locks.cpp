@@ -27,6 +27,12 @@ struct lock_core::waiting {
   bool done() const { return granted || failed; }
 };
 
+namespace {
+lock_lease lease_of(std::shared_ptr<lock_core> locks, std::shared_ptr<local::lock_grant> g) {
+  return made<lock_lease>(std::make_shared<lease_core>(lease_core{std::move(locks), std::move(g)}));
+}
+}  // namespace
+
 std::shared_ptr<lock_core> make_lock_core(std::shared_ptr<node_core> n) {
   auto c = std::make_shared<lock_core>(std::move(n));
   c->begin();
@@ -67,7 +73,8 @@ std::shared_ptr<local::lock_grant> lock_core::accept(waiting& w, const wire::loc
     });
     return g;
   }
-  grants_.add(w.number, g, w.label, l.keep);
+  // The node hears that nobody waits for it any more, and then gives it back: nobody here may find it kept.
+  grants_.add(w.number, g, w.label, l.keep && !w.abandoned);
   w.watch = node_->watch().add(l.epoch, [weak = weak_from_this(), name = w.name, number = w.number] {
     if (const auto self = weak.lock()) self->on_over(name, number);
   });
@@ -193,7 +200,7 @@ result<std::optional<lock_lease>> lock_core::take_permit(const std::string& name
   auto g = wait_for(name, o, wait, stop, {true, permits});
   if (!g) return tl::unexpected(g.error());
   if (*g == nullptr) return std::nullopt;
-  return made<lock_lease>(std::make_shared<lease_core>(lease_core{shared_from_this(), std::move(*g)}));
+  return lease_of(shared_from_this(), std::move(*g));
 }
 
 result<std::shared_ptr<local::lock_grant>> lock_core::wait_for(const std::string& name, const lock_options& o,
@@ -220,12 +227,14 @@ result<std::shared_ptr<local::lock_grant>> lock_core::wait_for(const std::string
     node_->calls.cancel(id);
     return nullptr;
   }
-  if (w->failed && w->failed->code == errc::held) {
-    if (wait || !limit) return nullptr;
-    return fail(errc::timeout, fmt::format("{} is held by others: this call had {} ms", name, limit->count()));
-  }
-  if (w->failed) return tl::unexpected(node_->calls.with_time(std::move(*w->failed), limit));
+  if (w->failed && w->failed->code == errc::held && (wait || !limit)) return nullptr;
+  if (w->failed) return tl::unexpected(refusal_within(name, std::move(*w->failed), limit));
   return std::exchange(w->grant, nullptr);
+}
+
+failure lock_core::refusal_within(const std::string& name, failure f, std::optional<ms> limit) const {
+  if (f.code != errc::held || !limit) return node_->calls.with_time(std::move(f), limit);
+  return {errc::timeout, fmt::format("{} is held by others: this call had {} ms", name, limit->count())};
 }
 
 result<void> lock_core::release_here(const std::string& name) {
@@ -275,29 +284,86 @@ std::stop_token lock_core::lost(local::lock_grant& g) const {
 
 // ---- without threads -----------------------------------------------------------------------------------------------
 
-void lock_core::async_acquire(std::string name, lock_options o, lock_service::on_acquired f, std::optional<ms> wait,
-                              lock_kind kind) {
-  if (auto g = kind.shared ? nullptr : grants_.take(name, o.label, o.lock_delay)) {
-    auto lease = std::make_shared<lease_core>(lease_core{shared_from_this(), std::move(g)});
-    return node_->host->call([f = std::move(f), lease = std::move(lease)] { f({}, made<lock_lease>(lease)); });
+/// An acquire that no thread waits for. Its `waiting` owns it until there is a grant or a failure.
+class lock_core::acquiring final : public call_state {
+ public:
+  acquiring(std::shared_ptr<lock_core> locks, const std::shared_ptr<waiting>& w, std::optional<ms> limit,
+            finish<lock_lease> f)
+      : locks_(std::move(locks)), waiting_(w), limit_(limit), finish_(std::move(f)) {}
+  void has_asked(engine::call_id id) { call_ = id; }
+
+  void on_done() {
+    const auto w = waiting_.lock();
+    if (w->failed)
+      return finish_(result_for_host<lock_lease>(tl::unexpected(locks_->refusal_within(w->name, *w->failed, limit_))));
+    finish_(result_for_host<lock_lease>(lease_of(locks_, std::exchange(w->grant, nullptr))));
   }
-  const auto w = std::make_shared<waiting>();
-  w->then = [self = shared_from_this(), weak = std::weak_ptr(w), f = std::move(f)]() mutable {
-    const auto mine = weak.lock();
-    self->node_->host->call([self, mine, f = std::move(f)] {
-      if (mine->failed) return f(make_error_code(mine->failed->code), lock_lease());
-      auto lease = std::make_shared<lease_core>(lease_core{self, std::exchange(mine->grant, nullptr)});
-      f({}, made<lock_lease>(std::move(lease)));
+
+  void cancel() noexcept override {
+    const auto w = waiting_.lock();
+    if (!w || !locks_->node_->calls.here()) return;
+    {
+      const std::scoped_lock lock(w->mutex);
+      if (w->done() || std::exchange(w->abandoned, true)) return;
+      w->then = nullptr;
+    }
+    runtime::guarded(locks_->node_->host->error_log(), "an executor", [&] {
+      locks_->node_->calls.cancel(call_);
+      finish_(failed_call<lock_lease>(cancellation()));
     });
-  };
-  ask(std::move(name), o, wait, w, kind, {});
+  }
+
+ private:
+  const std::shared_ptr<lock_core> locks_;
+  const std::weak_ptr<waiting> waiting_;
+  const std::optional<ms> limit_;
+  const finish<lock_lease> finish_;
+  engine::call_id call_;  // set before anybody can cancel
+};
+
+pending_call lock_core::begin_acquire(std::string name, const lock_options& o, std::optional<ms> wait, lock_kind kind,
+                                      std::optional<ms> limit, finish<lock_lease> f) {
+  if (auto g = kind.shared || node_->life.over() ? nullptr : grants_.take(name, o.label, o.lock_delay)) {
+    f(result_for_host<lock_lease>(lease_of(shared_from_this(), std::move(g))));
+    return {};
+  }
+  if (wait) limit.reset();  // it has a time of its own
+  const auto w = std::make_shared<waiting>();
+  const auto a = std::make_shared<acquiring>(shared_from_this(), w, limit, std::move(f));
+  w->then = [a] { a->on_done(); };
+  a->has_asked(ask(std::move(name), o, wait ? wait : limit, w, kind, limit));
+  return made<pending_call>(a);
 }
 
-result<void> lock_core::break_lock(std::string name, std::uint64_t fence) {
-  if (auto ok = node_->calls.ask<wire::done>(wire::break_lock{std::move(name), fence}); !ok)
-    return tl::unexpected(ok.error());
-  return {};
+void lock_core::async_acquire(std::string name, const lock_options& o, lock_service::on_acquired f,
+                              std::optional<ms> wait, lock_kind kind) {
+  begin_acquire(std::move(name), o, wait, kind, {}, [host = node_->host, f = std::move(f)](call_result<lock_lease> r) {
+    auto lease = std::make_shared<lock_lease>(r ? std::move(r.value()) : lock_lease());
+    host->call([f, code = r.code(), lease] { f(code, std::move(*lease)); });
+  });
 }
+
+namespace {
+
+async_call<lock_lease> lease_later(const std::shared_ptr<lock_core>& locks, const std::string& name,
+                                   const lock_options& o, lock_kind kind) {
+  return beginning_with<lock_lease>(*locks->node(), effect::none, [=](std::optional<ms> limit, finish<lock_lease> f) {
+    return locks->begin_acquire(name, o, {}, kind, limit, std::move(f));
+  });
+}
+
+async_call<std::optional<lock_lease>> lease_within(const std::shared_ptr<lock_core>& locks, const std::string& name,
+                                                   const lock_options& o, lock_kind kind, ms wait) {
+  using maybe = std::optional<lock_lease>;
+  return beginning_with<maybe>(*locks->node(), effect::none, [=](std::optional<ms>, finish<maybe> f) {
+    return locks->begin_acquire(name, o, bounded(wait), kind, {}, [f = std::move(f)](call_result<lock_lease> r) {
+      if (r || r.code() == errc::held) return f(result_for_host<maybe>(r ? maybe(std::move(r.value())) : maybe()));
+      f(failed_call<maybe>(failure_of(r)));
+    });
+  });
+}
+
+}  // namespace
 
 std::vector<lock_info> owned(wire::lock_list&& all) {
   std::vector<lock_info> r;
@@ -319,23 +385,37 @@ std::vector<lock_info> owned(wire::lock_list&& all) {
   return r;
 }
 
-result<std::optional<lock_info>> only_lock(result<std::vector<lock_info>> all) {
-  if (!all) return tl::unexpected(all.error());
-  return all->empty() ? std::nullopt : std::optional(std::move(all->front()));
+std::optional<lock_info> only_lock(wire::lock_list list) {
+  auto all = owned(std::move(list));
+  return all.empty() ? std::nullopt : std::optional(std::move(all.front()));
 }
 
-result<std::vector<lock_info>> lock_core::list(const std::string& name) const {
-  auto all = node_->calls.ask_all<wire::lock_list>(wire::list_locks{name});
-  if (!all) return tl::unexpected(all.error());
-  return owned(std::move(*all));
+errand<std::optional<lock_info>> look_at_lock(const std::string& name) {
+  return asking<std::optional<lock_info>, wire::lock_list>(wire::list_locks{name}, only_lock);
 }
 
-result<stale<std::vector<lock_info>>> lock_core::stale_list(std::optional<ms> max_age) const {
-  auto all = node_->calls.ask_all<wire::lock_list>(wire::list_locks{"", wire::staleness{max_age}});
-  if (!all) return tl::unexpected(all.error());
-  const auto now = all->as_of.value_or(wire::as_of{});
-  return stale<std::vector<lock_info>>{owned(std::move(*all)), now.index.value, now.age};
+namespace {
+
+errand<std::vector<lock_info>> all_locks() {
+  return listing<std::vector<lock_info>, wire::lock_list>(
+      wire::list_locks{""}, [](result<wire::lock_list> all) { return std::move(all).map(owned); });
 }
+
+errand<stale<std::vector<lock_info>>> stale_locks(std::optional<ms> max_age) {
+  return listing<stale<std::vector<lock_info>>, wire::lock_list>(
+      wire::list_locks{"", wire::staleness{max_age}}, [](result<wire::lock_list> all) {
+        return all.map([](wire::lock_list& l) {
+          const auto now = l.as_of.value_or(wire::as_of{});
+          return stale<std::vector<lock_info>>{owned(std::move(l)), now.index.value, now.age};
+        });
+      });
+}
+
+errand<void> take_away(std::string_view name, std::uint64_t fence) {
+  return ordering(wire::break_lock{std::string(name), fence});
+}
+
+}  // namespace
 
 subscription lock_core::on_event(std::function<void(const lock_event&)> f, executor e) {
   auto calls = node_->host->make_strand(std::move(e));
@@ -406,9 +486,11 @@ std::stop_token cluster_mutex::lost() const {
   return none.get_token();
 }
 
-std::optional<lock_info> cluster_mutex::info() const { return or_throw(detail::only_lock(core_->list(name_))); }
+std::optional<lock_info> cluster_mutex::info() const {
+  return or_throw(core_->node()->calls.wait_for(detail::look_at_lock(name_)));
+}
 std::optional<lock_info> cluster_mutex::info(std::error_code& ec) const {
-  return or_code(detail::only_lock(core_->list(name_)), ec);
+  return or_code(core_->node()->calls.wait_for(detail::look_at_lock(name_)), ec);
 }
 
 lock_lease::lock_lease() noexcept = default;
@@ -479,28 +561,65 @@ cluster_semaphore lock_service::semaphore(std::string_view name, std::uint32_t p
 void lock_service::async_acquire_shared(std::string_view name, lock_options o, on_acquired f, std::optional<ms> wait,
                                         std::uint32_t permits) {
   check(name, o, {true, permits});
-  core_->async_acquire(std::string(name), std::move(o), std::move(f), wait, {true, permits});
+  core_->async_acquire(std::string(name), o, std::move(f), wait, {true, permits});
 }
 void lock_service::break_lock(std::string_view name, std::uint64_t fence) {
-  or_throw(core_->break_lock(std::string(name), fence));
+  or_throw(core_->node()->calls.wait_for(detail::take_away(name, fence)));
 }
 void lock_service::break_lock(std::string_view name, std::uint64_t fence, std::error_code& ec) {
-  or_code(core_->break_lock(std::string(name), fence), ec);
+  or_code(core_->node()->calls.wait_for(detail::take_away(name, fence)), ec);
 }
 void lock_service::async_acquire(std::string_view name, lock_options o, on_acquired f, std::optional<ms> wait) {
   or_throw(machine::check_name("lock", name));
-  core_->async_acquire(std::string(name), std::move(o), std::move(f), wait);
+  core_->async_acquire(std::string(name), o, std::move(f), wait);
 }
-std::vector<lock_info> lock_service::list() const { return or_throw(core_->list({})); }
-std::vector<lock_info> lock_service::list(std::error_code& ec) const { return or_code(core_->list({}), ec); }
+std::vector<lock_info> lock_service::list() const {
+  return or_throw(core_->node()->calls.wait_for(detail::all_locks()));
+}
+std::vector<lock_info> lock_service::list(std::error_code& ec) const {
+  return or_code(core_->node()->calls.wait_for(detail::all_locks()), ec);
+}
 stale<std::vector<lock_info>> lock_service::stale_list(std::optional<ms> max_age) const {
-  return or_throw(core_->stale_list(max_age));
+  return or_throw(core_->node()->calls.wait_for(detail::stale_locks(max_age)));
 }
 stale<std::vector<lock_info>> lock_service::stale_list(std::optional<ms> max_age, std::error_code& ec) const {
-  return or_code(core_->stale_list(max_age), ec);
+  return or_code(core_->node()->calls.wait_for(detail::stale_locks(max_age)), ec);
 }
 subscription lock_service::on_event(std::function<void(const lock_event&)> f, executor e) {
   return core_->on_event(std::move(f), std::move(e));
+}
+
+// ---- without a thread that waits ------------------------------------------------------------------------------------
+
+async_call<lock_lease> cluster_mutex::async_lock() { return detail::lease_later(core_, name_, options_, {}); }
+async_call<lock_lease> cluster_mutex::async_lock_shared() {
+  return detail::lease_later(core_, name_, options_, {true});
+}
+async_call<std::optional<lock_lease>> cluster_mutex::async_try_lock(ms wait) {
+  return detail::lease_within(core_, name_, options_, {}, wait);
+}
+async_call<std::optional<lock_lease>> cluster_mutex::async_try_lock_shared(ms wait) {
+  return detail::lease_within(core_, name_, options_, {true}, wait);
+}
+async_call<std::optional<lock_info>> cluster_mutex::async_info() const {
+  return not_waiting(core_->node(), detail::effect::none, detail::look_at_lock(name_));
+}
+
+async_call<lock_lease> cluster_semaphore::async_acquire() {
+  return detail::lease_later(core_, name_, options_, {true, permits_});
+}
+async_call<std::optional<lock_lease>> cluster_semaphore::async_try_acquire(ms wait) {
+  return detail::lease_within(core_, name_, options_, {true, permits_}, wait);
+}
+
+async_call<void> lock_service::async_break_lock(std::string_view name, std::uint64_t fence) {
+  return not_waiting(core_->node(), detail::effect::some, detail::take_away(name, fence));
+}
+async_call<std::vector<lock_info>> lock_service::async_list() const {
+  return not_waiting(core_->node(), detail::effect::none, detail::all_locks());
+}
+async_call<stale<std::vector<lock_info>>> lock_service::async_stale_list(std::optional<ms> max_age) const {
+  return not_waiting(core_->node(), detail::effect::none, detail::stale_locks(max_age));
 }
 
 }  // namespace coterie

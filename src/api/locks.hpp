@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "api/core/node_core.hpp"
+#include "api/core/under_way.hpp"
 #include "local/kept_locks.hpp"
 #include "local/lock_holds.hpp"
 
@@ -37,10 +37,11 @@ class lock_core : public std::enable_shared_from_this<lock_core> {
   /// Not of a thread; nothing = there is none within `wait`.
   result<std::optional<lock_lease>> take_permit(const std::string& name, std::uint32_t permits, const lock_options&,
                                                 std::optional<ms> wait, const std::stop_token* = nullptr);
-  void async_acquire(std::string name, lock_options, lock_service::on_acquired, std::optional<ms> wait, lock_kind = {});
-  result<void> break_lock(std::string name, std::uint64_t fence);
-  result<std::vector<lock_info>> list(const std::string& name) const;
-  result<stale<std::vector<lock_info>>> stale_list(std::optional<ms> max_age) const;
+  /// Gives a lease, or fails with held after `wait`. `limit`: as of call_within.
+  pending_call begin_acquire(std::string name, const lock_options&, std::optional<ms> wait, lock_kind,
+                             std::optional<ms> limit, finish<lock_lease>);
+  void async_acquire(std::string name, const lock_options&, lock_service::on_acquired, std::optional<ms> wait,
+                     lock_kind = {});
 
   local::lock_grant* find(std::string_view name) const noexcept;
   bool valid(const local::lock_grant&) const noexcept;
@@ -51,12 +52,15 @@ class lock_core : public std::enable_shared_from_this<lock_core> {
 
  private:
   struct waiting;
+  class acquiring;
   engine::call_id ask(std::string name, const lock_options&, std::optional<ms> wait, const std::shared_ptr<waiting>&,
                       lock_kind, std::optional<ms> timeout);
   /// Null: held by another (with `wait`), or stopped.
   result<std::shared_ptr<local::lock_grant>> wait_for(const std::string& name, const lock_options&,
                                                       std::optional<ms> wait, const std::stop_token*, lock_kind = {});
   void on_answer(waiting&, const wire::response&);
+  /// For a caller that has given no time to wait, but may have a limit.
+  failure refusal_within(const std::string& name, failure, std::optional<ms> limit) const;
   std::shared_ptr<local::lock_grant> accept(waiting&, const wire::lock_granted&);
   bool give_back_idle(waiting&);
   void on_end(waiting&);
@@ -76,7 +80,8 @@ class lock_core : public std::enable_shared_from_this<lock_core> {
 /// The locks of a list that somebody uses, as hosts see them.
 std::vector<lock_info> owned(wire::lock_list&&);
 /// The lock of a list that was asked for by name, when somebody has it.
-result<std::optional<lock_info>> only_lock(result<std::vector<lock_info>>);
+std::optional<lock_info> only_lock(wire::lock_list);
+errand<std::optional<lock_info>> look_at_lock(const std::string& name);
 
 /// What a lock_lease holds.
 struct lease_core {

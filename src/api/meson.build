@@ -1,5 +1,8 @@
 sources = files(
   'backup.cpp',
+  'c/handles.cpp',
+  'c/nodes.cpp',
+  'c/services.cpp',
   'cache_copies.cpp',
   'caches.cpp',
   'core/calls.cpp',
@@ -8,6 +11,7 @@ sources = files(
   'core/node_core.cpp',
   'core/options.cpp',
   'core/owners.cpp',
+  'core/under_way.cpp',
   'election.cpp',
   'files.cpp',
   'index_feed.cpp',

@@ -2,8 +2,8 @@
 #include <tuple>
 #include <utility>
 
-#include "api/core/node_core.hpp"
 #include "api/core/options.hpp"
+#include "api/core/under_way.hpp"
 #include "api/queue_types.hpp"
 #include "base/assert.hpp"
 #include "machine/check.hpp"
@@ -85,18 +85,26 @@ member from_wire(wire::member_info&& m) {
           m.activity == wire::member_activity::passive};
 }
 
-result<std::vector<member>> members_of(detail::node_core& c) {
-  auto list = c.calls.ask<wire::member_list>(wire::get_members{});
-  if (!list) return tl::unexpected(list.error());
-  std::vector<member> r;
-  for (auto& m : list->members) r.push_back(from_wire(std::move(m)));
-  return r;
+detail::errand<std::vector<member>> all_members() {
+  return detail::asking<std::vector<member>, wire::member_list>(wire::get_members{}, [](wire::member_list list) {
+    std::vector<member> r;
+    r.reserve(list.members.size());
+    for (auto& m : list.members) r.push_back(from_wire(std::move(m)));
+    return r;
+  });
 }
 
-result<void> set_tags_of(detail::node_core& c, const std::map<std::string, std::string>& set,
-                         const std::vector<std::string>& remove) {
-  const auto r = c.calls.ask<wire::response>(wire::set_tags{{set.begin(), set.end()}, remove});
-  return r ? result<void>() : tl::unexpected(r.error());
+detail::errand<void> change_tags(const std::map<std::string, std::string>& set,
+                                 const std::vector<std::string>& remove) {
+  return detail::ordering(wire::set_tags{{set.begin(), set.end()}, remove});
+}
+
+/// An errand that looks again and again; `make` gives it when the call begins.
+template <class T, class Make>
+async_call<T> looking(const std::shared_ptr<detail::node_core>& n, detail::effect stays, Make make) {
+  return detail::beginning_with<T>(*n, stays, [n, make](std::optional<ms>, detail::finish<T> f) {
+    return detail::begin_errand<T>(n, make(n->life), {.pause = detail::life::between_looks}, std::move(f));
+  });
 }
 
 result<void> set_retention(detail::node_core& c, std::string_view name, std::optional<ms> retention) {
@@ -204,14 +212,16 @@ bool node::ready() const {
 }
 bool node::wait_ready(ms timeout) const { return impl_->core->life.wait_ready(timeout); }
 
-std::vector<member> node::members() const { return or_throw(members_of(*impl_->core)); }
-std::vector<member> node::members(std::error_code& ec) const { return or_code(members_of(*impl_->core), ec); }
+std::vector<member> node::members() const { return or_throw(impl_->core->calls.wait_for(all_members())); }
+std::vector<member> node::members(std::error_code& ec) const {
+  return or_code(impl_->core->calls.wait_for(all_members()), ec);
+}
 void node::set_tags(const std::map<std::string, std::string>& set, const std::vector<std::string>& remove) {
-  or_throw(set_tags_of(*impl_->core, set, remove));
+  or_throw(impl_->core->calls.wait_for(change_tags(set, remove)));
 }
 void node::set_tags(const std::map<std::string, std::string>& set, const std::vector<std::string>& remove,
                     std::error_code& ec) {
-  or_code(set_tags_of(*impl_->core, set, remove), ec);
+  or_code(impl_->core->calls.wait_for(change_tags(set, remove)), ec);
 }
 std::string node::owner_of(std::string_view key) const { return impl_->core->owners.owner_of(key); }
 const std::string& node::name() const noexcept { return impl_->core->name; }
@@ -223,5 +233,26 @@ std::filesystem::path node::shared_home(shared_folder f, std::error_code& ec) co
   return or_code(impl_->core->folder(f), ec);
 }
 std::string node::http_address() const { return impl_->core->http_address; }
+
+// ---- without a thread that waits ------------------------------------------------------------------------------------
+
+async_call<bool> node::async_wait_ready(ms timeout) const {
+  return looking<bool>(impl_->core, detail::effect::none,
+                       [timeout](detail::life& l) { return l.until_ready(timeout); });
+}
+async_call<void> node::async_activate(ms timeout) {
+  return not_waiting(impl_->core, detail::effect::some, detail::ordering(wire::activate_node{}).with_patience(timeout));
+}
+async_call<void> node::async_passivate(ms drain, passive_until end) {
+  return looking<void>(impl_->core, detail::effect::some,
+                       [drain, end](detail::life& l) { return l.until_passive(drain, end); });
+}
+async_call<std::vector<member>> node::async_members() const {
+  return not_waiting(impl_->core, detail::effect::none, all_members());
+}
+async_call<void> node::async_set_tags(const std::map<std::string, std::string>& set,
+                                      const std::vector<std::string>& remove) {
+  return not_waiting(impl_->core, detail::effect::some, change_tags(set, remove));
+}
 
 }  // namespace coterie

@@ -1,11 +1,12 @@
 // Questions behind the public API: answers gathered, and the host's functions called. The rest is the engine's
 // (questions).
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <future>
 #include <utility>
 
-#include "api/core/node_core.hpp"
+#include "api/core/under_way.hpp"
 #include "base/assert.hpp"
 #include "threads/call_limit.hpp"
 
@@ -28,9 +29,9 @@ std::vector<node_answer> from_wire(answers&& all) {
 }
 
 /// `done` is called once, on the loop thread, or at once when the node takes no question.
-void gather(detail::node_core& n, wire::ask_nodes q, std::optional<ms> timeout,
-            std::function<void(result<answers>)> done) {
-  n.calls.submit(
+engine::call_id gather(detail::node_core& n, wire::ask_nodes q, std::optional<ms> timeout,
+                       std::function<void(result<answers>)> done) {
+  return n.calls.submit(
       std::move(q),
       [done = std::move(done), all = answers()](const wire::response& r, bool last) mutable {
         if (const auto* a = std::get_if<wire::node_answer>(&r)) all.push_back(*a);
@@ -69,16 +70,60 @@ errc code_of(const wire::node_answer& a) {
   return errc::unavailable;
 }
 
-result<std::string> ask_one(detail::node_core& n, std::string_view node, std::string_view channel,
-                            std::string_view body, std::optional<ms> timeout) {
-  if (node.empty()) return fail(errc::bad_argument, "a question needs the name of a node: ask_all asks all");
-  auto all = ask_and_wait(n, {std::string(node), std::string(channel), std::string(body)}, timeout);
-  if (!all) return tl::unexpected(all.error());
-  COTERIE_ASSERT(all->size() == 1);
-  auto& a = all->front();
+result<std::string> only_answer(const detail::node_core& n, answers all) {
+  COTERIE_ASSERT(all.size() == 1);
+  auto& a = all.front();
   if (a.what != wire::answer_kind::answered)
     return tl::unexpected(n.calls.as_headers_say({code_of(a), a.node + ": " + a.body, 0, 0}));
   return std::move(a.body);
+}
+
+tl::unexpected<failure> names_no_node() {
+  return fail(errc::bad_argument, "a question needs the name of a node: ask_all asks all");
+}
+
+result<std::string> ask_one(detail::node_core& n, std::string_view node, std::string_view channel,
+                            std::string_view body, std::optional<ms> timeout) {
+  if (node.empty()) return names_no_node();
+  return ask_and_wait(n, {std::string(node), std::string(channel), std::string(body)}, timeout)
+      .and_then([&](answers all) { return only_answer(n, std::move(all)); });
+}
+
+/// A question that no thread waits for. It ends with its last answer, or when it is cancelled.
+template <class T>
+class open_question final : public detail::call_state {
+ public:
+  open_question(std::shared_ptr<detail::node_core> n, detail::finish<T> f)
+      : node_(std::move(n)), finish_(std::move(f)) {}
+  void has_asked(engine::call_id id) { call_ = id; }
+  void end(result<T> r) {
+    if (!is_over_.exchange(true)) finish_(detail::result_for_host(std::move(r)));
+  }
+  void cancel() noexcept override {
+    if (!node_->calls.here() || is_over_.exchange(true)) return;
+    runtime::guarded(node_->host->error_log(), "an executor", [&] {
+      node_->calls.cancel(call_);
+      finish_(detail::failed_call<T>(detail::cancellation()));
+    });
+  }
+
+ private:
+  const std::shared_ptr<detail::node_core> node_;
+  const detail::finish<T> finish_;
+  engine::call_id call_;  // set before anybody can cancel
+  std::atomic<bool> is_over_ = false;
+};
+
+/// `make` takes the answers.
+template <class T, class Make>
+async_call<T> ask_later(const std::shared_ptr<detail::node_core>& n, wire::ask_nodes q, Make make) {
+  return detail::beginning_with<T>(
+      *n, detail::effect::some, [n, q = std::move(q), make](std::optional<ms> limit, detail::finish<T> f) {
+        const auto question = std::make_shared<open_question<T>>(n, std::move(f));
+        question->has_asked(
+            gather(*n, q, limit, [question, make](result<answers> r) { question->end(std::move(r).and_then(make)); }));
+        return detail::made<pending_call>(question);
+      });
 }
 
 /// Calls the host's function, if somebody still waits for what it says.
@@ -157,6 +202,19 @@ std::vector<node_answer> messenger::ask_all(std::string_view channel, std::strin
 std::vector<node_answer> messenger::ask_all(std::string_view channel, std::string_view body, std::optional<ms> timeout,
                                             std::error_code& ec) {
   return from_wire(or_code(ask_and_wait(*core_, {"", std::string(channel), std::string(body)}, timeout), ec));
+}
+
+async_call<std::string> messenger::async_ask_one(std::string_view node, std::string_view channel,
+                                                 std::string_view body) {
+  if (node.empty()) return not_waiting(core_, detail::effect::none, detail::errand<std::string>(names_no_node()));
+  return ask_later<std::string>(core_, {std::string(node), std::string(channel), std::string(body)},
+                                [core = core_](answers all) { return only_answer(*core, std::move(all)); });
+}
+
+async_call<std::vector<node_answer>> messenger::async_ask_all(std::string_view channel, std::string_view body) {
+  return ask_later<std::vector<node_answer>>(core_, {"", std::string(channel), std::string(body)}, [](answers all) {
+    return result<std::vector<node_answer>>(from_wire(std::move(all)));
+  });
 }
 
 void messenger::async_ask(std::string_view node, std::string_view channel, std::string_view body, on_answers f,

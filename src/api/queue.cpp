@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "api/core/under_way.hpp"
 #include "api/queue_types.hpp"
 #include "api/queue_worker.hpp"
 
@@ -10,23 +11,26 @@ namespace coterie::detail {
 
 namespace {
 
-result<std::vector<std::uint64_t>> add_items(node_core& n, const std::string& name, std::span<const queue_item> items) {
-  if (items.empty()) return n.calls.may_wait().map([] { return std::vector<std::uint64_t>(); });
+errand<std::vector<std::uint64_t>> add_items(const node_core& n, const std::string& name,
+                                             std::span<const queue_item> items) {
+  using ids = std::vector<std::uint64_t>;
+  if (items.empty() && n.life.over()) return tl::unexpected(node_closed(n.calls.here()));
+  if (items.empty()) return errand<ids>(ids());
   wire::add_entries what{name};
   what.items.reserve(items.size());
   for (const auto& i : items) what.items.push_back(to_machine(i));
-  return n.calls.ask<wire::appended>(std::move(what)).map([](wire::appended a) { return std::move(a.ids); });
+  return asking<ids, wire::appended>(std::move(what), [](wire::appended a) { return std::move(a.ids); });
 }
 
-result<std::uint64_t> add_item(node_core& n, const std::string& name, const queue_item& item) {
-  return add_items(n, name, {&item, 1}).map([](const auto& ids) { return ids.at(0); });
+errand<std::uint64_t> add_item(const std::string& name, const queue_item& item) {
+  wire::add_entries what{name};
+  what.items.push_back(to_machine(item));
+  return asking<std::uint64_t, wire::appended>(std::move(what), [](const wire::appended& a) { return a.ids.at(0); });
 }
 
-result<queue_info> look_at_queue(node_core& n, const std::string& name) {
-  auto list = n.calls.ask<wire::queue_list>(wire::list_queues{name});
-  if (!list) return tl::unexpected(list.error());
-  if (list->queues.empty()) return queue_info();
-  auto& q = list->queues.front();
+queue_info info_of_queue(wire::queue_list list) {
+  if (list.queues.empty()) return {};
+  auto& q = list.queues.front();
   queue_info r{.options = options_of(q.options),
                .length = q.length(),
                .due = q.due,
@@ -47,23 +51,28 @@ result<queue_info> look_at_queue(node_core& n, const std::string& name) {
   return r;
 }
 
-result<std::vector<queue_entry>> entries_aside(node_core& n, const std::string& name, std::uint64_t after,
-                                               std::size_t max) {
-  constexpr std::size_t page_size = 1'000;
-  std::vector<queue_entry> r;
-  while (r.size() < max) {
-    const auto wanted = static_cast<std::uint32_t>(std::min(max - r.size(), page_size));
-    auto page = n.calls.ask<wire::entry_list>(wire::list_aside{name, after, wanted});
-    if (!page) return tl::unexpected(page.error());
-    for (auto& e : page->entries) r.push_back(entry_of(std::move(e)));
-    if (!page->more) break;
-    after = page->next;
-  }
-  return r;
+errand<queue_info> look_at_queue(const std::string& name) {
+  return asking<queue_info, wire::queue_list>(wire::list_queues{name}, info_of_queue);
 }
 
-result<bool> change_queue(node_core& n, wire::request r) {
-  return n.calls.ask<wire::queue_changed>(std::move(r)).map([](const wire::queue_changed& c) { return c.is; });
+errand<std::vector<queue_entry>> entries_aside(const std::string& name, std::uint64_t after, std::size_t max) {
+  using entries = std::vector<queue_entry>;
+  const auto page_of_aside = [name](std::uint64_t behind, std::size_t wanted) -> wire::request {
+    return wire::list_aside{name, behind, static_cast<std::uint32_t>(std::min<std::size_t>(wanted, 1'000))};
+  };
+  if (max == 0) return errand<entries>(entries());
+  return reading<entries, wire::entry_list>(
+      page_of_aside(after, max),
+      [page_of_aside, max, all = entries()](result<wire::entry_list> page) mutable -> next_step<entries> {
+        if (!page) return tl::unexpected(std::move(page.error()));
+        for (auto& e : page->entries) all.push_back(entry_of(std::move(e)));
+        if (page->more && all.size() < max) return page_of_aside(page->next, max - all.size());
+        return result<entries>(std::move(all));
+      });
+}
+
+errand<bool> change_queue(wire::request r) {
+  return asking<bool, wire::queue_changed>(std::move(r), [](const wire::queue_changed& c) { return c.is; });
 }
 
 }  // namespace
@@ -78,15 +87,17 @@ using runtime::or_throw;
 queue::queue(std::shared_ptr<detail::node_core> c, std::string name) noexcept
     : core_(std::move(c)), name_(std::move(name)) {}
 
-std::uint64_t queue::add(const queue_item& item) { return or_throw(detail::add_item(*core_, name_, item)); }
+std::uint64_t queue::add(const queue_item& item) {
+  return or_throw(core_->calls.wait_for(detail::add_item(name_, item)));
+}
 std::uint64_t queue::add(const queue_item& item, std::error_code& ec) {
-  return or_code(detail::add_item(*core_, name_, item), ec);
+  return or_code(core_->calls.wait_for(detail::add_item(name_, item)), ec);
 }
 std::vector<std::uint64_t> queue::add(std::span<const queue_item> items) {
-  return or_throw(detail::add_items(*core_, name_, items));
+  return or_throw(core_->calls.wait_for(detail::add_items(*core_, name_, items)));
 }
 std::vector<std::uint64_t> queue::add(std::span<const queue_item> items, std::error_code& ec) {
-  return or_code(detail::add_items(*core_, name_, items), ec);
+  return or_code(core_->calls.wait_for(detail::add_items(*core_, name_, items)), ec);
 }
 
 subscription queue::work(work_handler f, std::uint32_t at_a_time, executor e) {
@@ -96,28 +107,66 @@ subscription queue::work(work_handler f, std::uint32_t at_a_time, executor e, st
   return or_code(detail::start_worker(core_, name_, std::move(f), at_a_time, std::move(e)), ec);
 }
 
-queue_info queue::info() const { return or_throw(detail::look_at_queue(*core_, name_)); }
-queue_info queue::info(std::error_code& ec) const { return or_code(detail::look_at_queue(*core_, name_), ec); }
+queue_info queue::info() const { return or_throw(core_->calls.wait_for(detail::look_at_queue(name_))); }
+queue_info queue::info(std::error_code& ec) const {
+  return or_code(core_->calls.wait_for(detail::look_at_queue(name_)), ec);
+}
 std::vector<queue_entry> queue::aside(std::uint64_t after, std::size_t max) const {
-  return or_throw(detail::entries_aside(*core_, name_, after, max));
+  return or_throw(core_->calls.wait_for(detail::entries_aside(name_, after, max)));
 }
 std::vector<queue_entry> queue::aside(std::uint64_t after, std::size_t max, std::error_code& ec) const {
-  return or_code(detail::entries_aside(*core_, name_, after, max), ec);
+  return or_code(core_->calls.wait_for(detail::entries_aside(name_, after, max)), ec);
 }
 
 bool queue::retry(std::uint64_t id) {
-  return or_throw(detail::change_queue(*core_, wire::order_entry{name_, id, machine::entry_order::retry}));
+  return or_throw(
+      core_->calls.wait_for(detail::change_queue(wire::order_entry{name_, id, machine::entry_order::retry})));
 }
 bool queue::retry(std::uint64_t id, std::error_code& ec) {
-  return or_code(detail::change_queue(*core_, wire::order_entry{name_, id, machine::entry_order::retry}), ec);
+  return or_code(core_->calls.wait_for(detail::change_queue(wire::order_entry{name_, id, machine::entry_order::retry})),
+                 ec);
 }
 bool queue::remove(std::uint64_t id) {
-  return or_throw(detail::change_queue(*core_, wire::order_entry{name_, id, machine::entry_order::remove}));
+  return or_throw(
+      core_->calls.wait_for(detail::change_queue(wire::order_entry{name_, id, machine::entry_order::remove})));
 }
 bool queue::remove(std::uint64_t id, std::error_code& ec) {
-  return or_code(detail::change_queue(*core_, wire::order_entry{name_, id, machine::entry_order::remove}), ec);
+  return or_code(
+      core_->calls.wait_for(detail::change_queue(wire::order_entry{name_, id, machine::entry_order::remove})), ec);
 }
-bool queue::drop() { return or_throw(detail::change_queue(*core_, wire::drop_queue{name_})); }
-bool queue::drop(std::error_code& ec) { return or_code(detail::change_queue(*core_, wire::drop_queue{name_}), ec); }
+bool queue::drop() { return or_throw(core_->calls.wait_for(detail::change_queue(wire::drop_queue{name_}))); }
+bool queue::drop(std::error_code& ec) {
+  return or_code(core_->calls.wait_for(detail::change_queue(wire::drop_queue{name_})), ec);
+}
+
+// ---- without a thread that waits ------------------------------------------------------------------------------------
+
+async_call<std::uint64_t> queue::async_add(const queue_item& item) {
+  return not_waiting(core_, detail::effect::some, detail::add_item(name_, item));
+}
+async_call<std::vector<std::uint64_t>> queue::async_add(std::span<const queue_item> items) {
+  return not_waiting(core_, detail::effect::some, detail::add_items(*core_, name_, items));
+}
+async_call<queue_info> queue::async_info() const {
+  return not_waiting(core_, detail::effect::none, detail::look_at_queue(name_));
+}
+async_call<std::vector<queue_entry>> queue::async_aside(std::uint64_t after, std::size_t max) const {
+  return not_waiting(core_, detail::effect::none, detail::entries_aside(name_, after, max));
+}
+async_call<bool> queue::async_retry(std::uint64_t id) {
+  return not_waiting(core_, detail::effect::some,
+                     detail::change_queue(wire::order_entry{name_, id, machine::entry_order::retry}));
+}
+async_call<bool> queue::async_remove(std::uint64_t id) {
+  return not_waiting(core_, detail::effect::some,
+                     detail::change_queue(wire::order_entry{name_, id, machine::entry_order::remove}));
+}
+async_call<bool> queue::async_drop() {
+  return not_waiting(core_, detail::effect::some, detail::change_queue(wire::drop_queue{name_}));
+}
+async_call<void> queue::async_declare(const queue_options& options) {
+  return not_waiting(core_, detail::effect::some,
+                     detail::ordering(wire::set_queue{name_, detail::to_machine(options)}));
+}
 
 }  // namespace coterie

@@ -580,6 +580,13 @@ void driver::post(std::function<void()> f) {
   if (impl_->calls.post(std::move(f))) impl_->wake_loop();
 }
 
+void driver::post_after(std::chrono::milliseconds pause, std::function<void()> f) {
+  post([i = impl_.get(), pause, f = std::move(f)]() mutable {
+    const auto timer = std::make_shared<asio::steady_timer>(i->io, pause);
+    timer->async_wait([i, timer, f = std::move(f)](std::error_code) { i->guarded("a posted function", f); });
+  });
+}
+
 bool driver::on_loop_thread() const noexcept { return impl_->on_loop_thread(); }
 std::shared_ptr<const lease_page> driver::lease() const noexcept { return impl_->page; }
 std::shared_ptr<const contact_page> driver::contact() const noexcept { return impl_->contact; }

@@ -62,6 +62,7 @@ class driver {
   void happened(engine::event);
   /// Runs on the loop thread soon.
   void post(std::function<void()>);
+  void post_after(std::chrono::milliseconds, std::function<void()>);
   bool on_loop_thread() const noexcept;
 
   /// Outlives the driver; nothing is valid on it once the driver is gone.

@@ -17,23 +17,31 @@ inline const std::string& name_of(const lock_info& l) { return l.name; }
 inline const std::string& name_of(const job_info& j) { return j.job.id; }
 inline const std::string& name_of(const kv_info& v) { return v.key; }
 
-/// The whole list that `what` names. `ask` gives the answer to one part; its result is false when there is none, and
-/// is then the result of all. What is said of the first part's age is said of the whole.
-template <class Request, class Ask>
-auto ask_parts(Request what, Ask ask) {
-  constexpr std::uint32_t part_size = 200;  // items; each may have 64 KiB
-  what.part.max = part_size;
-  auto whole = ask(what);
-  for (bool more = whole && whole->more; more;) {
-    what.part.after = name_of(items(*whole).back());
-    auto next = ask(what);
-    if (!next) return next;
-    auto& from = items(*next);
-    more = next->more && !from.empty();
-    items(*whole).insert(items(*whole).end(), std::make_move_iterator(from.begin()),
-                         std::make_move_iterator(from.end()));
+/// The whole list that a request names, a part at a time. What is said of the first part's age is said of the whole.
+template <class Request, class List>
+class list_in_parts {
+ public:
+  explicit list_in_parts(Request what) : next_(std::move(what)) { next_.part.max = part_size; }
+  const Request& next() const { return next_; }
+  /// Takes the answer to next(). True: there is more.
+  bool add(List part) {
+    auto& from = items(part);
+    const bool more = part.more && !from.empty();
+    if (more) next_.part.after = name_of(from.back());
+    if (std::exchange(has_begun_, true))
+      items(whole_).insert(items(whole_).end(), std::make_move_iterator(from.begin()),
+                           std::make_move_iterator(from.end()));
+    else
+      whole_ = std::move(part);
+    return more;
   }
-  return whole;
-}
+  List take() { return std::move(whole_); }
+
+ private:
+  static constexpr std::uint32_t part_size = 200;  // items; each may have 64 KiB
+  Request next_;
+  List whole_{};
+  bool has_begun_ = false;
+};
 
 }  // namespace coterie::wire

@@ -11,7 +11,7 @@ contracts = {
   # The same, of what only hosts' own threads touch.
   'hosts': {
     'uses': api_dep,
-    'cases': ['caches', 'call_limits', 'callbacks', 'config', 'elections', 'index_feed', 'messages', 'outcomes'],
+    'cases': ['async', 'c_interface', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'index_feed', 'messages', 'outcomes'],
     'apart': ['cache_options'], # it specializes a template
   },
   'queues': {'uses': api_dep, 'cases': ['queues']},

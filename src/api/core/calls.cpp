@@ -18,6 +18,10 @@ failure node_closed(bool here) {
           0, 0};
 }
 
+failure not_its_turn(ms had) {
+  return {errc::timeout, fmt::format("others are before this call, which had {} ms", had.count())};
+}
+
 ms bounded(ms d) {
   constexpr ms longest = std::chrono::hours(24 * 365 * 50);
   return std::clamp(d, ms::zero(), longest);
@@ -68,6 +72,10 @@ result<void> calls::tell(wire::request r) {
 
 void calls::cancel(engine::call_id id) {
   if (const auto d = driver(); d && id) d->cancel(id);
+}
+
+void calls::post_after(ms pause, std::function<void()> f) {
+  if (const auto d = driver()) d->post_after(pause, std::move(f));
 }
 
 // A driver that ends first destroys the promise, which ends the wait, too.
@@ -153,7 +161,7 @@ result<calls::stream> calls::open_anywhere(wire::request r, on_answer rest) {
   if (on_loop_thread()) return stream{id};
   if (limit && answer.wait_for(bounded(*limit)) != std::future_status::ready) {
     cancel(id);
-    return fail(errc::timeout, fmt::format("others are before this call, which had {} ms", limit->count()));
+    return tl::unexpected(not_its_turn(*limit));
   }
   auto first = answer.get();
   if (auto* f = std::get_if<failure>(&first)) return tl::unexpected(with_time(std::move(*f), {}));

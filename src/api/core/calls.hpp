@@ -9,14 +9,15 @@
 #include <utility>
 #include <variant>
 
+#include "api/core/errand.hpp"
 #include "api/core/host_calls.hpp"
 #include "runtime/driver.hpp"
-#include "wire/parts.hpp"
 
 namespace coterie::detail {
 
 /// What calls fail with after the end of a node, or in a child that was forked off (`here` is false).
 failure node_closed(bool here);
+failure not_its_turn(ms had);
 /// A span that can be added to any time.
 ms bounded(ms);
 
@@ -45,6 +46,8 @@ class calls {
   /// Fails with closed or limit when it is not taken.
   result<void> tell(wire::request);
   void cancel(engine::call_id);
+  /// On the loop thread; dropped when the node ends before.
+  void post_after(ms, std::function<void()>);
   /// The same where other nodes can tell: what they send after it has returned reaches the engine behind the cancel.
   /// Waits for the loop, but not on the loop's own thread, and not when the node is over.
   void cancel_and_wait(engine::call_id);
@@ -60,19 +63,13 @@ class calls {
   /// and the error is indeterminate.
   template <class Answer>
   result<Answer> ask(wire::request r, std::optional<ms> patience = {}) {
-    auto a = ask_any(std::move(r), patience);
-    if (!a) return tl::unexpected(std::move(a.error()));
-    if constexpr (std::is_same_v<Answer, wire::response>) {
-      return a;  // whatever says that it is done
-    } else {
-      if (auto* wanted = std::get_if<Answer>(&*a)) return std::move(*wanted);
-    }
-    return fail(errc::unavailable, "an answer of another kind: the parts of this process do not fit together");
+    return answer_as<Answer>(ask_any(std::move(r), patience));
   }
-  /// A whole list, in parts.
-  template <class List, class Request>
-  result<List> ask_all(Request r) {
-    return wire::ask_parts(std::move(r), [this](const Request& part) { return ask<List>(part); });
+  template <class T>
+  result<T> wait_for(errand<T> e) {
+    while (auto* request = std::get_if<wire::request>(&e.first))
+      e.first = e.read(ask_any(std::move(*request), e.patience));
+    return std::get<result<T>>(std::move(e.first));
   }
   struct stream {
     engine::call_id id;

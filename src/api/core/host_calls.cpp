@@ -55,6 +55,15 @@ void host_calls::call(std::function<void()> f) {
   });
 }
 
+void host_calls::call_surely(std::function<void()> f) {
+  if (!callback_thread_) return call(std::move(f));
+  if (born_.here()) {
+    const std::scoped_lock lock(mutex_);
+    if (!is_closed_) return call(std::move(f));
+  }
+  runtime::guarded(error_log(), "a callback", f);
+}
+
 void host_calls::report(log_level level, const std::string& text) const {
   if (log_ && born_.here())
     log_->say(prefix(level) + worded(text));
@@ -70,6 +79,11 @@ std::function<void(const std::string&)> host_calls::error_log() const {
 }
 
 void host_calls::close() {
+  if (!born_.here()) return;
+  {
+    const std::scoped_lock lock(mutex_);
+    is_closed_ = true;
+  }
   if (callback_thread_) callback_thread_->stop();
   std::vector<std::weak_ptr<runtime::strand>> strands;
   {

@@ -30,6 +30,8 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
   std::shared_ptr<runtime::strand> make_strand(executor);
   /// One call on the node's executor.
   void call(std::function<void()>);
+  /// The same, but here and now when the node's own thread for that has ended.
+  void call_surely(std::function<void()>);
   /// Whether this thread is inside a callback of this node.
   bool is_calling() const noexcept { return runtime::callback_scope::inside(this); }
   /// Whether that callback runs on a thread of the node, which others need.
@@ -54,6 +56,7 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
 
   std::mutex mutex_;
   std::vector<std::weak_ptr<runtime::strand>> strands_;
+  bool is_closed_ = false;
   std::size_t most_strands_ = 64;  // then those that are over are taken out
 };
 

@@ -149,22 +149,30 @@ void life::report_missing(const wire::status_info& s) {
   host_.report(log_level::warn, "the node is not ready: " + what);
 }
 
+errand<bool> life::until_ready(ms timeout) {
+  const auto until = std::chrono::steady_clock::now() + bounded(timeout);
+  return reading<bool, wire::status_info>(wire::get_status{},
+                                          [this, until](result<wire::status_info> s) -> next_step<bool> {
+                                            if (!s && s.error().code == errc::in_callback)
+                                              return tl::unexpected(s.error());
+                                            if (s && s->ready) return result<bool>(true);
+                                            if (over() || is_final(state_)) return result<bool>(false);
+                                            const auto now = std::chrono::steady_clock::now();
+                                            if (now < until) return wire::request(wire::get_status{});
+                                            if (s && now >= began_ + patience_at_start) report_missing(*s);
+                                            return result<bool>(false);
+                                          });
+}
+
 bool life::wait_ready(ms timeout) {
   if (!here()) return false;
   const auto until = std::chrono::steady_clock::now() + bounded(timeout);
+  const auto e = until_ready(timeout);
   for (;;) {
-    auto s = calls_.ask<wire::status_info>(wire::get_status{});
-    if (!s && s.error().code == errc::in_callback) runtime::raise(s.error());
-    if (s && s->ready) return true;
-    const auto now = std::chrono::steady_clock::now();
+    auto next = e.read(calls_.ask_any(wire::get_status{}, {}));
+    if (auto* is_ready = std::get_if<result<bool>>(&next)) return runtime::or_throw(std::move(*is_ready));
     std::unique_lock lock(state_mutex_);
-    if (halted_ || over_ || is_final(state_)) return false;
-    if (now >= until) {
-      lock.unlock();
-      if (s && now >= began_ + patience_at_start) report_missing(*s);
-      return false;
-    }
-    state_changed_.wait_until(lock, std::min(until, now + ms(20)));
+    state_changed_.wait_until(lock, std::min(until, std::chrono::steady_clock::now() + between_looks));
   }
 }
 
@@ -198,6 +206,16 @@ result<void> life::passivate(ms drain, passive_until end) {
   work_.wait_idle(until);
   wait_told();
   return {};
+}
+
+errand<void> life::until_passive(ms drain, passive_until end) {
+  const auto until = std::chrono::steady_clock::now() + gate_delay_ + bounded(drain);
+  return {wire::passivate_node{bounded(drain), end == passive_until::restart},
+          [this, until](result<wire::response> r) -> next_step<void> {
+            if (!r) return tl::unexpected(std::move(r.error()));
+            if (work_.wait_idle({}) || std::chrono::steady_clock::now() >= until) return result<void>();
+            return wire::request(wire::get_status{});
+          }};
 }
 
 executor life::bound_executor(std::weak_ptr<life> of) {

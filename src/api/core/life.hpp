@@ -35,7 +35,11 @@ class life {
   static subscription on_state(const std::shared_ptr<life>& self, std::function<void(node_state)>, executor);
   /// Once, on the loop thread, after the next change of state. From the loop thread only.
   void at_next_state(std::function<void()> f);
+  static constexpr ms between_looks{20};
   bool wait_ready(ms timeout);
+  /// These two ask again until it is so, and need a pause between their requests. They must not outlive this object.
+  errand<bool> until_ready(ms timeout);
+  errand<void> until_passive(ms drain, passive_until);
   /// Waits for the pause, and then until the node is active. False: it is over, or a stop was requested.
   bool wait_active(ms pause, const std::stop_token&);
 

@@ -101,10 +101,10 @@ class client {
   template <class List, class Request>
   List ask_all(Request r, ms patience) {
     const auto until = in(patience);
-    return *wire::ask_parts(std::move(r), [&](const Request& part) {
-      const auto left = std::chrono::ceil<ms>(until - std::chrono::steady_clock::now());
-      return std::optional(ask<List>(part, std::max(left, ms(0))));
-    });
+    const auto left = [&] { return std::max(std::chrono::ceil<ms>(until - std::chrono::steady_clock::now()), ms(0)); };
+    wire::list_in_parts<Request, List> parts(std::move(r));
+    while (parts.add(ask<List>(parts.next(), left()))) continue;
+    return parts.take();
   }
   int fd() const { return fd_; }
   const std::filesystem::path& socket() const { return socket_; }

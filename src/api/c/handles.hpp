@@ -1,0 +1,138 @@
+// What is behind the handles of coterie.h, and where exceptions become codes. Knows the public C++ API alone, and no
+// service of it.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "api/core/host_calls.hpp"
+#include "coterie/coterie.h"
+#include "coterie/node.hpp"
+
+namespace coterie::c {
+
+struct row {
+  std::string name{}, value{};
+  std::uint64_t number = 0;
+};
+
+/// What a call gives.
+struct gift {
+  std::uint64_t number = 0;
+  std::vector<row> rows{};
+  std::optional<lock_lease> lease{};
+};
+
+}  // namespace coterie::c
+
+struct coterie_node {
+  std::shared_ptr<coterie::detail::host_calls> callbacks;
+  coterie::node node;
+};
+struct coterie_subscription {
+  /// For a callback that makes several calls, of which one may free this.
+  const std::shared_ptr<std::atomic<bool>> is_freed = std::make_shared<std::atomic<bool>>(false);
+  coterie::subscription is{};
+};
+struct coterie_stop {
+  std::stop_token token;
+};
+struct coterie_lease {
+  coterie::lock_lease is;
+  coterie_stop lost;
+};
+
+/// It owns itself until the program frees it; so do the call under way, and a callback that is due.
+struct coterie_call {
+  std::shared_ptr<coterie_call> self;
+  std::shared_ptr<coterie::detail::host_calls> callbacks;  ///< null when there is no node
+  coterie::pending_call pending;
+
+  std::mutex mutex;
+  std::condition_variable ended;
+  std::optional<int> code;  ///< nothing = it is not over
+  std::string why;
+  coterie::c::gift gift;
+  std::vector<coterie_item> items;  ///< point into the gift
+  bool has_then = false;
+  std::function<void()> then;
+
+  void end(int how, std::string text, coterie::c::gift);
+};
+
+namespace coterie::c {
+
+/// Keeps the text for coterie_why, and gives the code.
+int refuse(int code, std::string_view why) noexcept;
+int code_of(std::error_code) noexcept;
+/// In a handler of an exception.
+int code_of_exception() noexcept;
+
+template <class F>
+int guarded(F f) noexcept {
+  try {
+    f();
+    return COTERIE_OK;
+  } catch (...) {
+    return code_of_exception();
+  }
+}
+
+/// These throw bad_argument for a NULL.
+void need(bool is_there, const char* what);
+node& node_of(coterie_node*);
+std::string_view text_of(const char*);
+std::string_view bytes_of(const void*, std::size_t size);
+
+/// A new call. `begin` gets it, and what it throws is its end.
+coterie_call* new_call(coterie_node*,
+                       const std::function<pending_call(const std::shared_ptr<coterie_call>&)>& begin) noexcept;
+
+/// `make` takes the node and gives an async_call; `convert` makes a gift of its value, on the node's loop.
+template <class Make, class Convert>
+coterie_call* begin_call(coterie_node* n, Make make, Convert convert) noexcept {
+  return new_call(n, [&](const std::shared_ptr<coterie_call>& call) {
+    const auto on_result = [call, convert](auto r) {
+      if (!r) return call->end(code_of(r.code()), r.what(), {});
+      gift g;
+      const int code = guarded([&] { g = convert(std::move(r.value())); });
+      call->end(code, code == COTERIE_OK ? "" : coterie_why(), std::move(g));
+    };
+    return make(node_of(n)).start(on_result, [](const std::function<void()>& f) { f(); });
+  });
+}
+
+/// For calls that give a number, or nothing.
+template <class Make>
+coterie_call* begin_call(coterie_node* n, Make make) noexcept {
+  return begin_call(n, make, [](auto value) {
+    if constexpr (std::is_arithmetic_v<decltype(value)>)
+      return gift{static_cast<std::uint64_t>(value)};
+    else
+      return gift();
+  });
+}
+
+/// `make` takes the node and `is_freed`, and gives a subscription.
+template <class Make>
+int subscribe(coterie_node* n, bool has_function, coterie_subscription** to, Make make) noexcept {
+  return guarded([&] {
+    need(to != nullptr, "the place for the subscription");
+    *to = nullptr;
+    need(has_function, "the function");
+    auto s = std::make_unique<coterie_subscription>();
+    s->is = make(node_of(n), s->is_freed);
+    *to = s.release();
+  });
+}
+
+}  // namespace coterie::c

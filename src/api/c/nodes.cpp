@@ -1,0 +1,122 @@
+// Settings and the life of a node, for coterie.h.
+#include <limits>
+#include <type_traits>
+
+#include <fmt/format.h>
+
+#include "api/c/handles.hpp"
+#include "api/edge.hpp"
+#include "settings/table.hpp"
+
+struct coterie_options {
+  coterie::settings::values values;
+};
+
+namespace coterie::c {
+namespace {
+
+[[noreturn]] void refuse_setting(std::string_view name, std::string_view why) {
+  runtime::raise({errc::bad_argument, fmt::format("the setting '{}' {}", name, why)});
+}
+
+template <class F>
+int change_setting(coterie_options* o, const char* name, F f) noexcept {
+  return guarded([&] {
+    need(o != nullptr, "the handle of the options");
+    const auto* s = settings::find(text_of(name));
+    if (s == nullptr) refuse_setting(name, "is not known: coterie config --sample has all");
+    if (s->for_hosts.empty()) refuse_setting(name, "is one of the command alone");
+    settings::with_value(*s, o->values, f);
+  });
+}
+
+}  // namespace
+}  // namespace coterie::c
+
+coterie_options* coterie_options_new() {
+  coterie_options* o = nullptr;
+  coterie::c::guarded([&] { o = new coterie_options(); });
+  return o;
+}
+
+void coterie_options_free(coterie_options* o) { delete o; }
+
+int coterie_options_text(coterie_options* o, const char* name, const char* text) {
+  using namespace coterie;
+  return c::change_setting(o, name, [&]<class T>(T& value) {
+    const auto given = c::text_of(text);
+    if constexpr (std::is_same_v<T, settings::texts>) {
+      value.emplace_back(given);
+    } else if constexpr (std::is_same_v<T, settings::pairs>) {
+      const auto at = given.find('=');
+      if (at == given.npos) c::refuse_setting(name, "takes KEY=VALUE");
+      value.insert_or_assign(std::string(given.substr(0, at)), given.substr(at + 1));
+    } else if constexpr (std::is_assignable_v<T&, std::string_view>) {
+      value = given;
+    } else {
+      c::refuse_setting(name, "is no text: use coterie_options_number");
+    }
+  });
+}
+
+int coterie_options_number(coterie_options* o, const char* name, std::int64_t number) {
+  using namespace coterie;
+  return c::change_setting(o, name, [&]<class T>(T& value) {
+    if constexpr (std::is_same_v<T, ms>) {
+      value = ms(number);
+    } else if constexpr (std::is_arithmetic_v<T>) {
+      if (number < 0 || static_cast<std::uint64_t>(number) > std::uint64_t{std::numeric_limits<T>::max()})
+        c::refuse_setting(name, fmt::format("can't be {}", number));
+      value = static_cast<T>(number);
+    } else {
+      c::refuse_setting(name, "is no number: use coterie_options_text");
+    }
+  });
+}
+
+int coterie_node_start(const coterie_options* o, coterie_node** to) {
+  using namespace coterie;
+  return c::guarded([&] {
+    c::need(to != nullptr, "the place for the node");
+    *to = nullptr;
+    c::need(o != nullptr, "the handle of the options");
+    auto values = o->values;
+    const auto callbacks = std::make_shared<detail::host_calls>(detail::host_calls::options{.name = values.name});
+    values.callbacks = [callbacks](std::function<void()> f) { callbacks->call(std::move(f)); };
+    values.names_of_the_command = true;
+    *to = new coterie_node{callbacks, node::start(values, values)};
+  });
+}
+
+int coterie_node_close(coterie_node* n) {
+  if (n == nullptr) return COTERIE_OK;
+  if (n->callbacks->is_calling())
+    return coterie::c::refuse(COTERIE_IN_CALLBACK, "closing a node waits for its callbacks: do it on another thread");
+  return coterie::c::guarded([&] {
+    n->node.stop();
+    n->callbacks->close();
+    delete n;
+  });
+}
+
+coterie_call* coterie_node_wait_ready(coterie_node* n, std::int64_t timeout) {
+  return coterie::c::begin_call(n, [&](coterie::node& x) { return x.async_wait_ready(coterie::ms(timeout)); });
+}
+
+coterie_call* coterie_node_activate(coterie_node* n, std::int64_t timeout) {
+  return coterie::c::begin_call(n, [&](coterie::node& x) { return x.async_activate(coterie::ms(timeout)); });
+}
+
+coterie_call* coterie_node_passivate(coterie_node* n, std::int64_t drain) {
+  return coterie::c::begin_call(n, [&](coterie::node& x) { return x.async_passivate(coterie::ms(drain)); });
+}
+
+coterie_call* coterie_node_members(coterie_node* n) {
+  return coterie::c::begin_call(
+      n, [](coterie::node& x) { return x.async_members(); },
+      [](std::vector<coterie::member> all) {
+        coterie::c::gift g;
+        for (auto& m : all) g.rows.push_back({std::move(m.name), std::move(m.state), m.leader ? 1U : 0U});
+        return g;
+      });
+}

@@ -1,0 +1,212 @@
+// Values, locks, elections, queues, journals and messages, for coterie.h.
+#include <array>
+
+#include <fmt/format.h>
+
+#include "api/c/handles.hpp"
+#include "api/edge.hpp"
+
+namespace coterie::c {
+namespace {
+
+static_assert(COTERIE_REMOVED == static_cast<int>(kv_change::kind::removed) &&
+              COTERIE_ENDED == static_cast<int>(kv_change::kind::ended) &&
+              COTERIE_MISSED == static_cast<int>(kv_change::kind::missed) && COTERIE_FROM_NOW == journal::from_now);
+
+row row_of(kv_entry e) { return {std::move(e.key), std::move(e.value), e.revision}; }
+
+coterie_item item_of(const std::string& name, const std::string& value, std::uint64_t number, std::uint64_t more = 0) {
+  return {name.c_str(), value.c_str(), value.size(), number, more};
+}
+
+std::string or_empty(const char* text) { return text == nullptr ? "" : text; }
+
+gift gift_of(lock_lease lease) { return {.number = lease.fence(), .lease = std::move(lease)}; }
+
+}  // namespace
+}  // namespace coterie::c
+
+// ---- values --------------------------------------------------------------------------------------------------------
+
+coterie_call* coterie_kv_get(coterie_node* n, const char* key) {
+  using namespace coterie;
+  return c::begin_call(
+      n, [&](node& x) { return x.kv().async_get(c::text_of(key)); },
+      [](std::optional<kv_entry> e) {
+        c::gift g;
+        if (e) g.rows.push_back(c::row_of(std::move(*e)));
+        return g;
+      });
+}
+
+coterie_call* coterie_kv_list(coterie_node* n, const char* prefix) {
+  using namespace coterie;
+  return c::begin_call(
+      n, [&](node& x) { return x.kv().async_list(c::text_of(prefix)); },
+      [](kv_list l) {
+        c::gift g{l.revision};
+        for (auto& e : l.entries) g.rows.push_back(c::row_of(std::move(e)));
+        return g;
+      });
+}
+
+coterie_call* coterie_kv_put(coterie_node* n, const char* key, const void* value, std::size_t size,
+                             std::int64_t lasts) {
+  using namespace coterie;
+  return c::begin_call(n, [&](node& x) {
+    return lasts == 0 ? x.kv().async_put(c::text_of(key), c::bytes_of(value, size))
+                      : x.kv().async_put_for(c::text_of(key), c::bytes_of(value, size), ms(lasts));
+  });
+}
+
+coterie_call* coterie_kv_put_if(coterie_node* n, const char* key, std::uint64_t revision, const void* value,
+                                std::size_t size, std::int64_t lasts) {
+  using namespace coterie;
+  return c::begin_call(
+      n,
+      [&](node& x) {
+        const auto k = c::text_of(key), v = c::bytes_of(value, size);
+        return lasts == 0 ? x.kv().async_compare_and_set(k, revision, v)
+                          : x.kv().async_change(kv_step().if_revision(k, revision).put(k, v, ms(lasts)));
+      },
+      [](std::optional<std::uint64_t> put) { return c::gift{put.value_or(0)}; });
+}
+
+coterie_call* coterie_kv_remove(coterie_node* n, const char* key) {
+  using namespace coterie;
+  return c::begin_call(n, [&](node& x) { return x.kv().async_remove(c::text_of(key)); });
+}
+
+coterie_call* coterie_kv_touch(coterie_node* n, const char* key, std::int64_t lasts) {
+  using namespace coterie;
+  return c::begin_call(n, [&](node& x) { return x.kv().async_touch(c::text_of(key), ms(lasts)); });
+}
+
+coterie_call* coterie_kv_add(coterie_node* n, const char* key, std::int64_t amount, std::int64_t lasts) {
+  using namespace coterie;
+  return c::begin_call(n, [&](node& x) { return x.kv().async_add(c::text_of(key), amount, ms(lasts)); });
+}
+
+int coterie_kv_watch(coterie_node* n, const char* prefix, std::uint64_t after, coterie_listener f, void* user,
+                     coterie_subscription** to) {
+  using namespace coterie;
+  return c::subscribe(n, f != nullptr, to, [&](node& x, const auto&) {
+    const auto from = after == COTERIE_FROM_NOW ? std::nullopt : std::optional(after);
+    return x.kv().watch_all(c::text_of(prefix), from, [f, user](const kv_change& change) {
+      const auto item = c::item_of(change.key, change.value, change.revision, static_cast<std::uint64_t>(change.what));
+      f(user, &item);
+    });
+  });
+}
+
+// ---- locks and elections -------------------------------------------------------------------------------------------
+
+coterie_call* coterie_lock(coterie_node* n, const char* name, std::int64_t wait) {
+  using namespace coterie;
+  if (wait < 0)
+    return c::begin_call(
+        n, [&](node& x) { return x.locks().get(c::text_of(name)).async_lock(); }, c::gift_of);
+  return c::begin_call(
+      n, [&](node& x) { return x.locks().get(c::text_of(name)).async_try_lock(ms(wait)); },
+      [wait](std::optional<lock_lease> lease) {
+        if (!lease) runtime::raise({errc::held, fmt::format("others had the lock for longer than {} ms", wait)});
+        return c::gift_of(std::move(*lease));
+      });
+}
+
+int coterie_stand(coterie_node* n, const char* name, void (*f)(void*, std::uint64_t, const coterie_stop*), void* user,
+                  coterie_subscription** to) {
+  using namespace coterie;
+  return c::subscribe(n, f != nullptr, to, [&](node& x, const auto&) {
+    return x.election(c::text_of(name))
+        .stand([f, user, of = n->callbacks](const held_lock& lock, std::stop_token token) {
+          const runtime::callback_scope here(of.get(), true);
+          const coterie_stop stop{std::move(token)};
+          f(user, lock.fence, &stop);
+        });
+  });
+}
+
+coterie_call* coterie_leader(coterie_node* n, const char* name) {
+  using namespace coterie;
+  return c::begin_call(
+      n, [&](node& x) { return x.election(c::text_of(name)).async_leader(); },
+      [](std::optional<lock_info> l) {
+        c::gift g;
+        if (l) g.rows.push_back({std::move(l->owner_node), std::move(l->label), l->fence});
+        return g;
+      });
+}
+
+// ---- queues and journals -------------------------------------------------------------------------------------------
+
+coterie_call* coterie_queue_add(coterie_node* n, const char* queue, const char* type, const char* message,
+                                std::size_t size, const char* key, const char* group, std::int64_t delay) {
+  using namespace coterie;
+  return c::begin_call(n, [&](node& x) {
+    const queue_item item{.type = std::string(c::text_of(type)),
+                          .message = std::string(c::bytes_of(message, size)),
+                          .key = c::or_empty(key),
+                          .group = c::or_empty(group),
+                          .delay = ms(delay)};
+    return x.open_queue(c::text_of(queue)).async_add(item);
+  });
+}
+
+int coterie_queue_work(coterie_node* n, const char* queue, std::uint32_t at_a_time,
+                       int (*f)(void*, const coterie_item*, const coterie_stop*, char*), void* user,
+                       coterie_subscription** to) {
+  using namespace coterie;
+  const auto handler = [f, user](const queue_entry& e, std::stop_token token, const progress&) {
+    const auto item = c::item_of(e.type, e.message, e.id, e.fence);
+    const coterie_stop stop{std::move(token)};
+    std::array<char, 1'001> why{};
+    const int how = f(user, &item, &stop, why.data());
+    if (how == COTERIE_DONE) return work_result::done();
+    return how == COTERIE_REFUSED ? work_result::refused(why.data()) : work_result::failed(why.data());
+  };
+  return c::subscribe(n, f != nullptr, to,
+                      [&](node& x, const auto&) { return x.open_queue(c::text_of(queue)).work(handler, at_a_time); });
+}
+
+coterie_call* coterie_journal_append(coterie_node* n, const char* journal, const char* type, const char* message,
+                                     std::size_t size, const char* key) {
+  using namespace coterie;
+  return c::begin_call(n, [&](node& x) {
+    return x.open_journal(c::text_of(journal))
+        .async_enqueue(c::text_of(type), c::bytes_of(message, size), c::or_empty(key));
+  });
+}
+
+int coterie_journal_follow(coterie_node* n, const char* journal, std::uint64_t after, coterie_listener f, void* user,
+                           coterie_subscription** to) {
+  using namespace coterie;
+  return c::subscribe(n, f != nullptr, to, [&](node& x, const auto& is_freed) {
+    return x.open_journal(c::text_of(journal))
+        .follow(after, [f, user, is_freed, gap = false](const journal_page& page) mutable {
+          gap = gap || page.gap;
+          for (const auto& e : page.entries) {
+            if (*is_freed) return;
+            const auto item = c::item_of(e.type, e.message, e.id, std::exchange(gap, false) ? 1 : 0);
+            f(user, &item);
+          }
+        });
+  });
+}
+
+// ---- messages ------------------------------------------------------------------------------------------------------
+
+int coterie_publish(coterie_node* n, const char* channel, const void* body, std::size_t size) {
+  using namespace coterie;
+  return c::guarded([&] { c::node_of(n).messages().publish(c::text_of(channel), c::bytes_of(body, size)); });
+}
+
+int coterie_listen(coterie_node* n, const char* channel, coterie_listener f, void* user, coterie_subscription** to) {
+  using namespace coterie;
+  return c::subscribe(n, f != nullptr, to, [&](node& x, const auto&) {
+    return x.messages().listen(c::text_of(channel), [f, user](const message& m) {
+      const auto item = c::item_of(m.sender, m.body, m.seq);
+      f(user, &item);
+    });
+  });
+}

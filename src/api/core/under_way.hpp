@@ -1,0 +1,142 @@
+// Errands that no thread waits for: each answer is read on the loop, and the next request is made there. Knows no
+// service.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "api/core/errand.hpp"
+#include "api/core/node_core.hpp"
+#include "coterie/async.hpp"
+
+namespace coterie::detail {
+
+call_failure failure_for_host(const failure&);
+call_failure cancellation();
+
+template <class T>
+using finish = std::function<void(call_result<T>)>;
+
+template <class T>
+call_result<T> failed_call(call_failure f) {
+  return made<call_result<T>>(typename call_result<T>::value_type(), std::move(f));
+}
+template <class T>
+call_result<T> result_for_host(result<T> r) {
+  if (!r) return failed_call<T>(failure_for_host(r.error()));
+  if constexpr (std::is_void_v<T>)
+    return made<call_result<T>>(std::monostate(), call_failure());
+  else
+    return made<call_result<T>>(std::move(*r), call_failure());
+}
+
+template <class T>
+call_failure failure_of(call_result<T>& failed) {
+  try {
+    failed.value();
+  } catch (const error&) {
+    return {failed.code(), failed.what(), std::current_exception()};
+  }
+  return {};
+}
+
+/// The requests of one call, one after the other. It lives as long as the node has one of them. Thread-safe.
+class under_way : public call_state, public std::enable_shared_from_this<under_way> {
+ public:
+  struct terms {
+    std::optional<ms> limit{};  ///< of each request
+    ms pause{0};                ///< before each but the first
+  };
+  under_way(std::shared_ptr<node_core> n, terms t) : node_(std::move(n)), terms_(t) {}
+
+  void ask(wire::request);
+  void cancel() noexcept final;
+  /// For a request that the node lets wait without bound.
+  void give_up_after(ms, failure);
+  /// The node forgets the request, which may be a stream; now, or as soon as it has it.
+  void hang_up() noexcept;
+
+ protected:
+  void ask_again(wire::request);
+  /// Calls `f` unless it was cancelled, which it can't be meanwhile. `f` says whether that ends it.
+  template <class F>
+  bool unless_over(F f) {
+    const std::scoped_lock lock(mutex_);
+    if (is_over_) return false;
+    is_over_ = f();
+    return true;
+  }
+  /// For destructors: the node dropped a request without an answer, which it does at its end.
+  void end_as_closed() noexcept;
+  /// The first answer to each request; on the loop thread, or in ask() when the node does not take it.
+  virtual void on_answer(result<wire::response>) = 0;
+  virtual void tell_failure(call_failure) = 0;
+
+  const std::shared_ptr<node_core> node_;
+
+ private:
+  /// True for the first who says it, who has to tell the host.
+  bool end() noexcept;
+  void break_off(call_failure);
+
+  const terms terms_;
+  std::mutex mutex_;
+  engine::call_id call_;
+  bool is_over_ = false, has_hung_up_ = false;
+};
+
+template <class T>
+class errand_under_way final : public under_way {
+ public:
+  errand_under_way(std::shared_ptr<node_core> n, terms t, typename errand<T>::reader r, finish<T> f)
+      : under_way(std::move(n), t), read_(std::move(r)), finish_(std::move(f)) {}
+  ~errand_under_way() override { end_as_closed(); }
+
+ private:
+  void on_answer(result<wire::response> r) override {
+    std::optional<next_step<T>> next;
+    if (!unless_over([&] { return std::holds_alternative<result<T>>(next.emplace(read_(std::move(r)))); })) return;
+    if (auto* request = std::get_if<wire::request>(&*next))
+      ask_again(std::move(*request));
+    else
+      std::exchange(finish_, nullptr)(result_for_host(std::get<result<T>>(std::move(*next))));
+  }
+  void tell_failure(call_failure f) override { std::exchange(finish_, nullptr)(failed_call<T>(std::move(f))); }
+
+  typename errand<T>::reader read_;
+  finish<T> finish_;
+};
+
+/// What stays of a call that is cancelled.
+enum class effect { none, some };
+
+/// `begin` takes the caller's limit and a finish<T>, and gives a pending_call.
+template <class T, class Begin>
+async_call<T> beginning_with(const node_core& n, effect e, Begin begin) {
+  const executor callbacks = [host = n.host](std::function<void()> f) { host->call_surely(std::move(f)); };
+  return made<async_call<T>>(std::move(begin), callbacks, e == effect::none);
+}
+
+template <class T>
+pending_call begin_errand(const std::shared_ptr<node_core>& n, errand<T> e, under_way::terms t, finish<T> f) {
+  if (auto* known = std::get_if<result<T>>(&e.first)) {
+    f(result_for_host(std::move(*known)));
+    return {};
+  }
+  if (e.patience) t.limit = bounded(*e.patience);
+  const auto u = std::make_shared<errand_under_way<T>>(n, t, std::move(e.read), std::move(f));
+  u->ask(std::get<wire::request>(std::move(e.first)));
+  return made<pending_call>(u);
+}
+
+template <class T>
+async_call<T> not_waiting(const std::shared_ptr<node_core>& n, effect stays, errand<T> e) {
+  return beginning_with<T>(*n, stays, [n, e = std::move(e)](std::optional<ms> limit, finish<T> f) mutable {
+    return begin_errand(n, std::move(e), {limit}, std::move(f));
+  });
+}
+
+}  // namespace coterie::detail
