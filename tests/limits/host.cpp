@@ -102,14 +102,14 @@ void wait_for_room(const std::filesystem::path& homes, std::size_t values) {
 
 /// Every second value is removed, then the others.
 void fill_and_remove(test::three_nodes& w, node& n, std::size_t count) {
-  const auto key = [](std::size_t i) { return std::to_string(std::mt19937_64(i)()); };
+  const auto key = [](std::size_t i) { return "v/" + std::to_string(std::mt19937_64(i)()); };
   timed("written", [&] {
     by_many(
         count, [&](std::size_t i) { n.kv().put(key(i), large_value(i)); }, 4);
   });
   by_many(count / 2, [&](std::size_t i) { n.kv().remove(key(2 * i)); });
   timed("half is given back", [&] { wait_for_room(w.home.path(), count - count / 2); });
-  n.kv().remove_all("");
+  n.kv().remove_all("v/");
   timed("all is given back", [&] { wait_for_room(w.home.path(), 0); });
 }
 
