@@ -21,7 +21,10 @@ coterie_item item_of(const std::string& name, const std::string& value, std::uin
 
 std::string or_empty(const char* text) { return text == nullptr ? "" : text; }
 
-gift gift_of(lock_lease lease) { return {.number = lease.fence(), .lease = std::move(lease)}; }
+gift gift_of(lock_lease lease) {
+  const auto fence = lease.fence();
+  return {.number = fence, .lease = std::move(lease)};
+}
 
 }  // namespace
 }  // namespace coterie::c

@@ -198,7 +198,7 @@ TEST_CASE("the disk is told how much room long values leave") {
   const auto writes = w.m.take_writes();
   std::size_t freed = 0;
   for (const auto& x : writes)
-    if (const auto* e = std::get_if<machine::erase>(&x)) freed += e->frees;
+    if (const auto* e = std::get_if<coterie::machine::erase>(&x)) freed += e->frees;
   CHECK(freed == 5 * large.size());
   w.disk.carry_out(writes);
   texts left;
