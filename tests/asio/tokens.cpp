@@ -75,7 +75,7 @@ TEST_CASE("a coroutine uses the services, on its own thread") {
 }
 
 TEST_CASE("ten thousand coroutines of one thread wait for one lock") {
-  one_node w;
+  one_node w({.session_ttl = 20s});
   asio::io_context io;
   int sum = 0, failures = 0;
   for (int i = 0; i < 10'000; ++i)
@@ -120,7 +120,7 @@ TEST_CASE("what changes something is cancelled only by who gives it up for good"
   three_nodes w;
   w[0].kv().put("k", "the level for it is there");
   for (const std::size_t i : {1, 2}) w[i].stop(0ms);
-  REQUIRE(eventually([&] { return !w[0].ready(); }));
+  REQUIRE(eventually([&] { return w[0].state() == node_state::joining; }));  // its session is over
   asio::io_context io;
   asio::cancellation_signal of_lock, of_put;
   std::vector<std::string> aborted;

@@ -160,7 +160,7 @@ TEST_CASE("locks without a thread that waits") {
 }
 
 TEST_CASE("a grant that crosses with a cancel is not kept for the next owner") {
-  hosts w(2);
+  hosts w(2, {.session_ttl = 4s});
   constexpr int names = 3'000;
   const auto lock_of = [&](std::size_t node, int i) { return w[node].locks().get("l" + std::to_string(i)); };
   // The time of the cancel follows that of the grant.
@@ -238,7 +238,7 @@ TEST_CASE("jobs, questions, caches and the node itself without a thread that wai
 }
 
 TEST_CASE("ten thousand calls under way need no thread") {
-  one_node w({.call_timeout = 1min});
+  one_node w({.session_ttl = 20s, .call_timeout = 1min});
   constexpr std::size_t many = 10'000;
   auto lock = w.n.locks().get("l");
   auto lease = got(lock.async_lock());
@@ -272,7 +272,7 @@ TEST_CASE("a call ends once: when it is cancelled, when its node ends, and after
   const auto answering = w[0].messages().answer(
       "c", [](const message&) { return std::string(); }, [](auto) {});
   for (const std::size_t i : {1, 2}) w[i].stop(0ms);
-  REQUIRE(eventually([&] { return !w[0].ready(); }));
+  REQUIRE(eventually([&] { return w[0].state() == node_state::joining; }));  // its session is over
   auto late = begun(w[0].kv().async_get("k").within(100ms)).result();
   CHECK(late.code() == errc::no_quorum);
   CHECK_THAT(late.what(), Catch::Matchers::EndsWith("(this call had 100 ms)"));
