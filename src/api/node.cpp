@@ -109,14 +109,12 @@ async_call<T> looking(const std::shared_ptr<detail::node_core>& n, detail::effec
 
 result<void> set_retention(detail::node_core& c, std::string_view name, std::optional<ms> retention) {
   if (auto ok = machine::check_journal(name); !ok || !retention) return ok;
-  const auto r = c.calls.ask<wire::response>(wire::keep_journal{std::string(name), *retention});
-  return r ? result<void>() : tl::unexpected(r.error());
+  return c.calls.wait_for(detail::ordering(wire::keep_journal{std::string(name), *retention}));
 }
 
 result<void> declare_queue(detail::node_core& c, std::string_view name, const std::optional<queue_options>& options) {
   if (auto ok = machine::check_journal(name, "queue"); !ok || !options) return ok;
-  const auto r = c.calls.ask<wire::response>(wire::set_queue{std::string(name), detail::to_machine(*options)});
-  return r ? result<void>() : tl::unexpected(r.error());
+  return c.calls.wait_for(detail::ordering(wire::set_queue{std::string(name), detail::to_machine(*options)}));
 }
 
 }  // namespace

@@ -12,16 +12,16 @@ namespace {
 constexpr std::size_t most_ranges = 1'000;
 constexpr std::uint64_t small = 1u << 20;
 constexpr int most_tries = 60;  // an open view may need what is there
+}  // namespace
 
-std::uint64_t size_of(const std::string& from, const std::string& to, rocksdb::DB& db,
-                      rocksdb::ColumnFamilyHandle* family) {
+std::uint64_t size_in_tables(const std::string& from, const std::string& to, rocksdb::DB& db,
+                             rocksdb::ColumnFamilyHandle* family) {
   rocksdb::SizeApproximationOptions roughly;
   roughly.files_size_error_margin = 0.1;
   const rocksdb::Range all(from, to);
   std::uint64_t n = 0;
   return db.GetApproximateSizes(roughly, family, &all, 1, &n).ok() ? n : 0;
 }
-}  // namespace
 
 void erased_ranges::add(std::string from, std::string to) {
   if (fresh_.size() < most_ranges) add(fresh_, std::move(from), {std::move(to)});
@@ -52,7 +52,7 @@ std::uint64_t erased_ranges::size(ranges& all, rocksdb::DB& db, rocksdb::ColumnF
   const bool many = all.size() > most_ranges / 2;
   std::uint64_t sum = 0;
   for (auto it = all.begin(); it != all.end();) {
-    const auto n = size_of(it->first, it->second.to, db, family);
+    const auto n = size_in_tables(it->first, it->second.to, db, family);
     sum += n;
     it = many && n < small ? all.erase(it) : std::next(it);
   }
@@ -67,7 +67,7 @@ rocksdb::Status erased_ranges::merge(rocksdb::DB& db, rocksdb::ColumnFamilyHandl
   if (old_.empty() || size(old_, db, family) < least) return {};
   for (auto it = old_.begin(); it != old_.end();) {
     auto& [from, r] = *it;
-    if (size_of(from, r.to, db, family) < small || ++r.tries > most_tries) {
+    if (size_in_tables(from, r.to, db, family) < small || ++r.tries > most_tries) {
       it = old_.erase(it);
       continue;
     }

@@ -12,6 +12,10 @@
 
 namespace coterie {
 
+/// About so many bytes of the tables lie between two keys; 0 when RocksDB can't say.
+std::uint64_t size_in_tables(const std::string& from, const std::string& to, rocksdb::DB&,
+                             rocksdb::ColumnFamilyHandle*);
+
 class erased_ranges {
  public:
   void add(std::string from, std::string to);

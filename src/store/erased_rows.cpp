@@ -4,6 +4,8 @@
 
 #include <rocksdb/experimental.h>
 
+#include "store/erased_ranges.hpp"
+
 namespace coterie {
 
 namespace {
@@ -26,12 +28,8 @@ void erased_rows::span::add(const span& other) {
 
 bool erased_rows::span::is_worth_it(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family, std::uint64_t least) const {
   if (erased == 0 || erased < least) return false;
-  rocksdb::SizeApproximationOptions roughly;
-  roughly.files_size_error_margin = 0.1;
-  const rocksdb::Range all(first, last);
-  std::uint64_t there = 0;
-  return db.GetApproximateSizes(roughly, family, &all, 1, &there).ok() && there >= least / 2 &&
-         there <= written_for_one_freed * erased;
+  const auto there = size_in_tables(first, last, db, family);
+  return there >= least / 2 && there <= written_for_one_freed * erased;
 }
 
 void erased_rows::add(const std::string& key, std::uint64_t size) { fresh_.add({key, key, size}); }
