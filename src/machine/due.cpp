@@ -215,7 +215,8 @@ std::optional<retimed_job> retimed(const job_record& job, wall_time now, const c
   // What was claimed later, before the time was set back, says nothing of how far the schedule has come.
   const auto came = [&](wall_time t) { return !job.next || t < *job.next; };
   std::optional<wall_time> last;
-  if (job.last && came(*job.last)) last = job.last;  // maybe of the version before: no time comes again
+  // The last one may be of the version before. Once it has passed it does not come again; until then it is not ours.
+  if (job.last && came(*job.last) && (job.claimed.empty() || *job.last <= now)) last = job.last;
   for (const auto& r : job.claimed)
     if (came(r.last) && (!last || r.last > *last)) last = r.last;
   const auto next = calendar::next_by_new_rules(*cron, {job.created, last, job.next, job.offset, now}, *zone);

@@ -220,6 +220,21 @@ TEST_CASE("zones: the time of the log is set back, and a zoned job waits for non
   CHECK(w.job("often").next <= calendar::utc("2026-12-21 12:10:00"));
 }
 
+TEST_CASE("zones: a run of the former version that is yet to come costs the new one no time", "[zones]") {
+  zoned w;
+  w.duty(add("daily", "0 30 11 * * ?"));
+  w.run_until("2026-12-20 09:50:00");
+  REQUIRE(w.runs("daily") == list{"2026-12-20 09:30"});
+  w.now = calendar::utc("2026-12-20 08:00:00");
+  REQUIRE(w.duty(set_time{w.now, {}}).ok());
+  auto noon = add("daily", "0 0 12 * * ?");
+  noon.replace = true;
+  REQUIRE(w.duty(noon).ok());
+  w.zones = &w.plus_3;
+  w.do_duties();
+  CHECK(w.job("daily").next == calendar::utc("2026-12-20 09:00:00"));
+}
+
 TEST_CASE("zones: what was worked out survives a restart", "[zones]") {
   zoned w;
   w.duty(add("noon", "0 0 12 * * ?"));
