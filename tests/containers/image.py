@@ -1,0 +1,125 @@
+"""The image of tools/packaging/Dockerfile, built by buildah, and containers of it.
+
+No registry is asked: the Debian that the Dockerfile begins with is made of this machine's own packages.
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shlex
+import signal
+import subprocess
+
+from installed import clean_root, must
+from nodes import COTERIE, eventually
+
+PACKAGING = pathlib.Path(__file__).resolve().parents[2] / "tools/packaging"
+
+
+def libraries():
+    """The installed packages of each library that the command names, whether it is linked with it or opens it later."""
+    names = {n.decode() for n in re.findall(rb"(lib[\w+.-]+\.so[.\d]*)\0", pathlib.Path(COTERIE).read_bytes())}
+    folder = must("dpkg-query", "-L", "libc6").split("/libc.so.6")[0].rsplit("/", 1)[1]
+    found = subprocess.run(["dpkg-query", "-S", *(f"*/{folder}/{n}" for n in names)], capture_output=True, text=True, check=False).stdout
+    return sorted({line.split(":")[0] for line in found.splitlines()})
+
+
+def pack(folder, needs):
+    """Of the Debian package what the image takes. tools/package would need the whole build, and installed.py tests it."""
+    tree = folder / "package"
+    for name in ("DEBIAN", "usr/bin", "etc/coterie", "usr/share/doc/coterie"):
+        (tree / name).mkdir(parents=True)
+    must("strip", "-o", tree / "usr/bin/coterie", COTERIE)
+    must("install", "-m", "755", PACKAGING / "debian/coterie.postinst", tree / "DEBIAN/postinst")
+    must("cp", PACKAGING / "debian/copyright", tree / "usr/share/doc/coterie")
+    (tree / "etc/coterie/coterie.toml").write_text(must(COTERIE, "config", "--sample"))
+    (tree / "DEBIAN/control").write_text(
+        f"Package: coterie\nVersion: 0\nArchitecture: all\nMaintainer: coterie\nDepends: {', '.join(needs)}\nDescription: coterie\n")
+    (folder / "packages").mkdir()
+    must("dpkg-deb", "-Znone", "--build", tree, folder / "packages")
+    return folder / "packages"
+
+
+class image:
+    def __init__(self, folder):
+        folder.mkdir()
+        self.folder = folder
+        must("mount", "-t", "tmpfs", "-o", "mode=755", "none", folder)  # overlays work on it, whatever the machine's own disk is
+        needs = ["adduser", "tzdata", *libraries()]
+        base = self.buildah("from", "scratch")
+        debian = pathlib.Path(self.buildah("mount", base))
+        clean_root(debian, ["apt", *needs])
+        # As in Debian's own image: no manuals, but the licences.
+        for package in must("dpkg-query", "--root", debian, "-W", "-f", "${Package} ").split():
+            licence = debian / "usr/share/doc" / package / "copyright"
+            licence.parent.mkdir(parents=True, exist_ok=True)
+            own = pathlib.Path("/") / licence.relative_to(debian)
+            licence.write_bytes(own.read_bytes() if own.exists() else b"")
+        self.buildah("commit", "--quiet", "--rm", base, "localhost/debian")
+        self.buildah("build", "--isolation=chroot", "--pull-never", "--build-arg=BASE=localhost/debian", "--tag=coterie",
+                     "--file", PACKAGING / "Dockerfile", pack(folder, needs))
+        self.config = json.loads(self.buildah("inspect", "--type=image", "coterie"))["OCIv1"]["config"]
+        self.root = pathlib.Path(self.buildah("mount", self.buildah("from", "--pull-never", "coterie")))
+
+    def buildah(self, *words):
+        done = subprocess.run(["buildah", "--root", self.folder / "storage", "--runroot", self.folder / "run", "--storage-driver=overlay", *words],
+                              capture_output=True, text=True, timeout=600, env={**os.environ, "TMPDIR": str(self.folder)}, check=False)
+        if done.returncode != 0:
+            raise RuntimeError(f"buildah {words[0]}: {done.stdout[-1000:]} {done.stderr[-1000:]}")
+        return done.stdout.strip()
+
+
+class container:
+    """Process 1 of its own namespaces, in a read-only root, without capabilities, and without a way to gain any.
+
+    It needs no control groups, unlike crun and runc. It has no limit of memory, and no filter of system calls.
+    """
+
+    def __init__(self, of, folder, log, hostname, mounts, args=None, env=(), user=None, groups=(), network=None):
+        """mounts: where in the container -> (what, "ro" or "rw"). network: the file of a namespace; else it has loopback alone."""
+        self.root, self.pid_file = folder / "root", folder / "pid"
+        self.root.mkdir(parents=True)
+        self.enter = ["env", "-i", *of.config["Env"], *env, "setpriv", "--no-new-privs", "--bounding-set=-all,+sys_chroot,+setuid,+setgid",
+                      "chroot", f"--userspec={user or of.config['User']}", f"--groups={','.join(map(str, groups))}", str(self.root)]
+        (folder / "shm").mkdir()
+        (folder / "shm").chmod(0o1777)
+        mounts = {"/dev/shm": (folder / "shm", "rw"), "/dev/null": ("/dev/null", "rw"), "/dev/urandom": ("/dev/urandom", "rw"), **mounts}
+        (of.root / "proc").mkdir(exist_ok=True)
+        steps = [["hostname", hostname], ["ip", "link", "set", "lo", "up"], ["mount", "--bind", "-o", "ro", of.root, self.root],
+                 ["mount", "-t", "proc", "proc", self.root / "proc"]]
+        for at, (what, how) in mounts.items():
+            point = of.root / at[1:]
+            (point if os.path.isdir(what) else point.parent).mkdir(parents=True, exist_ok=True)
+            point.touch()
+            steps.append(["mount", "--bind", "-o", how, what, self.root / at[1:]])
+        script = "".join(shlex.join(map(str, step)) + "\n" for step in steps) + 'read pid rest </proc/self/stat; echo $pid >"$0"; exec "$@"'
+        net = ["nsenter", f"--net={network}"] if network else ["unshare", "--net"]
+        with open(log, "ab") as out:
+            self.process = subprocess.Popen([*net, "unshare", "--pid", "--mount", "--uts", "--ipc", "--fork", "sh", "-ec", script, self.pid_file,
+                                             *self.enter, *of.config["Entrypoint"], *(args or of.config["Cmd"])],
+                                            stdin=subprocess.DEVNULL, stdout=out, stderr=out)
+
+    def pid(self):
+        eventually(lambda: self.process.poll() is not None or (self.pid_file.exists() and self.pid_file.read_text()), 180)
+        return int(self.pid_file.read_text())
+
+    def run(self, *words):
+        """As `docker exec`: exit status, output, errors."""
+        done = subprocess.run(["nsenter", f"--target={self.pid()}", "--pid", "--mount", "--uts", "--ipc", "--net", *self.enter, *words],
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=180, check=False)
+        return done.returncode, done.stdout, done.stderr
+
+    def stop(self, seconds=None, by=signal.SIGTERM):
+        """Its exit status. After so long it is killed."""
+        if self.process.poll() is None:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(self.pid(), by)
+        try:
+            return self.process.wait(seconds)
+        except subprocess.TimeoutExpired:
+            return self.kill()
+
+    def kill(self):
+        return self.stop(by=signal.SIGKILL)

@@ -1,0 +1,12 @@
+# The image and the manifests of tools/packaging. The scripts name Debian's own Python, which has the modules of its packages.
+if is_variable('coterie_command')
+  foreach script : ['pods.py', 'schema.py']
+    test('containers_' + fs.stem(script), files(script),
+      suite: 'integration',
+      env: {'COTERIE': coterie_command.full_path(), 'PYTHONPATH': meson.project_source_root() / 'tests/integration'},
+      depends: coterie_command,
+      timeout: 900,
+      priority: script == 'pods.py' ? 1 : 0,
+    )
+  endforeach
+endif

@@ -1,0 +1,216 @@
+#!/usr/bin/python3
+"""The image is built, and runs alone and as the pods of tools/packaging/kubernetes.yaml: killed, lost with a volume, and updated one
+at a time, while work goes on.
+
+usage: COTERIE=path/to/coterie PYTHONPATH=tests/integration tests/containers/pods.py
+"""
+
+import importlib.util
+import itertools
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+
+from image import PACKAGING, container, image
+from installed import must
+from nodes import COTERIE, check, eventually, finish, results
+from stand_in import stateful_set
+
+NAMESPACES = ["setpriv", "--pdeathsig=KILL", "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
+PATIENCE = 180
+NO_MAJORITY = 4  # the command's exit status
+RESCHEDULING = 2  # seconds until the pod of a dead machine runs on another one
+
+
+def need(what, good, seen=""):
+    """A check without which the rest makes no sense."""
+    if not check(what, good, seen):
+        finish()
+
+
+# ---- one container --------------------------------------------------------------------------------------------------
+
+def alone(made, folder):
+    files = [p for p in made.root.rglob("*") if p.is_file() and not p.is_symlink()]
+    size = sum(p.stat().st_size for p in files) >> 20
+    check(f"the image has {size} MiB, and no shell", size < 100 and not any(p.name in ("sh", "dash", "bash") for p in files))
+    data, log = folder / "volume", folder / "alone.log"
+    must("cp", "-a", made.root / "var/lib/coterie", data)  # as Docker fills a new volume
+
+    def start(name):
+        c = container(made, folder / name, log, name, {"/var/lib/coterie": (data, "rw")})
+        eventually(lambda: c.process.poll() is not None or c.run("coterie", "status", "--ready")[0] == 0, PATIENCE)
+        need(f"the {name} container is a node, and commands in it find it", c.run("coterie", "status", "--ready")[0] == 0, log.read_text())
+        return c
+    c = start("first")
+    status = dict(line.split(":\t", 1) for line in pathlib.Path(f"/proc/{c.pid()}/status").read_text().splitlines())
+    check("it is process 1, not root, and without capabilities",
+          status["NSpid"].split()[-1] == "1" and "0" not in status["Uid"].split() and int(status["CapPrm"], 16) == 0, status)
+    check("its root is read-only", os.statvfs(f"/proc/{c.pid()}/root").f_flag & os.ST_RDONLY)
+    done = c.run("coterie", "--timeout", "60s", "job", "add", "j", "--cron", "0 30 2 * * ?", "--zone", "Europe/Berlin", "--runner", "r")
+    check("it knows time zones", done[0] == 0, done)
+    c.kill()
+    c = start("second")
+    done = c.run("coterie", "--timeout", "60s", "job", "list")
+    check("with the volume of the one that was killed it has the job", "Europe/Berlin" in done[1], done)
+    check("SIGTERM ends it in order", c.stop(PATIENCE) == 0, log.read_text())
+
+
+# ---- a StatefulSet --------------------------------------------------------------------------------------------------
+
+def ask(pods, name, *words):
+    """As a program in the pod does, by the socket in the volume. Its output, or None."""
+    done = subprocess.run([COTERIE, "--node", pods.claims(name) / "data/node", "--timeout", "60s", *words],
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    return done.stdout if done.returncode == 0 else None
+
+
+def ask_json(pods, name, *words):
+    return json.loads(eventually(lambda: ask(pods, name, *words, "--json"), PATIENCE))
+
+
+def voters(pods, asked):
+    return {m["name"]: m["id"] for m in ask_json(pods, asked, "members") if m["role"] == "voter"}
+
+
+class load(threading.Thread):
+    """Appends and takes a lock at the pods that are ready, also while they are killed: calls may fail, what was acknowledged counts."""
+
+    def __init__(self, pods):
+        super().__init__(daemon=True)
+        self.pods, self.over, self.appended, self.fences, self.failed = pods, threading.Event(), [], [], 0
+        self.start()
+
+    def run(self):
+        for turn in itertools.count():
+            if self.over.wait(0.1):  # it leaves the processor to others
+                return
+            for name in self.pods.ready()[turn % len(self.pods.members):][:1]:
+                appended = ask(self.pods, name, "journal", "append", "orders", "t", f"m{turn}")
+                fence = ask(self.pods, name, "lock", "exec", "one", "--wait", "0", "--", "printenv", "COTERIE_FENCE")
+                self.appended += [f"m{turn}"] if appended else []
+                self.fences += [int(fence)] if fence else []
+                self.failed += not appended
+
+    def goes_on(self):
+        appended, fences = len(self.appended), len(self.fences)
+        return eventually(lambda: len(self.appended) > appended + 1 and len(self.fences) > fences + 1, PATIENCE)
+
+    def settle(self):
+        check("the work goes on", self.goes_on())
+        self.over.set()
+        self.join()
+        check(f"{len(self.fences)} fences rose", self.fences == sorted(set(self.fences)), self.fences)
+
+        def kept(name):
+            acknowledged = set(self.appended)
+            return [e["message"] for e in ask_json(self.pods, name, "journal", "peek", "orders", "--max", "10000") if e["message"] in acknowledged]
+        for name in self.pods.members:
+            check(f"{name} has each of {len(self.appended)} acknowledged appends once, in order ({self.failed} more failed)",
+                  eventually(lambda: kept(name) == self.appended, PATIENCE), kept(name))
+
+
+def found(pods):
+    need("the pods become ready, though their names resolve late", eventually(pods.reconcile, PATIENCE))
+    check("no container had to start again", all(p.starts == 1 for p in pods.pods.values()))
+    need("all vote", eventually(lambda: len(voters(pods, pods.members[0])) == len(pods.members), PATIENCE))
+
+
+def kill_the_leader(pods):
+    leader = pods.pods[eventually(lambda: ask_json(pods, pods.members[0], "status")["leader"], PATIENCE)]
+    starts = leader.starts
+    leader.container.kill()
+    need("the leader's container is killed, starts again, and is ready", eventually(lambda: leader.starts > starts and pods.reconcile(), PATIENCE))
+
+
+def lose_a_volume(pods, name):
+    lost = voters(pods, name)[name]
+    pods.lose(name, volumes=True)
+    check(f"{name} is lost with its volume: the budget lets no other pod go", not pods.may_evict())
+    need("with an empty volume at a new address it becomes ready", eventually(pods.reconcile, PATIENCE))
+    # Until then only two vote, and with two `--wait` does not wait.
+    need("and gets a vote, as a new node", eventually(lambda: voters(pods, name).get(name) not in (None, lost), PATIENCE))
+
+
+def replace(pods, name):
+    def before_signal(hook):
+        if hook[0] == NO_MAJORITY:  # on a machine that stalls for seconds
+            print(f"preStop of {name} is not judged: {hook[2].strip()}")
+            return
+        with pods.changing:
+            there = sorted(pods.pods)
+        votes = voters(pods, name)
+        check(f"{name} gets SIGTERM when the others run, and all vote", hook[0] == 0 and there == sorted(votes) == pods.members, (hook, there, votes))
+    status = pods.delete(name, before_signal)
+    check("it ends in order", status == 0, status)
+    need("at a new address it becomes ready", eventually(pods.reconcile, PATIENCE))
+
+
+def update(pods):
+    """From the last pod to the first, each as soon as the one before is ready. A machine dies just as it begins, so that only preStop
+    keeps the majority."""
+    pods.lose(pods.members[0])
+    need("two of three go on", eventually(lambda: ask(pods, pods.members[-1], "kv", "put", "k", "v"), PATIENCE))
+    threading.Timer(RESCHEDULING, pods.reconcile).start()
+    for name in reversed(pods.members):
+        replace(pods, name)
+
+
+def as_pods(made, folder):
+    import yaml
+    manifests = list(yaml.safe_load_all((PACKAGING / "kubernetes.yaml").read_text()))
+    pods = stateful_set(manifests, made, {"coterie-key": {"cluster.key": must(COTERIE, "key", "generate")}}, folder)
+    try:
+        found(pods)
+        first, *others = pods.members
+        before = voters(pods, first)
+        work = load(pods)
+        need("work begins", work.goes_on())
+        kill_the_leader(pods)
+        need("it goes on", work.goes_on())
+        lose_a_volume(pods, first)
+        update(pods)
+        work.settle()
+        after = voters(pods, first)
+        check("who kept its volume is the node that it was", all(after.get(n) == before[n] for n in others), (before, after))
+    finally:
+        pods.end()
+        if results["failed"] or sys.exc_info()[0]:
+            for log in sorted(folder.glob("*.log")):
+                print(f"-- {log.name}", *log.read_text().splitlines()[-40:], sep="\n", file=sys.stderr)
+
+
+def obstacle():
+    if not all(map(shutil.which, ("buildah", "dpkg-deb", "ip", "strip", "setpriv"))) or not importlib.util.find_spec("yaml"):
+        return "it needs Debian, and apt-get install buildah binutils iproute2 python3-yaml"
+    tried = 'ip link add pods type bridge && ip link add type veth && mount -t tmpfs none "$0" && cd "$0" && mkdir l u w m && ' \
+            'mount -t overlay -o lowerdir=l,upperdir=u,workdir=w none m'
+    with tempfile.TemporaryDirectory() as folder:
+        if os.geteuid() != 0 or subprocess.run([*NAMESPACES, "sh", "-c", tried, folder], check=False).returncode != 0:
+            return "it needs root, namespaces, bridges and overlays"
+    return None
+
+
+def main():
+    if len(sys.argv) == 1:
+        if reason := obstacle():
+            print(reason)
+            sys.exit(77)
+        # Every process, mount and link ends with these namespaces, however the test ends.
+        with tempfile.TemporaryDirectory(prefix="coterie-pods-") as folder:
+            sys.exit(subprocess.run([*NAMESPACES, sys.executable, __file__, folder], check=False).returncode)
+    os.umask(0o022)
+    folder = pathlib.Path(sys.argv[1])
+    made = image(folder / "image")
+    alone(made, folder)
+    as_pods(made, folder / "pods")
+    finish()
+
+
+if __name__ == "__main__":
+    main()
