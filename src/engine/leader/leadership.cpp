@@ -130,6 +130,7 @@ void leadership::propose_duties() {
   const auto max = std::clamp<std::size_t>(max_compared / (m.sessions().size() + 1), 16, max_duties);
   auto due = m.duties(look, max);
   behind_ = due.commands.size() >= max;
+  if (replica_->hold_back(due.commands)) due.all = false, behind_ = true;
   if (auto commands = std::move(due.commands); !commands.empty() && !propose(std::move(commands)))
     behind_ = false;
   else

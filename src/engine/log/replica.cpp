@@ -120,8 +120,10 @@ void replica::begin_to_lead() {
   for (auto i = core_.applied().next(); i <= core_.last_index(); ++i) {
     const auto* e = core_.entry_at(i);
     if (e == nullptr || !is_command(e->kind)) continue;
-    if (const auto commands = wire::decode_commands(e->payload.view()))
-      for (const auto& c : *commands) machine::foresee(g, c);
+    const auto commands = wire::decode_commands(e->payload.view());
+    if (!commands) continue;
+    for (const auto& c : *commands) machine::foresee(g, c);
+    removals_.note(*commands, i);
   }
   time_.on_lead(core_.last_index(), g, ctx_.now);
 }
@@ -174,6 +176,7 @@ result<log_index> replica::append(std::vector<machine::command> commands, wall_t
   const auto kind = raises != nullptr ? raft::entry_kind::upgrade : raft::entry_kind::command;
   if (auto r = core_.propose(std::move(payloads), ctx_.now.steady, kind); !r) return r;
   note_ends(all, stamp);
+  removals_.note(all, core_.last_index());
   time_.on_proposed(core_.last_index(), stamp, ctx_.now, raises != nullptr ? raises->level : first_level);
   return core_.last_index();
 }
@@ -198,6 +201,7 @@ bool replica::settle() {
       time_.on_follow();
       ending_ = {};
       coming_ends_.clear();
+      removals_ = {};
     } else if (!leads_) {
       begin_to_lead();
     }

@@ -13,6 +13,7 @@
 #include "engine/links.hpp"
 #include "engine/log/disk_queue.hpp"
 #include "engine/log/held_reads.hpp"
+#include "engine/log/job_removals.hpp"
 #include "engine/log/log_time.hpp"
 #include "engine/log/promises.hpp"
 #include "engine/log/reception.hpp"
@@ -62,6 +63,8 @@ class replica {
   /// Leader only: what duties go by.
   wall_time time() const { return time_.read(core_.voters_time(), ctx_.now).now; }
   std::chrono::milliseconds untold_leaps() const { return time_.read(core_.voters_time(), ctx_.now).untold; }
+  /// As job_removals has it.
+  bool hold_back(std::vector<machine::command_body>& duties) { return removals_.hold_back(duties, core_.applied()); }
   /// What machine::turn::lived would be now, as far as this node can tell.
   wall_time lived() const;
   /// Leader only, now and then: a log whose time is wrong gets the right one though nothing else is to be said.
@@ -150,6 +153,7 @@ class replica {
   machine::machine machine_;
   machine::outlook look_ = hears_nobody();
   log_time time_;
+  job_removals removals_;
   promises promises_;
   std::map<node_id, boot_epoch> starts_;  // boot epochs of the configuration's other members, while this node leads
   bool leads_ = false;

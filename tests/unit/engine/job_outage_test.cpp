@@ -181,3 +181,21 @@ TEST_CASE("what fell due is late by the leader's work alone while it looks at th
   REQUIRE(settled(2'100ms) == start + 2'100ms);  // nobody looked for more than a second
   REQUIRE(settled(0ms) == start);                // it was set back
 }
+
+TEST_CASE("a job that is made anew while the disks are slow does not get the next time of the old one") {
+  outage_world w;
+  w.once(3s);
+  const auto at = *w.job().next;
+  w.run(w.due - w.now().steady - 300ms);
+  wire::add_job again;
+  again.job.id = "j";
+  again.job.config.runner = "backup";
+  again.job.config.when = calendar::interval_schedule{1h, at};
+  const auto leader = *w.leader();
+  for (std::size_t i = 0; i < 3; ++i) w.hold_disk(i);
+  w.calls(leader, {wire::remove_job{"j"}, again});
+  w.run(400ms);
+  for (std::size_t i = 0; i < 3; ++i) w.release_disk(i);
+  REQUIRE(w.runs_once());
+  CHECK(w.job().next == at + 1h);
+}
