@@ -58,6 +58,7 @@ needed = {
   'libmicrohttpd': 'libmicrohttpd-dev',
   'prometheus-cpp-core': 'prometheus-cpp-dev',
   'nlohmann_json': 'nlohmann-json3-dev',
+  'beast': 'libboost1.81-dev (elsewhere libboost-dev)',
 }
 if build_tests
   needed += {'catch2': 'catch2'}
@@ -68,7 +69,7 @@ if build_tools
     'tomlplusplus': 'libtomlplusplus-dev',
   }
 endif
-headers = {'tl-expected': 'tl/expected.hpp', 'asio': 'asio.hpp'}
+headers = {'tl-expected': 'tl/expected.hpp', 'asio': 'asio.hpp', 'beast': 'boost/beast/http/basic_parser.hpp'}
 
 # Each becomes `<name>_dep`, in lower case and with underscores: fmt_dep, tl_expected_dep, cli11_dep, ...
 foreach name, package : needed

@@ -14,7 +14,7 @@ mkdir -p "$build"
 command_packages=(g++ meson ninja-build pkg-config capnproto)
 build_packages=("${command_packages[@]}" libcapnp-dev libfmt-dev libexpected-dev libxxhash-dev librocksdb-dev libasio-dev
   libcli11-dev libtomlplusplus-dev nlohmann-json3-dev libssl-dev libmicrohttpd-dev prometheus-cpp-dev libjemalloc-dev
-  tzdata)
+  tzdata libboost1.81-dev)
 test_packages=(catch2 clang-format flake8 mypy python3 iproute2 iptables openssl)
 # Without these some tests are skipped.
 more_test_packages=(chromium cmake dpkg-dev fish zsh)

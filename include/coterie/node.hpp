@@ -96,6 +96,15 @@ struct start_terms {
   std::string give_up{};
   /// Errors and the log name settings as `coterie run` does (`--data`) instead of `node_options::local_home`.
   bool names_of_the_command = false;
+
+  // The HTTP API (docs/api.md). The node's own user always has it at `api.sock` in the local home.
+  std::string api{};  ///< HOST or HOST:PORT (7420) for programs with a token; empty = none
+  /// PEM, with its chain. Needed for `api` beyond loopback. The key may be in the same file.
+  std::filesystem::path api_certificate{}, api_certificate_key{};
+  std::vector<std::string> api_names{};   ///< the host names by which clients reach `api`
+  std::filesystem::path api_socket{};     ///< a Unix socket for the process's group; empty = none
+  std::string api_socket_role = "write";  ///< what that group may do: "read", "write" or "operate"
+  bool api_audit = false;                 ///< each change by the API is logged
 };
 
 /// What belongs where in the shared home.

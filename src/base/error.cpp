@@ -17,6 +17,50 @@ const std::error_category& coterie_category() noexcept {
   return instance;
 }
 
+const char* to_string(errc e) noexcept {
+  switch (e) {
+    case errc::no_quorum:
+      return "no_quorum";
+    case errc::timeout:
+      return "timeout";
+    case errc::lock_lost:
+      return "lock_lost";
+    case errc::not_owner:
+      return "not_owner";
+    case errc::limit:
+      return "limit";
+    case errc::bad_name:
+      return "bad_name";
+    case errc::bad_cron:
+      return "bad_cron";
+    case errc::no_runner:
+      return "no_runner";
+    case errc::passive:
+      return "passive";
+    case errc::retention_gap:
+      return "retention_gap";
+    case errc::closed:
+      return "closed";
+    case errc::indeterminate:
+      return "indeterminate";
+    case errc::in_callback:
+      return "in_callback";
+    case errc::exists:
+      return "exists";
+    case errc::no_shared_home:
+      return "no_shared_home";
+    case errc::not_found:
+      return "not_found";
+    case errc::held:
+      return "held";
+    case errc::bad_argument:
+      return "bad_argument";
+    case errc::unavailable:
+      return "unavailable";
+  }
+  return "unknown";
+}
+
 const char* describe(errc e) noexcept {
   switch (e) {
     case errc::no_quorum:

@@ -70,6 +70,8 @@ inline constexpr feature_level kv_steps = 4;
 inline constexpr feature_level state_passes = 4;
 /// A job follows another's success, a runner is told of its failure, and its last success is known.
 inline constexpr feature_level job_outcomes = 4;
+/// Tokens of the HTTP API.
+inline constexpr feature_level tokens = 4;
 }  // namespace level_with
 
 }  // namespace coterie

@@ -28,5 +28,7 @@ inline tl::unexpected<failure> fail(errc code, std::string message, std::uint64_
 
 /// The default sentence of a code.
 const char* describe(errc) noexcept;
+/// As it is called in C++ and in JSON: "lock_lost".
+const char* to_string(errc) noexcept;
 
 }  // namespace coterie

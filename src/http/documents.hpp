@@ -17,6 +17,7 @@ using json = nlohmann::ordered_json;
 
 /// RFC 3339, UTC.
 std::string rfc3339(wall_time);
+std::optional<wall_time> parse_rfc3339(std::string_view);
 json json_of(const std::optional<wall_time>&);
 /// What is not there, and an empty text, is null.
 inline json or_null(const std::optional<double>& v) { return v ? json(*v) : json(nullptr); }

@@ -1,6 +1,7 @@
 sources = files(
   'cluster.cpp',
   'documents.cpp',
+  'items.cpp',
   'metrics.cpp',
   'server.cpp',
 )

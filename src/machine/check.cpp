@@ -3,58 +3,17 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstring>
 #include <optional>
 #include <set>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "base/utf8.hpp"
 #include "machine/due.hpp"
 
 namespace coterie::machine {
 namespace {
-
-/// The next code point of valid UTF-8 (no overlong forms, no surrogates), advancing `at`; nullopt for anything else.
-std::optional<char32_t> next_point(std::string_view s, std::size_t& at) {
-  const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(s[i]); };
-  const unsigned lead = byte(at);
-  if (lead < 0x80) return ++at, static_cast<char32_t>(lead);
-  const std::size_t size = lead >= 0xf0 && lead <= 0xf4   ? 4
-                           : lead >= 0xe0 && lead <= 0xef ? 3
-                           : lead >= 0xc2 && lead <= 0xdf ? 2
-                                                          : 0;
-  if (size == 0 || s.size() - at < size) return std::nullopt;
-  char32_t point = lead & (0xffu >> (size + 1));
-  for (std::size_t i = 1; i < size; ++i) {
-    if ((byte(at + i) & 0xc0) != 0x80) return std::nullopt;
-    point = point << 6 | (byte(at + i) & 0x3fu);
-  }
-  static constexpr char32_t smallest[] = {0, 0, 0x80, 0x800, 0x10000};
-  if (point < smallest[size] || point > 0x10ffff || (point >= 0xd800 && point <= 0xdfff)) return std::nullopt;
-  at += size;
-  return point;
-}
-
-/// Eight bytes at a time: most text is.
-bool is_ascii(std::string_view s) {
-  std::uint64_t all = 0, part = 0;
-  for (; s.size() >= sizeof part; s.remove_prefix(sizeof part)) {
-    std::memcpy(&part, s.data(), sizeof part);
-    all |= part;
-  }
-  for (const char c : s) all |= static_cast<unsigned char>(c);
-  return (all & 0x8080808080808080u) == 0;
-}
-
-/// Number of code points; nullopt when it is not UTF-8.
-std::optional<std::size_t> points_of(std::string_view s) {
-  if (is_ascii(s)) return s.size();
-  std::size_t n = 0;
-  for (std::size_t at = 0; at < s.size(); ++n)
-    if (!next_point(s, at)) return std::nullopt;
-  return n;
-}
 
 result<void> check_points(std::string_view what, std::string_view text, std::size_t most) {
   if (text.size() > most * 4)
@@ -130,6 +89,21 @@ result<void> check_item(const queue_item& item, const limits& max) {
   if (item.expires > milliseconds(0) && item.expires <= item.delay)
     return fail(errc::bad_argument,
                 "the entry would expire before its delay is over: both count from when it is added");
+  return {};
+}
+
+result<void> check_token(const token_record& t, const limits& max) {
+  constexpr std::size_t longest_id = 64, hash_digits = 64;
+  if (t.id.empty() || t.id.size() > longest_id ||
+      t.id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-") != t.id.npos)
+    return fail(errc::bad_name, "the name of a token has 1 to 64 of a-z, 0-9, . and -");
+  if (t.hash.size() != hash_digits || t.may > role::operate) return fail(errc::bad_argument, "there is no such token");
+  if (t.may == role::operate && !t.names.empty())
+    return fail(errc::bad_argument, "who operates can make other tokens, so names would not limit it: give none");
+  if (t.names.size() > max.names_per_token)
+    return fail(errc::limit, fmt::format("a token has at most {} names", max.names_per_token));
+  for (const auto& name : t.names)
+    if (const auto r = check_name("prefix", name); !r) return r;
   return {};
 }
 
@@ -323,6 +297,8 @@ struct checker {
     return {};
   }
   result<void> operator()(const end_kv&) const { return {}; }
+  result<void> operator()(const token_add& c) const { return check_token(c.token, max); }
+  result<void> operator()(const token_remove& c) const { return check_name("token", c.id); }
   result<void> operator()(const journal_trim& c) const { return check_journal(c.journal); }
   result<void> operator()(const journal_retention& c) const {
     if (c.keep < milliseconds(1'000) || c.keep > max.journal_keep_max)

@@ -155,6 +155,11 @@ void digest_builder::add(const queue_key& r) {
   fields('d', std::string_view(r.queue), std::string_view(r.key), r.id, r.until);
 }
 
+void digest_builder::add(const token_record& r) {
+  fields('o', std::string_view(r.id), std::string_view(r.hash), r.may, r.ends, r.names.size());
+  for (const auto& name : r.names) field(std::string_view(name));
+}
+
 void digest_builder::add(const entry_card& c) {
   fields('t', c.id, c.place, c.order, c.priority, std::string_view(c.group), c.size, c.attempt, c.losses, c.due, c.ends,
          std::string_view(c.error), c.session, c.fence);

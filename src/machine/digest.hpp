@@ -28,6 +28,7 @@ class digest_builder {
   void add(const queue_group&);
   void add(const queue_key&);
   void add(const entry_card&);
+  void add(const token_record&);
   std::uint64_t value();
 
  private:

@@ -146,10 +146,15 @@ struct level_raised {
   feature_level level = first_level;
 };
 
+struct token_changed {
+  std::string id;
+  bool removed = false;
+};
+
 using happening = std::variant<session_opened, session_ended, activity_changed, lock_granted, lock_waited, lock_freed,
                                lock_broken, run_waits, run_claimed, run_cancelled, run_finished, job_changed,
                                job_paused, job_retimed, job_assigned, journal_grew, journal_trimmed, kv_changed,
-                               member_changed, key_bound, level_raised, entry_taken, entry_put_aside>;
+                               member_changed, key_bound, level_raised, entry_taken, entry_put_aside, token_changed>;
 
 struct applied {
   answer result;

@@ -72,6 +72,8 @@ struct limits {
   /// Cards in memory: of each priority of a queue, behind the head of a group, and behind all heads of a queue.
   std::size_t line_cards = 1'000, group_cards = 8, behind_cards = 4'000;
   std::size_t groups = 100'000;  ///< that a queue has begun; no further one begins
+
+  std::size_t tokens = 1'000, names_per_token = 32;
 };
 
 }  // namespace coterie::machine

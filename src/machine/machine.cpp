@@ -270,6 +270,8 @@ answer machine::execute(turn& t, command_body&& body) {
                      [&](queue_load& c) { return queues_.load(t, std::move(c), registry_); },
                      [&](const queue_order& c) { return queues_.order(t, c, registry_); },
                      [&](const queue_forget_keys&) { return queues_.forget_keys(t); },
+                     [&](const token_add& c) { return tokens_.add(t, c); },
+                     [&](const token_remove& c) { return tokens_.remove(t, c); },
                  },
                  body);
   globals_changed_ |= view != globals_.view || journal_id != globals_.last_journal_id ||
@@ -452,6 +454,7 @@ void machine::restore(const std::vector<record>& records, const std::vector<kv_r
                    [&](const queue_group& g) { queues_.restore(g); },
                    [&](const queue_key& k) { queues_.restore(k); },
                    [&](const filed_card& c) { queues_.restore(c); },
+                   [&](const token_record& x) { tokens_.restore(x); },
                    [&](const entry_text&) {},
                    [&](const kv_text&) {},
                    [&](const journal_block&) {},
@@ -469,7 +472,7 @@ void machine::restore(const std::vector<record>& records, const std::vector<kv_r
 
 std::size_t machine::unsaved() const {
   return data_.size() + registry_.unsaved() + locks_.unsaved() + jobs_.unsaved() + journals_.unsaved() + kv_.unsaved() +
-         queues_.unsaved();
+         queues_.unsaved() + tokens_.unsaved();
 }
 
 std::vector<write> machine::take_writes() {
@@ -484,6 +487,7 @@ std::vector<write> machine::take_writes() {
   journals_.collect(out);
   kv_.collect(out);
   queues_.collect(out);
+  tokens_.collect(out);
   // Each table gives its classes one after the other, each in key order: with the classes sorted all are.
   std::stable_sort(out.begin() + data, out.end(),
                    [](const write& a, const write& b) { return class_of(a) < class_of(b); });
@@ -542,6 +546,7 @@ std::uint64_t machine::digest() const {
   journals_.add_to(d);
   kv_.add_to(d);
   queues_.add_to(d);
+  tokens_.add_to(d);
   return d.value();
 }
 

@@ -25,6 +25,7 @@
 #include "machine/locks.hpp"
 #include "machine/queues.hpp"
 #include "machine/registry.hpp"
+#include "machine/tokens.hpp"
 #include "machine/types.hpp"
 
 namespace coterie::machine {
@@ -68,6 +69,7 @@ class machine {
   const std::map<std::string, lock_record, std::less<>>& locks() const;
   const std::map<std::string, job_record, std::less<>>& jobs() const;
   const std::map<std::string, journal_record, std::less<>>& journals() const;
+  const token_table::map& tokens() const { return tokens_.all(); }
   const kv_table& kv() const { return kv_; }
   const queue_table& queues() const { return queues_; }
   /// check() of a command, by what this state allows in that journal.
@@ -137,6 +139,7 @@ class machine {
   job_table jobs_;
   journal_table journals_;
   kv_table kv_;
+  token_table tokens_;
   queue_table queues_;
   std::vector<write> data_;  ///< records that are on disk alone, since the last take_writes
   counters stats_;

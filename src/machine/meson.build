@@ -19,6 +19,7 @@ sources = files(
   'queue_lanes.cpp',
   'queues.cpp',
   'registry.cpp',
+  'tokens.cpp',
   'types.cpp',
 )
 uses = [calendar_dep, base_dep]

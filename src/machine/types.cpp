@@ -58,6 +58,7 @@ struct letter_of {
     return r.how == filing::in_lane ? 'L' : 'P';
   }
   char operator()(const entry_text&) const { return 'T'; }
+  char operator()(const token_record&) const { return 'o'; }
 };
 
 struct key_maker {
@@ -108,6 +109,7 @@ struct key_maker {
     return r.how == filing::in_lane ? lane_key(r.queue, r.card) : name_number_key(letter_of{}(r), r.queue, r.card.id);
   }
   bytes operator()(const entry_text& r) const { return text_key(r.queue, r.id); }
+  bytes operator()(const token_record& r) const { return named(r, r.id); }
 };
 
 }  // namespace

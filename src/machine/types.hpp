@@ -19,6 +19,7 @@
 #include "calendar/schedule.hpp"
 #include "machine/kv_types.hpp"
 #include "machine/queue_types.hpp"
+#include "machine/token_types.hpp"
 
 namespace coterie::machine {
 
@@ -316,7 +317,7 @@ using command_body =
                  schedule_job, unschedule_job, assign_job, fire_job, finish_run, journal_append, journal_trim,
                  journal_retention, raise_level, set_time, correct_jobs, retime_jobs, order_job, lock_end, change_kv,
                  journal_message_limit, set_places, forget_jobs, queue_set, queue_drop, queue_add, queue_work,
-                 queue_end, queue_load, queue_order, queue_forget_keys, step_kv, end_kv>;
+                 queue_end, queue_load, queue_order, queue_forget_keys, step_kv, end_kv, token_add, token_remove>;
 
 /// From which level on a command may stand in the log.
 feature_level level_of(const command_body&);
@@ -531,14 +532,14 @@ struct journal_block {
 
 using record = std::variant<global_record, member_record, session_record, lock_record, job_record, journal_record,
                             journal_bucket, journal_key, journal_block, job_run_record, job_output_record, kv_record,
-                            queue_record, queue_group, queue_key, filed_card, entry_text, kv_text>;
+                            queue_record, queue_group, queue_key, filed_card, entry_text, kv_text, token_record>;
 
 /// Key of a record in the state: a class letter, then the names (each followed by a zero byte) and big-endian numbers,
 /// so that ranges are in order.
 ///   g globals   m member id   s session epoch   l lock name   j job id   q journal name   b journal, first id   k
 ///   journal, key E journal, last entry id  H job, run number  O job, run number  v key of the kv store
 ///   u queue name   p queue, group   d queue, key   t queue, entry id   L queue, lane, order, entry id
-///   P queue, entry id   T queue, entry id   V key of the kv store
+///   P queue, entry id   T queue, entry id   V key of the kv store   o token id
 char class_of(const record&);
 bytes key_of(const record&);
 /// The first block at or behind it is the one that has the entry.

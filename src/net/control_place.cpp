@@ -36,8 +36,8 @@ bool is_temporary(std::string_view name) {
 bool is_of_a_node(const fs::path& p) {
   const auto name = p.stem().string();
   const auto end = name.find_last_not_of("0123456789");
-  return p.extension() == ".sock" && !name.starts_with('.') && end != name.npos && end + 1 < name.size() &&
-         name[end] == '-';
+  return (p.extension() == ".sock" || p.extension() == ".api") && !name.starts_with('.') && end != name.npos &&
+         end + 1 < name.size() && name[end] == '-';
 }
 
 bool is_ours_alone(const fs::path& d) {
@@ -131,7 +131,7 @@ std::vector<fs::path> live_sockets(const fs::path& directory) {
     const auto& p = it->path();
     if (!is_of_a_node(p)) continue;
     if (socket_answers(p)) {
-      live.push_back(p);
+      if (p.extension() == ".sock") live.push_back(p);
     } else if (ours) {
       std::error_code ignored;
       fs::remove(p, ignored);

@@ -28,7 +28,7 @@ result<void> secure_directory(const std::filesystem::path&);
 bool socket_answers(const std::filesystem::path&);
 
 /// The sockets and links NAME-PID.sock in the directory that answer, sorted; those that do not are removed, unless it
-/// is another user's. All else stays as it is. Empty when the directory can't be trusted.
+/// is another user's, and so are dead NAME-PID.api. All else stays as it is. Empty when the directory can't be trusted.
 std::vector<std::filesystem::path> live_sockets(const std::filesystem::path& directory);
 
 }  // namespace coterie::net

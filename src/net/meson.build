@@ -1,4 +1,5 @@
 sources = files(
+  'byte_stream.cpp',
   'control_place.cpp',
   'datagram_port.cpp',
   'endpoint.cpp',

@@ -25,6 +25,7 @@
 #include "runtime/clocks.hpp"
 #include "runtime/credential_thread.hpp"
 #include "runtime/credentials.hpp"
+#include "runtime/doors/api_server.hpp"
 #include "runtime/doors/control_doors.hpp"
 #include "runtime/doors/control_names.hpp"
 #include "runtime/inbox.hpp"
@@ -65,6 +66,8 @@ struct driver::impl {
   }
   net::transport::handlers network_handlers();
   result<void> serve_control(const std::shared_ptr<const secure::keyring>&);
+  result<void> serve_api();
+  void mend_doors();
   void tell_missing();
   credential_thread::sinks credential_sinks();
   void take_keys(result<std::shared_ptr<const secure::keyring>>);
@@ -154,6 +157,8 @@ struct driver::impl {
   bool stopping = false;
 
   std::optional<home_of_this_process> own_home;
+  std::unique_ptr<control_names> api_names;
+  std::unique_ptr<api_server> api;
   std::unique_ptr<store_thread> disk_thread;      // null without a home
   std::unique_ptr<zone_thread> zone_reader;       // null where there are no jobs
   std::unique_ptr<credential_thread> key_reader;  // null without keys
@@ -208,6 +213,7 @@ result<void> driver::impl::start() {
   node.emplace(opt.engine, std::move(home->state), read_clocks(), random_word());
   network->start();
   if (auto ok = serve_control(proof.keys); !ok) return ok;
+  if (auto ok = serve_api(); !ok) return ok;
   if (home->disk)
     disk_thread = std::make_unique<store_thread>(
         std::move(home->disk),
@@ -230,12 +236,18 @@ result<void> driver::impl::start() {
   loop = start_thread("coterie-loop", [this] { run(); });
   name_keeper.emplace("coterie-names", names_mended, [this, looks = 0]() mutable {
     if (++looks == looks_for_cluster) tell_missing();
-    if (!names->mend()) return;
-    asio::post(io, [this] {
-      if (const int fd = names->take(); fd >= 0) control->listen(fd);
-    });
+    mend_doors();
   });
   return {};
+}
+
+void driver::impl::mend_doors() {
+  api->look_at_certificate();
+  if (api_names->mend()) api->listen(api_names->take());
+  if (!names->mend()) return;
+  asio::post(io, [this] {
+    if (const int fd = names->take(); fd >= 0) control->listen(fd);
+  });
 }
 
 /// With `rejoin` a node may ask for some seconds whether it goes over to another cluster.
@@ -311,6 +323,29 @@ result<void> driver::impl::serve_control(const std::shared_ptr<const secure::key
   return {};
 }
 
+result<void> driver::impl::serve_api() {
+  // What keeps this socket from being made was said of the control socket.
+  api_names = control_names::open({opt.home, net::control_directory(), opt.engine.name, "api.sock", ".api"});
+  auto started = api_server::start(
+      {[this](wire::request what, inbox::on_answer answer, std::optional<std::chrono::milliseconds> timeout) {
+         return submit(std::move(what), std::move(answer), {.timeout = timeout});
+       },
+       [this](engine::call_id id) {
+         if (calls.cancel(id)) wake_loop();
+       },
+       [this](engine::call_id id) {
+         if (calls.end_runner(id)) wake_loop();
+       },
+       [this](log_level level, std::string text) { log(level, std::move(text)); }, page, opt.engine.session_ttl},
+      api_names->take(), opt.api);
+  if (!started) return tl::unexpected(started.error());
+  api = std::move(*started);
+  if (api->port())
+    log(log_level::info,
+        fmt::format("the API is at {}://{}", opt.api.certificate.empty() ? "http" : "https", api->port().str()));
+  return {};
+}
+
 driver::impl::~impl() {
   name_keeper.reset();
   zone_reader.reset();
@@ -323,6 +358,8 @@ driver::impl::~impl() {
   close_calls({errc::closed, "the node has stopped"});
   if (control) control->flush();
   control.reset();
+  api.reset();
+  api_names.reset();
   names.reset();  // while the home is still locked: the next node there makes a socket of that name
   if (network) {
     network->flush();  // lets go of streams that were just read
@@ -517,6 +554,7 @@ void driver::impl::halt(const engine::halted& why) {
 }
 
 void driver::impl::close_calls(const failure& why) {
+  if (api) api->on_halted();
   for (const auto& f : calls.close(why))
     if (*f) guarded("an answer", [&] { (*f)(why, true); });
 }

@@ -13,6 +13,7 @@
 #include "base/result.hpp"
 #include "base/time.hpp"
 #include "engine/engine.hpp"
+#include "runtime/api_options.hpp"
 #include "runtime/contact_page.hpp"
 #include "runtime/lease_page.hpp"
 #include "secure/certificate_files.hpp"
@@ -31,6 +32,7 @@ struct driver_options {
   bool accept_uncertified = false;         ///< with a certificate: nodes without get in by their key
   address control;                    ///< where other machines' administrators get in, with the key; empty = nowhere
   std::filesystem::path read_socket;  ///< a Unix socket that only shows things; empty = none
+  api_options api;
   bool rejoin = false;
   std::function<void(const log_line&)> log;  ///< any thread, one call at a time; may be empty
 };

@@ -12,9 +12,10 @@ sources = files(
   'store_thread.cpp',
   'turn_meter.cpp',
   'zone_thread.cpp',
+  'doors/api_server.cpp',
   'doors/control.cpp',
   'doors/control_doors.cpp',
   'doors/control_names.cpp',
   'doors/http_pages.cpp',
 )
-uses = [threads_dep, http_dep, net_dep, secure_dep, store_dep, engine_dep, wire_dep, zones_dep, base_dep, asio_dep]
+uses = [threads_dep, gateway_dep, http_dep, net_dep, secure_dep, store_dep, engine_dep, wire_dep, zones_dep, base_dep, asio_dep]

@@ -37,6 +37,24 @@ result<void> check_bind(const driver_options& o) {
   return {};
 }
 
+result<void> check_api(const driver_options& o) {
+  const auto& api = o.api;
+  if (api.certificate.empty() && !api.key.empty())
+    return fail(errc::bad_argument, "--api-certificate-key belongs to a certificate: name it with --api-certificate");
+  if (!api.port && (!api.certificate.empty() || !api.names.empty()))
+    return fail(errc::bad_argument, "--api-certificate and --api-names are for the API's port: name it with --api");
+  if (!api.port) return {};
+  if (o.engine.gossip_only) return fail(errc::bad_argument, "--api needs tokens, which --gossip-only does not have");
+  const auto hosts = net::resolve_now(api.port.host);
+  if (!hosts) return tl::unexpected(hosts.error());
+  const auto is_here = [](const auto& a) { return net::unmapped(a).is_loopback(); };
+  if (o.insecure || !api.certificate.empty() || std::ranges::all_of(*hosts, is_here)) return {};
+  return fail(errc::bad_argument,
+              fmt::format("refusing to take tokens at {} without encryption: give --api-certificate, "
+                          "or pass --insecure to go without",
+                          api.port.host));
+}
+
 result<void> check_text(const char* what, const std::string& s) {
   if (std::any_of(s.begin(), s.end(), [](unsigned char c) { return c < ' ' || c == 0x7f; }))
     return fail(errc::bad_name, fmt::format("{} has a control character: leave that out", what));
@@ -98,8 +116,9 @@ result<engine::prepared> prepare(const disk::image& image, bool rejoin, bool see
 
 /// The host may go to another directory later.
 void make_absolute(driver_options& o) {
-  for (auto* const name : {&o.home, &o.key_file, &o.read_socket, &o.certificates.authorities,
-                           &o.certificates.certificate, &o.certificates.key}) {
+  for (auto* const name :
+       {&o.home, &o.key_file, &o.read_socket, &o.certificates.authorities, &o.certificates.certificate,
+        &o.certificates.key, &o.api.certificate, &o.api.key, &o.api.group_socket}) {
     std::error_code ec;
     if (name->empty()) continue;
     if (auto whole = std::filesystem::absolute(*name, ec); !ec) *name = std::move(whole);
@@ -135,6 +154,7 @@ result<void> check(driver_options& o) {
     return fail(errc::bad_argument, "--accept-uncertified is for nodes with a certificate: name it with --certificate");
   if (o.control && o.key_file.empty())
     return fail(errc::bad_argument, "--control is for nodes with a key: name its file with --key");
+  if (auto ok = check_api(o); !ok) return ok;
   return check_bind(o);
 }
 

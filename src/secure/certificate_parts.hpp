@@ -32,6 +32,9 @@ struct certificates::parts {
   bool give_to(SSL_CTX*) const;
 };
 
+result<std::vector<x509>> certificates_in(const certificates::text&);
+result<private_key> key_in(const certificates::text&);
+
 /// The DNS names that a certificate is for; with none its common name, which may be empty.
 std::vector<std::string> names_in(const X509*);
 

@@ -38,6 +38,23 @@ bio reader_of(std::string_view text) {
 
 bool is_binary(std::string_view text) { return text.starts_with("\x30\x82") || text.starts_with("\x30\x81"); }
 
+wall_time time_of(const ASN1_TIME* a) {
+  std::tm t{};
+  if (ASN1_TIME_to_tm(a, &t) != 1) return {};
+  return wall_time(std::chrono::seconds(::timegm(&t)));
+}
+
+std::string text_of(const ASN1_STRING* s) {
+  unsigned char* utf8 = nullptr;
+  const int size = ASN1_STRING_to_UTF8(&utf8, s);
+  if (size < 0) return "";
+  std::string text(reinterpret_cast<const char*>(utf8), static_cast<std::size_t>(size));
+  OPENSSL_free(utf8);
+  return text;
+}
+
+}  // namespace
+
 result<std::vector<x509>> certificates_in(const certificates::text& t) {
   if (is_binary(t.all)) return refuse(t, "it is in binary form: openssl x509 -inform der -in FILE writes it as text");
   std::vector<x509> found;
@@ -62,23 +79,6 @@ result<private_key> key_in(const certificates::text& t) {
     return refuse(t, "its key is locked by a passphrase: openssl pkey -in FILE writes it without");
   return refuse(t, "there is no private key in it");
 }
-
-wall_time time_of(const ASN1_TIME* a) {
-  std::tm t{};
-  if (ASN1_TIME_to_tm(a, &t) != 1) return {};
-  return wall_time(std::chrono::seconds(::timegm(&t)));
-}
-
-std::string text_of(const ASN1_STRING* s) {
-  unsigned char* utf8 = nullptr;
-  const int size = ASN1_STRING_to_UTF8(&utf8, s);
-  if (size < 0) return "";
-  std::string text(reinterpret_cast<const char*>(utf8), static_cast<std::size_t>(size));
-  OPENSSL_free(utf8);
-  return text;
-}
-
-}  // namespace
 
 std::vector<std::string> names_in(const X509* c) {
   std::vector<std::string> names;

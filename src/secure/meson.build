@@ -9,7 +9,9 @@ sources = files(
   'keyring.cpp',
   'node_key.cpp',
   'safe_file.cpp',
+  'server_tls.cpp',
   'tls.cpp',
+  'tokens.cpp',
 )
 uses = [base_dep]
 uses_privately = [openssl_dep]

@@ -247,6 +247,8 @@ struct put_command {
   void operator()(const machine::queue_forget_keys&) { b.setQueueForgetKeys(); }
   void operator()(const machine::step_kv& v) { put(b.initStepValues(), v); }
   void operator()(const machine::end_kv&) { b.setEndValues(); }
+  void operator()(const machine::token_add& v) { put(b.initAddToken(), v.token); }
+  void operator()(const machine::token_remove& v) { b.setRemoveToken(text(v.id)); }
 };
 
 machine::close_session get_close(Command::CloseSession::Reader r) {
@@ -382,6 +384,10 @@ machine::command_body get_command_body(Command::Reader r) {
       return get(r.getStepValues());
     case Command::END_VALUES:
       return machine::end_kv{};
+    case Command::ADD_TOKEN:
+      return machine::token_add{get(r.getAddToken())};
+    case Command::REMOVE_TOKEN:
+      return machine::token_remove{get_name(r.getRemoveToken())};
   }
   refuse("unknown command");
 }

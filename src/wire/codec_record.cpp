@@ -396,6 +396,7 @@ struct encode_record {
   shared_bytes operator()(const machine::queue_group& v) const { return encode_as<QueueGroup>(v); }
   shared_bytes operator()(const machine::queue_key& v) const { return encode_as<QueueKey>(v); }
   shared_bytes operator()(const machine::filed_card& v) const { return encode_as<FiledCard>(v); }
+  shared_bytes operator()(const machine::token_record& v) const { return encode_as<Token>(v); }
   shared_bytes operator()(const machine::entry_text& v) const {
     return encode_as<EntryText>(v, 512 + v.message.size());
   }
@@ -446,6 +447,8 @@ result<machine::record> decode_record(byte_view key, byte_view value) {
       return schema::decode_as<schema::FiledCard>(value);
     case 'T':
       return schema::decode_as<schema::EntryText>(value);
+    case 'o':
+      return schema::decode_as<schema::Token>(value);
     default:
       return fail(errc::bad_argument, "a record's key has an unknown class");
   }

@@ -255,7 +255,15 @@ struct put_request {
     put_step(q, v.step);
     q.setForce(v.force);
   }
-  void operator()(const listen& v) { b.initListen().setChannel(text(v.channel)); }
+  void operator()(const listen& v) {
+    auto l = b.initListen();
+    l.setChannel(text(v.channel));
+    l.setOwn(v.own);
+  }
+  void operator()(const add_token& v) { put(b.initAddToken(), v.token); }
+  void operator()(const remove_token& v) { b.setRemoveToken(text(v.id)); }
+  void operator()(const list_tokens&) { b.setListTokens(); }
+  void operator()(const follow_tokens&) { b.setFollowTokens(); }
   void operator()(const ask_nodes& v) {
     auto q = b.initAskNodes();
     q.setNode(text(v.node));
@@ -443,7 +451,15 @@ request get_request(Request::Reader r) {
       return publish{get_name(q.getChannel()), get_string(q.getBody())};
     }
     case Request::LISTEN:
-      return listen{get_name(r.getListen().getChannel())};
+      return listen{get_name(r.getListen().getChannel()), r.getListen().getOwn()};
+    case Request::ADD_TOKEN:
+      return add_token{get(r.getAddToken())};
+    case Request::REMOVE_TOKEN:
+      return remove_token{get_name(r.getRemoveToken())};
+    case Request::LIST_TOKENS:
+      return list_tokens{};
+    case Request::FOLLOW_TOKENS:
+      return follow_tokens{};
     case Request::CHANGE_VALUE:
       return set_kv{get_change(r.getChangeValue())};
     case Request::STEP_VALUES:

@@ -371,6 +371,9 @@ struct put_response {
     s.setChanged(v.changed);
   }
   void operator()(const kv_stepped& v) { put(b.initValuesStepped(), v); }
+  void operator()(const token_list& v) {
+    put_list(b.initTokens(count(v.tokens)), v.tokens, [](Token::Builder t, const auto& one) { put(t, one); });
+  }
   void operator()(const job_successes& v) {
     put_list(b.initJobSuccesses(count(v.jobs)), v.jobs, [](JobSuccess::Builder j, const job_success& one) {
       j.setId(text(one.id));
@@ -593,6 +596,8 @@ response get_response(Response::Reader r) {
                      r.getMore(), r.getValues().getView()};
     case Response::VALUES_STEPPED:
       return get(r.getValuesStepped());
+    case Response::TOKENS:
+      return token_list{get_list(r.getTokens(), [](Token::Reader t) { return get(t); })};
     case Response::JOB_SUCCESSES:
       return job_successes{get_list(r.getJobSuccesses(), [](JobSuccess::Reader j) {
         return job_success{get_text(j.getId()), get_time(j.getLast()), get_duration(j.getAge())};

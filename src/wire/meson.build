@@ -12,6 +12,7 @@ sources = files(
   'codec_command.cpp',
   'codec_queue.cpp',
   'codec_kv.cpp',
+  'codec_token.cpp',
   'codec_record.cpp',
   'codec_peer.cpp',
   'codec_request.cpp',

@@ -343,6 +343,7 @@ struct publish {
 /// Streams message_out.
 struct listen {
   std::string channel;
+  bool own = false;  ///< also to what this node publishes
 };
 
 /// A question to the functions that hosts have for the channel: on one node, named as people do, or on all that are
@@ -364,16 +365,31 @@ struct answer_question {
   std::string body;  ///< or why there is none
 };
 
-using request = std::variant<
-    get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without, discard_record,
-    set_tags, leave_cluster, remove_node, transfer_leadership, set_read_lease, read_snapshot, stop_node, acquire_lock,
-    release_lock, tell_lock, list_locks, add_job, remove_job, list_jobs, job_history, add_runner, finish_job,
-    append_journal, peek_journal, count_journal, reset_journal, begin_process, end_process, wait_visible, watch_journal,
-    keep_journal, register_cache, invalidate_cache, list_caches, publish, listen, hold_level, activate_node,
-    passivate_node, get_services, get_plugins, order_job, job_output, change_keys, break_lock, set_kv, get_kv, watch_kv,
-    limit_messages, read_journal, list_consumers, remove_consumer, ask_nodes, take_questions, answer_question,
-    get_replaceable, set_places, set_queue, drop_queue, add_entries, work_queue, end_work, end_entry, tell_progress,
-    list_queues, list_aside, order_entry, step_kv, page_kv, close_pages, get_successes>;
+struct add_token {
+  machine::token_record token;
+};
+
+struct remove_token {
+  std::string id;
+};
+
+/// Answer: token_list; linearizable.
+struct list_tokens {};
+/// Streams token_list, as this node has it: at once, and after each change.
+struct follow_tokens {};
+
+using request =
+    std::variant<get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without,
+                 discard_record, set_tags, leave_cluster, remove_node, transfer_leadership, set_read_lease,
+                 read_snapshot, stop_node, acquire_lock, release_lock, tell_lock, list_locks, add_job, remove_job,
+                 list_jobs, job_history, add_runner, finish_job, append_journal, peek_journal, count_journal,
+                 reset_journal, begin_process, end_process, wait_visible, watch_journal, keep_journal, register_cache,
+                 invalidate_cache, list_caches, publish, listen, hold_level, activate_node, passivate_node,
+                 get_services, get_plugins, order_job, job_output, change_keys, break_lock, set_kv, get_kv, watch_kv,
+                 limit_messages, read_journal, list_consumers, remove_consumer, ask_nodes, take_questions,
+                 answer_question, get_replaceable, set_places, set_queue, drop_queue, add_entries, work_queue, end_work,
+                 end_entry, tell_progress, list_queues, list_aside, order_entry, step_kv, page_kv, close_pages,
+                 get_successes, add_token, remove_token, list_tokens, follow_tokens>;
 
 // ---- answers -------------------------------------------------------------------------------------------------------
 struct done {};
@@ -743,6 +759,10 @@ struct snapshot_page {
   bool more = false;
 };
 
+struct token_list {
+  std::vector<machine::token_record> tokens;
+};
+
 /// A failure is the answer of any request.
 using response =
     std::variant<failure, done, status_info, member_list, explanation, round_trip, event_out, lock_granted,
@@ -750,6 +770,6 @@ using response =
                  appended, entries, journal_counts, journal_ready, invalidation_out, cache_verified, cache_list,
                  message_out, snapshot_page, services_info, plugins_info, job_ordered, job_output_text, keys_changed,
                  kv_set, kv_list, kv_out, consumer_list, node_answer, question_out, replaceable_info, working,
-                 entry_given, stop_entry, queue_list, entry_list, queue_changed, kv_stepped, job_successes>;
+                 entry_given, stop_entry, queue_list, entry_list, queue_changed, kv_stepped, job_successes, token_list>;
 
 }  // namespace coterie::wire

@@ -153,6 +153,8 @@ key_step get_step(R r) {
           get_name(r.getName())};
 }
 
+void put(Token::Builder, const machine::token_record&);
+machine::token_record get(Token::Reader);
 void put(JobRun::Builder, const machine::job_run_record&);
 machine::job_run_record get(JobRun::Reader);
 void put(JobRecord::Builder, const machine::job_record&);

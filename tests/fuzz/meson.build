@@ -1,5 +1,6 @@
 # One libFuzzer target a decoder: name -> dependency. The source is <name>.cpp, its corpus is corpus/<name>.
 targets = {
+  'api': gateway_dep,
   'crontab': [crontab_dep, calendar_dep],
   'decode': wire_dep,
   'home': engine_dep,
@@ -34,6 +35,7 @@ endif
 # Without libFuzzer they still meet random damage.
 if not get_option('fuzz')
   foreach name, words : {
+    'api': ['20000', meson.current_source_dir() / 'corpus' / 'api'],
     'crontab': ['50000', meson.current_source_dir() / 'corpus' / 'crontab'],
     'decode': ['50000'],
     'home': ['20000', meson.current_source_dir() / 'corpus' / 'home'],

@@ -1,5 +1,8 @@
 # Real processes on loopback. COTERIE is the built command; exit 77 means skipped (say why on the last line).
 scripts = [
+  'api_doors.py',
+  'api_holds.py',
+  'api_routes.py',
   'backup.py',
   'bench.py',
   'bit_rot.py',
@@ -44,7 +47,7 @@ if scripts.length() > 0 and is_variable('coterie_command')
       env: {'COTERIE': coterie_command.full_path()},
       depends: coterie_command,
       timeout: 300,
-      priority: script in ['bench.py', 'crontab.py', 'faults.py', 'queues.py', 'replace.py', 'slow_consumer.py', 'upgrade.py', 'web_page.py'] ? 1 : 0, # they take longest
+      priority: script in ['api_holds.py', 'bench.py', 'crontab.py', 'faults.py', 'queues.py', 'replace.py', 'slow_consumer.py', 'upgrade.py', 'web_page.py'] ? 1 : 0, # they take longest
     )
   endforeach
   if is_variable('pages')

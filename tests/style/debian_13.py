@@ -18,9 +18,10 @@ import subprocess
 import sys
 
 RELEASE = "trixie"
+RENAMED = {"libboost1.81-dev": "libboost-dev"}
 KEYS = "/usr/share/keyrings/debian-archive-keyring.gpg"
 # Layers with libraries of their own, and the command. The others use the standard library and fmt, or no more than these.
-LOOKED_AT = re.compile(r"(^|/)(libcoterie_(wire|store|secure|net|http)\.a\.p|coterie\.p)/")
+LOOKED_AT = re.compile(r"(^|/)(libcoterie_(wire|store|secure|net|http|gateway)\.a\.p|coterie\.p)/")
 
 
 def skip(why):
@@ -86,7 +87,7 @@ def main(repository, folder):
     lists = re.findall(r"^(?:command|build)_packages=\((.*?)\)", (repository / "tools/lib.sh").read_text(), re.M | re.S)
     wanted = [name for some in lists for name in some.split() if not name.startswith('"')]
     root = folder / "root"
-    unpack(get_packages(folder, [*wanted, "dash", "coreutils"]), root)
+    unpack(get_packages(folder, [*(RENAMED.get(p, p) for p in wanted), "dash", "coreutils"]), root)
 
     def inside(*words):
         enter = ('mount --bind "$1" "$0/source" && mount --rbind /dev "$0/dev" && mount --rbind /proc "$0/proc" && '

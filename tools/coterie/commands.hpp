@@ -281,4 +281,15 @@ int ask_question(const common&, const std::string& node, const std::string& chan
 /// What the command prints is the answer.
 int answer_questions(const common&, const std::string& channel, const std::vector<std::string>& command);
 
+// ---- token.cpp
+struct token_options {
+  std::string id, role = "write";
+  std::vector<std::string> names;
+  std::optional<ms> lasts;
+  std::string from;  ///< a file with the token; empty = one is made
+};
+int token_add(const common&, const token_options&);
+int token_list(const common&);
+int token_remove(const common&, const std::string& id);
+
 }  // namespace coterie::command

@@ -19,6 +19,16 @@ result<std::string> id_to_give_up(const start_terms& t) {
               fmt::format("'{}' is no id of a cluster to give up: name at least its first 4 digits", t.give_up));
 }
 
+result<runtime::api_options> api_options_of(const start_terms& t) {
+  const auto role = t.api_socket_role == "read"      ? machine::role::read
+                    : t.api_socket_role == "operate" ? machine::role::operate
+                                                     : machine::role::write;
+  const auto port = t.api.empty() ? address() : address::parse(t.api, runtime::default_api_port);
+  if (!port) return tl::unexpected(port.error());
+  return runtime::api_options{*port, t.api_certificate, t.api_certificate_key, t.api_names, t.api_socket,
+                              role,  t.api_audit};
+}
+
 }  // namespace
 
 result<runtime::driver_options> driver_options_of(const node_options& o, const start_terms& t) {
@@ -69,6 +79,9 @@ result<runtime::driver_options> driver_options_of(const node_options& o, const s
     d.control = std::move(*a);
   }
   d.read_socket = o.read_socket;
+  auto api = api_options_of(t);
+  if (!api) return tl::unexpected(api.error());
+  d.api = std::move(*api);
   const auto id = id_to_give_up(t);
   if (!id) return tl::unexpected(id.error());
   d.engine.gives_up = *id;

@@ -82,6 +82,7 @@ void node::on_happening(const machine::happening& h) {
                    kv_watches.on_changed(x);
                  },
                  [&](const machine::entry_taken& x) { queues.on_taken(x); },
+                 [&](const machine::token_changed&) { tokens.on_changed(replica->machine()); },
                  [&](const machine::member_changed& x) {
                    tree.on_change();
                    if (x.what == machine::member_change::failed) ctx.stats.add("view.failed");

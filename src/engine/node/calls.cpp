@@ -224,6 +224,11 @@ void node::on_call(const call& c) {
                  [&](const wire::list_queues& x) { read_from(level_with::queues, x); },
                  [&](const wire::list_aside& x) { read_from(level_with::queues, x); },
                  [&](const wire::order_entry& x) { read_from(level_with::queues, x); },
+                 // Tokens
+                 [&](const wire::add_token& x) { submit_from(level_with::tokens, machine::token_add{x.token}); },
+                 [&](const wire::remove_token& x) { submit_from(level_with::tokens, machine::token_remove{x.id}); },
+                 [&](const wire::list_tokens& x) { reads.wait(id, x, deadline); },
+                 [&](const wire::follow_tokens&) { tokens.follow(id, replica->machine()); },
                  // Caches and messages
                  [&](const wire::register_cache& x) { bus.register_cache(id, x); },
                  [&](const wire::invalidate_cache& x) {
@@ -317,6 +322,7 @@ void node::serve(call_id id, const linearizable_read& what, const std::optional<
                  [&](const wire::list_queues& x) { queue_lists.list(id, x, *replica); },
                  [&](const wire::list_aside& x) { queue_lists.begin_aside(id, x, *replica); },
                  [&](const wire::order_entry& x) { queue_orders.add(id, x, deadline); },
+                 [&](const wire::list_tokens&) { tokens.list(id, m); },
                  [&](const wire::list_locks& x) { lock_lists.begin(id, x, as_of, m); },
                  [&](const wire::list_jobs& x) { job_lists.list(id, x, as_of, m); },
                  [&](const wire::job_history& x) { job_lists.begin_history(id, x, as_of, *replica); },

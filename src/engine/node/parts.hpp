@@ -57,6 +57,7 @@
 #include "engine/services/queues/queue_orders.hpp"
 #include "engine/services/queues/queue_work.hpp"
 #include "engine/services/snapshot_calls.hpp"
+#include "engine/services/token_lists.hpp"
 #include "engine/tree/relay.hpp"
 #include "engine/tree/relay_up.hpp"
 #include "engine/tree/tree_keeper.hpp"
@@ -126,6 +127,7 @@ struct parts {
   coterie::engine::queue_lists queue_lists{ctx, queues};
   coterie::engine::queue_orders queue_orders{ctx, outbox, replica};
   snapshot_calls snapshots{ctx};
+  token_lists tokens{ctx};
   coterie::engine::bus bus{ctx, links, members, replica};
   coterie::engine::questions questions{ctx, links, members, names};
   cache_agreement cache_settings{ctx, {members, names, bus, events}};
@@ -175,8 +177,8 @@ void each_part(parts& all, F f) {
       relay_up, tree, reads, forwards, pace, names, levels, events, electorate, leadership, hellos, joining, session, \
       handovers, gate, member_waits, zones, submissions, early, inquiries, locks, guards, lock_lists, intake,         \
       local_jobs, jobs, job_lists, journals, kv_pace, kv_reads, kv_watches, queues, queue_loader, queue_lists,        \
-      queue_orders, snapshots, bus, questions, cache_settings, overview, key_changes, plugins, activity, activities,  \
-      ending, report
+      queue_orders, snapshots, tokens, bus, questions, cache_settings, overview, key_changes, plugins, activity,      \
+      activities, ending, report
   auto& [COTERIE_PARTS] = all;
   [&give](auto&... part) { (give(part), ...); }(COTERIE_PARTS);
 #undef COTERIE_PARTS

@@ -350,6 +350,9 @@ void reporter::on_happening(const machine::happening& h) {
                  },
                  [](const machine::journal_grew&) {},  // once a turn: node::settle_log
                  [](const machine::kv_changed&) {},    // as with journals
+                 [&](const machine::token_changed& x) {
+                   events_.say(x.removed ? "token.removed" : "token.added", {{"token", x.id}});
+                 },
                  [&](const machine::journal_trimmed& x) {
                    events_.say("journal.trimmed", {{"journal", x.journal}, {"first", number(x.first)}});
                  },

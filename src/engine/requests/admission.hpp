@@ -120,6 +120,11 @@ constexpr admission admission_of(const wire::ask_nodes&) { return on_any_node; }
 constexpr admission admission_of(const wire::take_questions&) { return on_any_node; }
 constexpr admission admission_of(const wire::answer_question&) { return {.while_stopping = true}; }
 
+constexpr admission admission_of(const wire::add_token&) { return in_the_log; }
+constexpr admission admission_of(const wire::remove_token&) { return in_the_log; }
+constexpr admission admission_of(const wire::list_tokens&) { return in_the_log; }
+constexpr admission admission_of(const wire::follow_tokens&) { return in_the_log_here; }
+
 inline admission admission_of(const wire::request& r) {
   return std::visit([](const auto& x) { return admission_of(x); }, r);
 }
@@ -133,16 +138,16 @@ template <one_of<machine::schedule_job, machine::journal_append, machine::queue_
 constexpr bool grows_data(const Command&) {
   return true;
 }
-template <
-    one_of<machine::add_member, machine::remove_member, machine::change_view, machine::set_read_lease,
-           machine::open_session, machine::expire_session, machine::close_session, machine::set_activity,
-           machine::register_runner, machine::unregister_runner, machine::lock_acquire, machine::lock_release,
-           machine::lock_cancel, machine::lock_end, machine::unschedule_job, machine::assign_job, machine::fire_job,
-           machine::finish_run, machine::journal_trim, machine::journal_retention, machine::journal_message_limit,
-           machine::raise_level, machine::set_time, machine::correct_jobs, machine::retime_jobs, machine::order_job,
-           machine::set_places, machine::forget_jobs, machine::queue_set, machine::queue_drop, machine::queue_work,
-           machine::queue_end, machine::queue_load, machine::queue_order, machine::queue_forget_keys, machine::end_kv>
-        Command>
+template <one_of<
+    machine::add_member, machine::remove_member, machine::change_view, machine::set_read_lease, machine::open_session,
+    machine::expire_session, machine::close_session, machine::set_activity, machine::register_runner,
+    machine::unregister_runner, machine::lock_acquire, machine::lock_release, machine::lock_cancel, machine::lock_end,
+    machine::unschedule_job, machine::assign_job, machine::fire_job, machine::finish_run, machine::journal_trim,
+    machine::journal_retention, machine::journal_message_limit, machine::raise_level, machine::set_time,
+    machine::correct_jobs, machine::retime_jobs, machine::order_job, machine::set_places, machine::forget_jobs,
+    machine::queue_set, machine::queue_drop, machine::queue_work, machine::queue_end, machine::queue_load,
+    machine::queue_order, machine::queue_forget_keys, machine::end_kv, machine::token_add, machine::token_remove>
+              Command>
 constexpr bool grows_data(const Command&) {
   return false;
 }

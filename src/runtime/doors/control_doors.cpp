@@ -4,9 +4,6 @@
 
 #include <unistd.h>
 
-#include <fmt/format.h>
-
-#include "net/control_place.hpp"
 #include "net/listening.hpp"
 #include "runtime/doors/control_names.hpp"
 
@@ -23,14 +20,7 @@ result<std::unique_ptr<control_doors>> control_doors::open(asio::io_context& io,
   std::unique_ptr<control_doors> d(new control_doors());
   d->servers_.push_back(std::make_unique<control_server>(io, own, h));
   if (!o.read_socket.empty()) {
-    constexpr unsigned for_the_group = 0660;
-    std::error_code ec;
-    const auto there = std::filesystem::status(o.read_socket, ec).type();
-    const bool dead_socket =
-        there == std::filesystem::file_type::socket && !net::socket_answers(std::filesystem::absolute(o.read_socket));
-    if (there != std::filesystem::file_type::not_found && !dead_socket)
-      return fail(errc::exists, fmt::format("{} is there already: name another --read-socket", o.read_socket.string()));
-    const auto fd = listen_on_file(o.read_socket, for_the_group);
+    const auto fd = listen_for_group(o.read_socket, "--read-socket");
     if (!fd) return tl::unexpected(fd.error());
     d->read_socket_ = std::filesystem::absolute(o.read_socket);
     d->servers_.push_back(std::make_unique<control_server>(io, *fd, h, for_watchers));

@@ -20,7 +20,7 @@ namespace coterie::runtime {
 namespace fs = std::filesystem;
 
 namespace {
-constexpr int backlog = 256;
+constexpr int backlog = SOMAXCONN;
 constexpr unsigned for_its_user = 0600;
 constexpr int same_names = 64;  // nodes of one name in one process
 
@@ -30,9 +30,8 @@ constexpr int same_names = 64;  // nodes of one name in one process
 /// one.
 result<int> listen_on_file(const fs::path& at, unsigned mode) {
   const auto why = [&at](const char* what) {
-    return fail(errc::bad_argument,
-                fmt::format("cannot {} the control socket {} ({}): check the directory and its free space", what,
-                            at.string(), std::generic_category().message(errno)));
+    return fail(errc::bad_argument, fmt::format("cannot {} the socket {} ({}): check the directory and its free space",
+                                                what, at.string(), std::generic_category().message(errno)));
   };
   const fs::path hidden = at.parent_path() / fmt::format(".{}.new", ::getpid());
   sockaddr_un a{};
@@ -60,18 +59,30 @@ result<int> listen_on_file(const fs::path& at, unsigned mode) {
   return fd;
 }
 
+result<int> listen_for_group(const fs::path& at, std::string_view option) {
+  constexpr unsigned for_the_group = 0660;
+  std::error_code ec;
+  const auto there = fs::status(at, ec).type();
+  const bool dead_socket = there == fs::file_type::socket && !net::socket_answers(fs::absolute(at));
+  if (there != fs::file_type::not_found && !dead_socket)
+    return fail(errc::exists, fmt::format("{} is there already: name another {}", at.string(), option));
+  return listen_on_file(at, for_the_group);
+}
+
 namespace {
 
 /// A free name in the directory.
-fs::path free_name(const fs::path& directory, std::string node) {
+fs::path free_name(const control_names::where& w) {
+  const auto& directory = w.directory;
+  auto node = w.node;
   std::replace(node.begin(), node.end(), '/', '_');
   std::error_code ec;
   for (int i = 1; i < same_names; ++i) {
-    const auto p = directory / (i == 1 ? fmt::format("{}-{}.sock", node, ::getpid())
-                                       : fmt::format("{}-{}-{}.sock", node, ::getpid(), i));
+    const auto p = directory / (i == 1 ? fmt::format("{}-{}{}", node, ::getpid(), w.ending)
+                                       : fmt::format("{}-{}-{}{}", node, ::getpid(), i, w.ending));
     if (fs::symlink_status(p, ec).type() == fs::file_type::not_found) return p;
   }
-  return directory / fmt::format("{}-{}.sock", node, ::getpid());
+  return directory / fmt::format("{}-{}{}", node, ::getpid(), w.ending);
 }
 
 /// The inode number of the file with this name; zero when there is no such file.
@@ -110,13 +121,13 @@ void control_names::listen() {
   link_.clear();
   warning_.reset();
   // Room for the hidden name that it is bound under.
-  const auto in_home = where_.home / "control.sock";
+  const auto in_home = where_.home / where_.file;
   const bool fits = !where_.home.empty() && in_home.native().size() + 8 <= net::max_socket_path();
   result<int> fd = -1;
   if (fits) fd = listen_on_file(socket_ = in_home, for_its_user);
   // Some volumes of containers, vfat and CIFS hold no sockets.
   const bool elsewhere = directory && (!fits || !fd);
-  if (elsewhere) fd = listen_on_file(socket_ = free_name(where_.directory, where_.node), for_its_user);
+  if (elsewhere) fd = listen_on_file(socket_ = free_name(where_), for_its_user);
   if (!fits && !directory) fd = tl::unexpected(directory.error());
   if (!fd) {
     socket_.clear();
@@ -134,8 +145,8 @@ void control_names::listen() {
 /// The other name, where there is a home.
 void control_names::link() {
   if (where_.home.empty()) return;
-  const auto in_home = where_.home / "control.sock";
-  if (link_.empty()) link_ = socket_ == in_home ? free_name(where_.directory, where_.node) : in_home;
+  const auto in_home = where_.home / where_.file;
+  if (link_.empty()) link_ = socket_ == in_home ? free_name(where_) : in_home;
   if (link_to(socket_, link_)) return;
   warning_ = fmt::format("cannot create {}, a link to the control socket {}", link_.string(), socket_.string());
   link_.clear();

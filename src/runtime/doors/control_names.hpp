@@ -1,5 +1,6 @@
 // The names of a node's control socket: HOME/control.sock and NAME-PID.sock in the user's control directory, one of
-// them the socket, the other a link to it. Knows files; not who connects, nor what is said.
+// them the socket, the other a link to it. Those of the API's socket are alike. Knows files; not who connects, nor what
+// is said.
 #pragma once
 
 #include <atomic>
@@ -8,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/result.hpp"
 
@@ -16,6 +18,8 @@ namespace coterie::runtime {
 /// A Unix socket that listens under this name, with this mode from its first moment; what was there is replaced.
 /// Whoever lets people choose the name looks first.
 result<int> listen_on_file(const std::filesystem::path&, unsigned mode);
+/// The same for the group of this process, in place of nothing but a dead socket. `option` is how people name the path.
+result<int> listen_for_group(const std::filesystem::path&, std::string_view option);
 
 class control_names {
  public:
@@ -23,6 +27,8 @@ class control_names {
     std::filesystem::path home;       ///< locked by this process; empty = none
     std::filesystem::path directory;  ///< net::control_directory()
     std::string node;
+    const char* file = "control.sock";  ///< in the home
+    const char* ending = ".sock";       ///< in the directory
   };
   /// Listens, mode 0600 from its first moment. What a crash left under these names is replaced, dead sockets in the
   /// directory are removed. The socket is in the home; in the directory when there is no home, or one whose path is too

@@ -15,6 +15,7 @@ using import "command.capnp".ScheduleJob;
 using import "command.capnp".FinishRun;
 using import "command.capnp".JournalItem;
 using import "command.capnp".Param;
+using import "command.capnp".Token;
 using import "record.capnp".JobRecord;
 using import "record.capnp".JobRun;
 using import "record.capnp".JournalEntry;
@@ -146,6 +147,7 @@ struct Request {
     }
     listen :group {
       channel @48 :Text;
+      own @152 :Bool;
     }
     transferLeadership :group {
       node @50 :Text;
@@ -279,6 +281,10 @@ struct Request {
     pageValues @148 :Kv.KvPage;
     closePages @149 :UInt64;  # the view
     getSuccesses @150 :Void;
+    addToken @153 :Token;
+    removeToken @154 :Text;  # its id
+    listTokens @155 :Void;
+    followTokens @156 :Void;
   }
 }
 
@@ -676,5 +682,6 @@ struct Response {
     queueChanged @116 :Bool;  # dropQueue, orderEntry
     valuesStepped @119 :Kv.KvStepped;
     jobSuccesses @120 :List(JobSuccess);  # getSuccesses
+    tokens @122 :List(Token);  # listTokens, followTokens
   }
 }

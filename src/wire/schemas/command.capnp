@@ -379,7 +379,18 @@ struct Command {
     queueForgetKeys @96 :Void;
     stepValues @97 :Kv.KvStep;
     endValues @98 :Void;
+    addToken @99 :Token;
+    removeToken @100 :Text;  # its id
   }
+}
+
+# Also its record: o, id. src/machine/token_types.hpp says what the fields mean.
+struct Token {
+  id @0 :Text;
+  hash @1 :Text;
+  role @2 :UInt8;
+  names @3 :List(Text);
+  ends @4 :Int64;
 }
 
 # An entry's payload: commands that are applied one behind the other.

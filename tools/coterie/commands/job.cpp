@@ -292,19 +292,10 @@ int job_history(const common& c, const std::string& id, std::uint32_t max, const
   const local_times times(zone);
   if (c.as_json) {
     json r = json::array();
-    for (const auto& [run, node] : l.runs)
-      r.push_back({{"scheduled", rfc3339(run.scheduled)},
-                   {"scheduled_local", times.rfc3339(run.scheduled)},
-                   {"started", json_of(run.started)},
-                   {"took_ms", run.took ? json(run.took->count()) : json(nullptr)},
-                   {"outcome", run.what ? json(machine::to_string(*run.what)) : json(nullptr)},
-                   {"attempt", run.attempt},
-                   {"coalesced", run.coalesced},
-                   {"fence", fmt::format("{}", run.fence)},
-                   {"node", or_null(node)},
-                   {"message", run.message},
-                   {"by_hand", run.by_hand && !run.follows},
-                   {"output_bytes", run.output}});
+    for (const auto& one : l.runs) {
+      r.push_back(to_json(one));
+      r.back()["scheduled_local"] = times.rfc3339(one.run.scheduled);
+    }
     print_list("runs", std::move(r), l.as_of);
     return ok;
   }

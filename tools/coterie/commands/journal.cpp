@@ -21,11 +21,6 @@ namespace coterie::command {
 
 namespace {
 
-json entry_as_json(const std::string& journal, const machine::journal_entry& e) {
-  return {
-      {"id", e.id}, {"journal", journal}, {"created", rfc3339(e.created)}, {"type", e.type}, {"message", e.message}};
-}
-
 std::vector<std::uint64_t> append(client& node, const common& c, wire::append_journal a) {
   // Another node may have allowed longer messages a moment ago.
   constexpr std::size_t usual = 2'047;
@@ -83,7 +78,7 @@ int journal_peek(const common& c, const std::string& name, std::uint32_t max, co
   if (!o.wanted()) l.as_of.reset();
   if (c.as_json) {
     json r = json::array();
-    for (const auto& e : l.list) r.push_back(entry_as_json(name, e));
+    for (const auto& e : l.list) r.push_back(to_json(name, e));
     print_list("entries", std::move(r), l.as_of);
     return ok;
   }
@@ -167,7 +162,7 @@ class reader {
                            e.list.empty() ? "with what comes" : fmt::format("at {}", e.list.front().id)));
     for (const auto& x : e.list) {
       if (common_.as_json)
-        print_line(entry_as_json(next_.journal, x));
+        print_line(to_json(next_.journal, x));
       else
         print_text(fmt::format("{}  {}  {}  {}\n", x.id, human(x.created), visible(x.type), visible(x.message)));
     }
@@ -309,7 +304,7 @@ class processing {
     ::fcntl(out[0], F_SETFL, O_NONBLOCK);
     std::string todo;
     for (const auto& e : list)
-      todo += entry_as_json(opt_.name, e).dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
+      todo += to_json(opt_.name, e).dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
     batch_verdict v;
     std::optional<int> ended;
     bool open = true;

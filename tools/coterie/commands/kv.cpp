@@ -3,7 +3,6 @@
 #include <array>
 #include <cerrno>
 #include <cstddef>
-#include <tuple>
 
 #include <unistd.h>
 
@@ -17,26 +16,6 @@
 namespace coterie::command {
 
 namespace {
-
-/// What is no text is given as hexadecimal digits, under another name.
-void put_value(json& to, const std::string& value) {
-  to["value"] = value;
-  try {
-    std::ignore = to.dump();
-  } catch (const json::type_error&) {
-    to.erase("value");
-    to["value_hex"] =
-        fmt::format("{:02x}", fmt::join(reinterpret_cast<const unsigned char*>(value.data()),
-                                        reinterpret_cast<const unsigned char*>(value.data()) + value.size(), ""));
-  }
-}
-
-json kv_as_json(const wire::kv_info& v, bool with_value) {
-  json r{{"key", v.key}, {"revision", v.revision}, {"size", v.size}, {"node", v.node.empty() ? json() : json(v.node)}};
-  if (v.left != ms(0)) r["ends_in_ms"] = v.left.count();
-  if (with_value) put_value(r, v.value);
-  return r;
-}
 
 /// Byte for byte.
 std::string standard_input() {
@@ -106,7 +85,7 @@ int kv_get(const common& c, const std::string& key, const stale_options& o) {
   if (l.values.empty()) has_no_key(key);
   auto& v = l.values.front();
   if (c.as_json) {
-    auto j = kv_as_json(v, true);
+    auto j = to_json(v, true);
     if (l.as_of) j["as_of"] = to_json(*l.as_of);
     print(j);
   } else {
@@ -193,7 +172,7 @@ int kv_list(const common& c, const std::string& prefix, bool values, const wire:
   const bool more = part.max != 0 && l.more;
   if (c.as_json) {
     json r = json::array();
-    for (const auto& v : l.values) r.push_back(kv_as_json(v, values));
+    for (const auto& v : l.values) r.push_back(to_json(v, values));
     json all{{"revision", l.revision}, {"entries", std::move(r)}, {"more", more}};
     if (l.as_of) all["as_of"] = to_json(*l.as_of);
     print(all);
@@ -222,7 +201,7 @@ void show_change(const common& c, const char* what, const wire::kv_out& v) {
     return print_text(fmt::format("{}  {}  {}{}\n", v.revision, what, v.key, v.value ? "  " + visible(*v.value) : ""));
   json j{{"what", what}, {"key", v.key}, {"revision", v.revision}};
   if (v.more) j["more"] = true;
-  if (v.value) put_value(j, *v.value);
+  if (v.value) put_bytes(j, "value", *v.value);
   print_line(j);
 }
 

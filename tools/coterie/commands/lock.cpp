@@ -35,10 +35,7 @@ int lock_list(const common& c, const std::string& name, const stale_options& o) 
       print_list("locks", std::move(r), l.as_of);
       return ok;
     }
-    json one = is_free ? json{{"name", name},  {"mode", "exclusive"}, {"holders", json::array()},
-                              {"held", 0},     {"waiters", 0},        {"acquired", nullptr},
-                              {"idle", false}, {"delayed", false}}
-                       : std::move(r.front());
+    auto one = http::lock_in(name, l.locks);
     if (l.as_of) one["as_of"] = to_json(*l.as_of);
     print(one);
     return ok;
@@ -351,19 +348,11 @@ int lead(const common& c, const std::string& name, const std::string& label, con
 
 int show_leader(const common& c, const std::string& name) {
   const auto all = c.connect().ask<wire::lock_list>(wire::list_locks{name}, c.patience()).locks;
-  if (all.empty() || all.front().idle) {
-    c.as_json ? print({{"name", name}, {"node", nullptr}}) : print_text(fmt::format("nobody leads {}\n", name));
-    return failed;
-  }
-  const auto& l = all.front();
-  if (c.as_json)
-    print({{"name", name},
-           {"node", l.owner},
-           {"label", l.label},
-           {"fence", fmt::format("{}", l.fence)},
-           {"since", rfc3339(l.acquired)},
-           {"candidates", l.waiters}});
-  else
+  const bool is_led = !all.empty() && !all.front().idle;
+  if (c.as_json) print(http::leader_in(name, all));
+  if (!is_led && !c.as_json) print_text(fmt::format("nobody leads {}\n", name));
+  if (!is_led) return failed;
+  if (const auto& l = all.front(); !c.as_json)
     print_text(fmt::format("{} leads {} for {} (fence {}, {} waiting){}{}\n", l.owner, name,
                            human(wall_now() - l.acquired), l.fence, l.waiters, l.label.empty() ? "" : ": ", l.label));
   return ok;

@@ -23,8 +23,6 @@ namespace coterie::command {
 
 namespace {
 
-const char* word_of(wire::answer_kind k) { return to_string(static_cast<node_answer::kind>(k)); }
-
 client node_that_knows_questions(const common& c) {
   return c.connect_since(level_with::questions,
                          "this node's version knows no questions: upgrade it, or name another one");
@@ -184,7 +182,7 @@ int ask_question(const common& c, const std::string& node, const std::string& ch
   const bool whole = std::ranges::all_of(all, [](const auto& a) { return a.what == wire::answer_kind::answered; });
   if (c.as_json) {
     json r = json::array();
-    for (const auto& a : all) r.push_back({{"node", a.node}, {"result", word_of(a.what)}, {"body", a.body}});
+    for (const auto& a : all) r.push_back(to_json(a));
     print(r);
     return whole ? ok : failed;
   }

@@ -79,7 +79,7 @@ void show_queue_as_json(const common& c, client& node, const wire::queue_info& q
   auto here = json::array(), aside = json::array();
   for (const auto& r : q.here)
     here.push_back({{"id", r.id}, {"attempt", r.attempt}, {"began", rfc3339(r.began)}, {"progress", r.progress}});
-  each_aside(c, node, q.name, max, [&](const auto& e) { aside.push_back(queue_entry_as_json(q.name, e)); });
+  each_aside(c, node, q.name, max, [&](const auto& e) { aside.push_back(to_json(q.name, e)); });
   auto j = to_json(q);
   j["running_here"] = std::move(here);
   j["entries_aside"] = std::move(aside);
@@ -90,20 +90,6 @@ void show_queue_as_json(const common& c, client& node, const wire::queue_info& q
 
 client connect_for_queues(const common& c) {
   return c.connect_since(level_with::queues, "this node's version knows no queues: upgrade it");
-}
-
-json queue_entry_as_json(const std::string& queue, const wire::queue_entry& e) {
-  return {{"id", e.id},
-          {"queue", queue},
-          {"created", rfc3339(e.created)},
-          {"type", e.item.type},
-          {"message", e.item.message},
-          {"key", or_null(e.item.key)},
-          {"group", or_null(e.item.group)},
-          {"priority", e.item.priority},
-          {"attempt", e.attempt},
-          {"fence", e.fence == 0 ? json(nullptr) : json(fmt::format("{}", e.fence))},
-          {"error", or_null(e.error)}};
 }
 
 int queue_add(const common& c, const std::string& name, const machine::queue_item& item) {

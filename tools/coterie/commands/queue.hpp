@@ -37,6 +37,5 @@ struct queue_work_options {
 int queue_work(const common&, const queue_work_options&);
 
 client connect_for_queues(const common&);
-json queue_entry_as_json(const std::string& queue, const wire::queue_entry&);
 
 }  // namespace coterie::command

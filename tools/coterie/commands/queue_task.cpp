@@ -16,7 +16,7 @@ bool queue_task::can_begin(std::chrono::nanoseconds grace) const {
 }
 
 void queue_task::begin(const queue_work_options& o, const watcher& w, shared_output& output) {
-  const auto line = queue_entry_as_json(o.name, entry_).dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
+  const auto line = to_json(o.name, entry_).dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
   std::string().swap(entry_.item.message);  // what this process has makes each fork slower
   spawn_options s;
   s.command = o.command;

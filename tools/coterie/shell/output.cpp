@@ -17,36 +17,6 @@ namespace coterie::command {
 wall_time wall_now() { return std::chrono::floor<milliseconds>(std::chrono::system_clock::now()); }
 std::string clock_of(wall_time t) { return rfc3339(t).substr(11, 8); }
 
-std::optional<wall_time> parse_rfc3339(std::string_view s) {
-  const auto number = [&](std::size_t at, std::size_t n) -> int {
-    int v = -1;
-    if (at + n > s.size()) return -1;
-    const auto r = std::from_chars(s.data() + at, s.data() + at + n, v);
-    return r.ptr == s.data() + at + n && s[at] != '-' ? v : -1;
-  };
-  if (s.size() < 20 || s[4] != '-' || s[7] != '-' || (s[10] != 'T' && s[10] != 't' && s[10] != ' ') || s[13] != ':' ||
-      s[16] != ':')
-    return std::nullopt;
-  using namespace std::chrono;
-  const year_month_day d(year(number(0, 4)), month(static_cast<unsigned>(number(5, 2))),
-                         day(static_cast<unsigned>(number(8, 2))));
-  const int h = number(11, 2), m = number(14, 2), sec = number(17, 2);
-  if (!d.ok() || h < 0 || h > 23 || m < 0 || m > 59 || sec < 0 || sec > 59) return std::nullopt;
-  wall_time t = sys_days(d) + hours(h) + minutes(m) + seconds(sec);
-  std::size_t i = 19;
-  if (s[i] == '.') {
-    int scale = 100;
-    for (++i; i < s.size() && s[i] >= '0' && s[i] <= '9'; ++i, scale /= 10) t += milliseconds(scale * (s[i] - '0'));
-  }
-  if (i >= s.size()) return std::nullopt;
-  if ((s[i] == 'Z' || s[i] == 'z') && i + 1 == s.size()) return t;
-  if ((s[i] != '+' && s[i] != '-') || s.size() != i + 6 || s[i + 3] != ':') return std::nullopt;
-  const int oh = number(i + 1, 2), om = number(i + 4, 2);
-  if (oh < 0 || om < 0) return std::nullopt;
-  const auto offset = hours(oh) + minutes(om);
-  return s[i] == '+' ? t - offset : t + offset;
-}
-
 std::optional<milliseconds> parse_duration(std::string_view s) {
   double v = 0;
   const auto r = std::from_chars(s.data(), s.data() + s.size(), v);
@@ -142,10 +112,6 @@ void print_list(const char* name, json list, const std::optional<wire::as_of>& a
     print(json{{name, std::move(list)}, {"as_of", to_json(*as_of)}});
   else
     print(list);
-}
-
-json to_json(const wire::as_of& x) {
-  return {{"index", x.index.value}, {"age_ms", x.age ? json(x.age->count()) : json(nullptr)}};
 }
 
 std::string words(const wire::as_of& x) {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/time.hpp"
-#include "http/documents.hpp"
+#include "http/items.hpp"
 #include "wire/request.hpp"
 
 namespace coterie::command {
@@ -18,6 +18,8 @@ using http::human;
 using http::json;
 using http::json_of;
 using http::or_null;
+using http::parse_rfc3339;
+using http::put_bytes;
 using http::rfc3339;
 using http::to_json;
 using milliseconds = std::chrono::milliseconds;
@@ -26,7 +28,6 @@ using milliseconds = std::chrono::milliseconds;
 wall_time wall_now();
 /// "14:02:06".
 std::string clock_of(wall_time);
-std::optional<wall_time> parse_rfc3339(std::string_view);
 /// "500ms", "5s", "2m", "1h", "2d"; a number alone is seconds.
 std::optional<milliseconds> parse_duration(std::string_view);
 
@@ -65,7 +66,6 @@ void print(const json&);       ///< a document
 void print_line(const json&);  ///< one line
 /// A list under its name beside what it is as of, when that was said; else the list alone.
 void print_list(const char* name, json list, const std::optional<wire::as_of>&);
-json to_json(const wire::as_of&);
 /// "as of entry 42, at most 120 ms old".
 std::string words(const wire::as_of&);
 /// To standard error, with "coterie: " in front. `status`: this ends the command, which exits with it.

@@ -32,6 +32,7 @@ grammar::grammar() {
   add_queue_words(*this);
   add_kv_words(*this);
   add_message_words(*this);
+  add_token_words(*this);
 }
 
 CLI::App* word_group::add(CLI::App* to, const std::string& name, const std::string& help, action a) {

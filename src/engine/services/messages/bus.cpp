@@ -362,6 +362,7 @@ void bus::publish(call_id id, const wire::publish& p) {
     if (!ok) return ctx_.reply(id, ok.error());
   const auto seq = next_seq(p.channel);
   for (const auto n : live()) links_.send(n, wire::user_message{p.channel, p.body, ctx_.boot, seq});
+  if (!hear_own_.empty()) tell_own(p, seq);
   ctx_.reply(id, wire::done{});
 }
 
@@ -382,11 +383,23 @@ std::uint64_t bus::next_seq(const std::string& channel) {
   return sent_.back().seq;
 }
 
+void bus::tell_own(const wire::publish& p, std::uint64_t seq) {
+  const auto all = listeners_.find(p.channel);
+  if (all == listeners_.end()) return;
+  std::vector<call_id> here;
+  std::ranges::copy_if(all->second, std::back_inserter(here), [&](call_id id) { return hear_own_.contains(id); });
+  if (here.empty()) return;
+  if (!to_listeners_.add(wire::message_out{p.channel, p.body, ctx_.opt->name, ctx_.boot.value, seq},
+                         p.channel.size() + p.body.size(), std::move(here)))
+    ctx_.stats.add("message.unheard");
+}
+
 void bus::listen(call_id id, const wire::listen& l) {
   if (auto ok = check_channel(ctx_.opt->messages, l.channel); !ok) return ctx_.reply(id, ok.error());
   if (channel_of_.size() >= max_listeners)
     return ctx_.refuse(id, errc::limit, fmt::format("{} listeners are on this node: end some", max_listeners));
   listeners_[l.channel].insert(id);
+  if (l.own) hear_own_.insert(id);
   channel_of_.emplace(id, l.channel);
   ctx_.reply(id, wire::done{}, false);
 }
@@ -414,6 +427,7 @@ bool bus::cancel(call_id id) {
     return true;
   }
   if (const auto c = channel_of_.extract(id)) {
+    hear_own_.erase(id);
     const auto it = listeners_.find(c.mapped());
     it->second.erase(id);
     if (!it->second.empty()) return true;

@@ -128,6 +128,7 @@ class bus {
   void confirm(waits::iterator, node_id, std::uint64_t upto);
   bool drop_wait(call_id);
   std::uint64_t next_seq(const std::string& channel);
+  void tell_own(const wire::publish&, std::uint64_t seq);
 
   context& ctx_;
   links& links_;
@@ -146,6 +147,7 @@ class bus {
   std::optional<std::uint64_t> live_digest_;
 
   std::map<std::string, std::set<call_id>> listeners_;
+  std::set<call_id> hear_own_;                 // those of them who are told what this node publishes, too
   std::map<call_id, std::string> channel_of_;  // the channel of each caller in listeners_
   fan_out to_listeners_;
   std::list<channel_use> sent_;  // the longest unused first

@@ -1,0 +1,211 @@
+#include "gateway/arguments.hpp"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "gateway/request.hpp"
+#include "gateway/shapes.hpp"
+
+namespace coterie::gateway {
+
+namespace {
+
+constexpr std::uint64_t longest_span_ms = 10ULL * 366 * 24 * 3'600'000;
+
+[[noreturn]] void is_not(std::string_view name, std::string_view what) {
+  refuse(errc::bad_argument, fmt::format("'{}' has to be {}", name, what));
+}
+
+[[noreturn]] void is_unknown(std::string_view name, const std::vector<std::string_view>& known) {
+  refuse(errc::bad_argument, fmt::format("'{:.64}' is not known here; these are: {}", name, fmt::join(known, ", ")));
+}
+
+template <class T>
+std::optional<T> number_in(std::string_view text, int base = 10) {
+  T n{};
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), n, base);
+  return error == std::errc() && end == text.data() + text.size() ? std::optional(n) : std::nullopt;
+}
+
+std::optional<char> byte_at(std::string_view digits, std::size_t at) {
+  const auto n = at + 2 <= digits.size() ? number_in<unsigned char>(digits.substr(at, 2), 16) : std::nullopt;
+  return n ? std::optional(static_cast<char>(*n)) : std::nullopt;
+}
+
+/// A value costs many times its bytes, each member of an object is compared with all before it, and copies recurse.
+void check_extent(std::string_view text) {
+  constexpr std::size_t most_values = 200'000, most_members = 1'000;
+  std::array<std::size_t, 8> members{};
+  std::size_t depth = 0, values = 0;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (c == '"')
+      for (++i; i < text.size() && text[i] != '"'; ++i) i += text[i] == '\\' ? 1 : 0;
+    if ((c == '}' || c == ']') && depth > 0) members.at(depth--) = 0;
+    const bool opens = c == '{' || c == '[';
+    if ((opens && ++depth == members.size()) || ((opens || c == ',') && ++values > most_values) ||
+        (c == ':' && ++members.at(depth) > most_members))
+      refuse(errc::limit, fmt::format("JSON has at most {} levels, {} values, and {} members in an object",
+                                      members.size() - 1, most_values, most_members));
+  }
+}
+
+}  // namespace
+
+std::string decoded(std::string_view text) {
+  std::string out;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const auto byte = text[i] == '%' ? byte_at(text, i + 1) : text[i];
+    if (!byte) refuse(errc::bad_argument, "a % in the address needs two hexadecimal digits: write %25 for itself");
+    i += text[i] == '%' ? 2 : 0;
+    out += *byte;
+  }
+  return out;
+}
+
+arguments arguments::of_query(std::string_view query, std::string_view allowed) {
+  arguments out;
+  for (const auto part : parts_of(query, '&')) {
+    std::string pair(part);
+    std::ranges::replace(pair, '+', ' ');
+    const auto end = pair.find('=');
+    const auto name = decoded(std::string_view(pair).substr(0, end));
+    if (const auto known = parts_of(allowed, ' '); std::ranges::find(known, name) == known.end())
+      is_unknown(name, known);
+    if (out.all_.contains(name)) is_not(name, "given once");
+    out.all_[name] = end == pair.npos ? "true" : decoded(std::string_view(pair).substr(end + 1));
+  }
+  return out;
+}
+
+arguments arguments::of_json(std::string_view text, std::string_view shape) {
+  if (text.empty()) return {};
+  check_extent(text);
+  try {
+    return of_object(json::parse(text), shape);
+  } catch (const json::parse_error& e) {
+    refuse(errc::bad_argument, fmt::format("the body is no JSON in UTF-8: see byte {}", e.byte));
+  } catch (const json::out_of_range&) {
+    refuse(errc::bad_argument, "a number in the body is too large");
+  }
+}
+
+arguments arguments::of_object(json object, std::string_view shape) {
+  if (!object.is_object()) is_not(shape, "a JSON object");
+  std::vector<std::string_view> known;
+  for (const auto& m : members_of(shape)) known.push_back(m.name);
+  for (const auto& [name, value] : object.items())
+    if (std::ranges::find(known, name) == known.end()) is_unknown(name, known);
+  arguments out;
+  out.all_ = std::move(object);
+  return out;
+}
+
+const json* arguments::find(const char* name) const {
+  const auto it = all_.find(name);
+  return it == all_.end() || it->is_null() ? nullptr : &*it;
+}
+
+void arguments::need(std::initializer_list<const char*> names) const {
+  for (const auto* name : names)
+    if (!has(name)) is_not(name, "given");
+}
+
+std::string arguments::text(const char* name, std::string usual) const {
+  const auto* v = find(name);
+  if (v == nullptr) return usual;
+  if (!v->is_string()) is_not(name, "a text");
+  return v->get<std::string>();
+}
+
+std::optional<std::string> arguments::bytes(const char* name) const {
+  const auto other = fmt::format("{}_hex", name);
+  if (!has(other.c_str())) return has(name) ? std::optional(text(name)) : std::nullopt;
+  if (has(name)) is_not(name, "given in one form");
+  const auto digits = text(other.c_str());
+  std::string out;
+  for (std::size_t i = 0; i < digits.size(); i += 2) {
+    const auto byte = byte_at(digits, i);
+    if (!byte) is_not(other, "two hexadecimal digits for each byte");
+    out += *byte;
+  }
+  return out;
+}
+
+bool arguments::flag(const char* name, bool usual) const {
+  const auto* v = find(name);
+  if (v == nullptr) return usual;
+  if (v->is_boolean()) return v->get<bool>();
+  const auto said = v->is_string() ? lowered(text(name)) : "";
+  if (said != "true" && said != "1" && said != "false" && said != "0") is_not(name, "true or false");
+  return said == "true" || said == "1";
+}
+
+std::int64_t arguments::integer(const char* name, std::int64_t usual) const {
+  const auto* v = find(name);
+  if (v == nullptr) return usual;
+  const auto n = number_in<std::int64_t>(v->is_string() ? text(name) : text_of(*v));
+  if (!n) is_not(name, "a whole number of 64 bits");
+  return *n;
+}
+
+std::optional<std::uint64_t> arguments::up_to(const char* name, std::uint64_t most) const {
+  const auto* v = find(name);
+  if (v == nullptr) return std::nullopt;
+  const auto n = number_in<std::uint64_t>(v->is_string() ? text(name) : text_of(*v));
+  if (!n || *n > most) is_not(name, fmt::format("a whole number from 0 to {}", most));
+  return n;
+}
+
+std::optional<milliseconds> arguments::span(const char* name) const {
+  const auto n = up_to(name, longest_span_ms);
+  return n ? std::optional(milliseconds(*n)) : std::nullopt;
+}
+
+std::optional<wall_time> arguments::time(const char* name) const {
+  if (!has(name)) return std::nullopt;
+  const auto t = http::parse_rfc3339(text(name));
+  if (!t) is_not(name, "a time as 2026-11-21T02:30:00Z");
+  return t;
+}
+
+std::size_t arguments::place_among(const char* name, std::initializer_list<std::string_view> words) const {
+  const auto* found = std::ranges::find(words, lowered(text(name)));
+  if (found == words.end()) is_not(name, fmt::format("one of {}", fmt::join(words, ", ")));
+  return static_cast<std::size_t>(found - words.begin());
+}
+
+std::vector<std::string> arguments::texts(const char* name) const {
+  const auto* v = find(name);
+  if (v == nullptr) return {};
+  if (!v->is_array() || !std::all_of(v->begin(), v->end(), [](const json& x) { return x.is_string(); }))
+    is_not(name, "a list of texts");
+  return v->get<std::vector<std::string>>();
+}
+
+std::map<std::string, std::optional<std::string>> arguments::pairs(const char* name) const {
+  std::map<std::string, std::optional<std::string>> out;
+  const auto* v = find(name);
+  if (v == nullptr) return out;
+  if (!v->is_object()) is_not(name, "an object of texts");
+  for (const auto& [key, value] : v->items()) {
+    if (!value.is_string() && !value.is_null()) is_not(name, "an object of texts");
+    out[key] = value.is_null() ? std::nullopt : std::optional(value.get<std::string>());
+  }
+  return out;
+}
+
+std::vector<arguments> arguments::list(const char* name, std::string_view shape) const {
+  std::vector<arguments> out;
+  const auto* v = find(name);
+  if (v == nullptr) return out;
+  if (!v->is_array()) is_not(name, "a list");
+  for (const auto& one : *v) out.push_back(of_object(one, shape));
+  return out;
+}
+
+}  // namespace coterie::gateway

@@ -1,0 +1,69 @@
+// Named values that a client gave, in a query or as a JSON object, by their types. Whatever is wrong is thrown as a
+// problem that names it. Null counts as not given.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <limits>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/time.hpp"
+#include "gateway/problems.hpp"
+
+namespace coterie::gateway {
+
+using milliseconds = std::chrono::milliseconds;
+
+/// Of a path or a query: %XX is a byte.
+std::string decoded(std::string_view);
+
+class arguments {
+ public:
+  arguments() = default;
+  /// Names that `allowed` does not have, with blanks between, are refused: `wait` for `wait_ms` must not wait for ever.
+  static arguments of_query(std::string_view query, std::string_view allowed);
+  /// An object with the members of that shape (shapes.hpp), and no others. An empty text is one without any.
+  static arguments of_json(std::string_view text, std::string_view shape);
+
+  bool has(const char* name) const { return find(name) != nullptr; }
+  /// Refuses when one is not given.
+  void need(std::initializer_list<const char*>) const;
+  std::string text(const char* name, std::string usual = {}) const;
+  /// From `name`, or from the hexadecimal digits of `name_hex`.
+  std::optional<std::string> bytes(const char* name) const;
+  bool flag(const char* name, bool usual = false) const;
+  std::int64_t integer(const char* name, std::int64_t usual) const;
+  /// Also from a text, as fences are.
+  template <class T = std::uint64_t>
+  T number(const char* name, T usual = 0) const {
+    return static_cast<T>(up_to(name, std::numeric_limits<T>::max()).value_or(usual));
+  }
+  std::optional<milliseconds> span(const char* name) const;
+  std::optional<wall_time> time(const char* name) const;
+  /// The place of its word among these, as an enumerator.
+  template <class Enum>
+  Enum word(const char* name, std::initializer_list<std::string_view> words, Enum usual = {}) const {
+    return has(name) ? static_cast<Enum>(place_among(name, words)) : usual;
+  }
+  std::vector<std::string> texts(const char* name) const;
+  /// An object of texts; null is nothing.
+  std::map<std::string, std::optional<std::string>> pairs(const char* name) const;
+  /// A list of objects of that shape.
+  std::vector<arguments> list(const char* name, std::string_view shape) const;
+  const json* find(const char* name) const;
+
+ private:
+  static arguments of_object(json, std::string_view shape);
+  std::optional<std::uint64_t> up_to(const char* name, std::uint64_t most) const;
+  std::size_t place_among(const char* name, std::initializer_list<std::string_view>) const;
+
+  json all_;
+};
+
+}  // namespace coterie::gateway

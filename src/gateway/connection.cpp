@@ -1,0 +1,243 @@
+#include "gateway/connection.hpp"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "gateway/exchange.hpp"
+
+namespace coterie::gateway {
+
+namespace {
+
+constexpr duration time_to_send = 10s, time_to_idle = 120s;
+constexpr std::size_t most_ahead = 64u << 10;  // of requests behind the one that is being answered
+constexpr std::size_t most_unsent = 1u << 20;
+
+std::string_view phrase_of(unsigned status) {
+  using phrase = std::pair<unsigned, std::string_view>;
+  static constexpr auto all = std::to_array<phrase>({{200, "OK"},
+                                                     {201, "Created"},
+                                                     {202, "Accepted"},
+                                                     {204, "No Content"},
+                                                     {400, "Bad Request"},
+                                                     {401, "Unauthorized"},
+                                                     {403, "Forbidden"},
+                                                     {404, "Not Found"},
+                                                     {405, "Method Not Allowed"},
+                                                     {409, "Conflict"},
+                                                     {410, "Gone"},
+                                                     {412, "Precondition Failed"},
+                                                     {429, "Too Many Requests"},
+                                                     {503, "Service Unavailable"},
+                                                     {504, "Gateway Timeout"}});
+  const auto* found = std::ranges::find(all, status, &phrase::first);
+  return found == all.end() ? "" : found->second;
+}
+
+}  // namespace
+
+connection::connection(hub& h, link& l, door d)
+    : hub_(h),
+      link_(l),
+      door_(std::move(d)),
+      late_(h, [this] { on_late(); }),
+      is_known_(door_.role && !door_.is_surplus) {
+  late_.set_in(is_known_ ? time_to_idle : time_to_send);
+}
+
+// Only the client's own kernel closes a Unix socket. A reset of TCP may come from anything between.
+connection::~connection() {
+  leave_exchange(door_.role.has_value());
+  hub_.buffered -= counted_;
+}
+
+void connection::count_buffers() {
+  hub_.buffered -= counted_;
+  counted_ = in_.size() + body_.size() + link_.unsent();
+  hub_.buffered += counted_;
+}
+
+void connection::leave_exchange(bool in_order) {
+  if (const auto x = std::exchange(exchange_, nullptr)) x->on_gone(in_order);
+}
+
+void connection::close() {
+  stage_ = stage::closed;
+  late_.set(never);
+  link_.close();
+}
+
+// ---- requests ------------------------------------------------------------------------------------------------------
+
+void connection::on_bytes(std::string_view more) {
+  if (stage_ == stage::closed) return;
+  in_ += more;
+  advance();
+}
+
+void connection::on_last_byte() {
+  all_read_ = true;
+  advance();
+}
+
+void connection::on_drained() {
+  if (const auto x = exchange_) x->on_drained();
+  advance();
+}
+
+void connection::on_late() {
+  if (stage_ == stage::head && !parser_) return close();
+  give_up({"timeout", "the request did not come whole within 10 s"});
+}
+
+void connection::advance() {
+  if (std::exchange(advancing_, true)) return;
+  // A client that takes no answers is not read, either.
+  const auto reads_head = [&] { return stage_ == stage::head && link_.unsent() <= most_unsent; };
+  const auto reads_body = [&] { return stage_ == stage::body || (stage_ == stage::answer && parser_ && !is_slow()); };
+  while ((reads_head() && read_head()) || (reads_body() && read_more_body())) continue;
+  const bool lasts = exchange_ && exchange_->lasts();
+  if (all_read_ && stage_ != stage::closed && (reads_head() || stage_ == stage::body || lasts)) {
+    close();
+    leave_exchange(true);
+  }
+  if (in_.empty() || stage_ == stage::closed) std::string().swap(in_);
+  link_.pause(in_.size() > most_ahead);
+  count_buffers();
+  advancing_ = false;
+}
+
+bool connection::read_head() {
+  if (!parser_) in_.erase(0, in_.find_first_not_of("\r\n"));
+  if (in_.empty()) return false;
+  const bool begins = !parser_;
+  if (begins) parser_ = std::make_unique<parser>();
+  const auto used = parser_->take(in_, body_);
+  if (!used) return give_up(problem_of(used.error())), false;
+  in_.erase(0, *used);
+  if (begins && !parser_->has_all()) late_.set_in(time_to_send);
+  if (!parser_->has_head()) return false;
+
+  auto& head = parser_->head();
+  keeps_alive_ = head.keep_alive && !door_.is_surplus;
+  is_old_ = head.is_old;
+  head_only_ = head.method == "HEAD";
+  stage_ = stage::admission;
+  const auto x = exchange_ = std::make_shared<exchange>(hub_, *this, std::move(head));
+  if (parser_->has_all()) {
+    parser_.reset();
+    late_.set(never);
+  }
+  x->admit();
+  return true;
+}
+
+void connection::read_body(std::size_t most, bool as_it_comes) {
+  const auto x = exchange_;
+  is_known_ = is_known_ || !x->who.id.empty();
+  most_body_ = most;
+  as_it_comes_ = as_it_comes;
+  if (!as_it_comes && x->asked.length > most)
+    refuse(errc::limit, fmt::format("the body has {} bytes, at most {} are taken here", x->asked.length, most));
+  if (x->asked.expects_continue && parser_ && !is_old_) link_.write("HTTP/1.1 100 Continue\r\n\r\n");
+  stage_ = parser_ && !as_it_comes ? stage::body : stage::answer;
+  if (stage_ == stage::answer) {
+    late_.set(never);
+    x->serve({});
+  }
+  advance();
+}
+
+bool connection::read_more_body() {
+  if (in_.empty()) return false;
+  const auto used = parser_->take(in_, body_);
+  if (!used) return give_up(problem_of(used.error())), false;
+  in_.erase(0, *used);
+  const auto x = exchange_;
+  const bool has_all = parser_->has_all();
+  if (has_all) parser_.reset();
+  if (as_it_comes_) {
+    const auto end = has_all ? body_.size() : body_.rfind('\n') + 1;
+    const auto lines = body_.substr(0, end);
+    body_.erase(0, end);
+    x->on_lines(lines);
+  }
+  if (body_.size() > most_body_)
+    return give_up({"limit", fmt::format("at most {} bytes are taken here at once", most_body_)}), false;
+  if (!body_.empty() && !has_all && hub_.is_full())
+    return give_up({"limit", "this node holds too much for its clients", nullptr, true}), false;
+  if (has_all && !as_it_comes_) {
+    stage_ = stage::answer;
+    late_.set(never);
+    x->serve(std::exchange(body_, {}));
+  }
+  return has_all || *used > 0;
+}
+
+/// Nobody knows where the next request begins.
+void connection::give_up(const problem& why) {
+  keeps_alive_ = false;
+  if (const auto x = exchange_) return x->cut(why);
+  answer(why);
+}
+
+// ---- answers -------------------------------------------------------------------------------------------------------
+
+void connection::write_head(unsigned status, std::string_view type, std::string_view headers) {
+  keeps_alive_ = keeps_alive_ && status != 401 && (!parser_ || streams_);
+  link_.write(
+      fmt::format("HTTP/1.1 {} {}\r\n{}{}{}Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n{}{}\r\n",
+                  status, phrase_of(status), type.empty() ? "" : "Content-Type: ", type, type.empty() ? "" : "\r\n",
+                  keeps_alive_ ? "" : "Connection: close\r\n", headers));
+}
+
+void connection::answer(unsigned status, std::string_view type, std::string_view body, std::string_view headers) {
+  write_head(status, type,
+             status == 204 ? std::string(headers) : fmt::format("{}Content-Length: {}\r\n", headers, body.size()));
+  if (!head_only_) link_.write(body);
+  on_answered();
+}
+
+void connection::answer(const problem& p, std::string_view headers) {
+  const auto status = p.kind().status;
+  answer(status, "application/problem+json", text_of(document_of(p)) + "\n",
+         fmt::format("{}{}{}", headers, status == 401 ? "WWW-Authenticate: Bearer\r\n" : "",
+                     p.passes ? "Retry-After: 1\r\n" : ""));
+}
+
+void connection::begin_stream() {
+  streams_ = true;
+  // nginx would keep lines back.
+  write_head(200, "application/x-ndjson",
+             is_old_ ? "X-Accel-Buffering: no\r\n" : "X-Accel-Buffering: no\r\nTransfer-Encoding: chunked\r\n");
+}
+
+void connection::write_line(std::string_view line) {
+  link_.write(is_old_ ? fmt::format("{}\n", line) : fmt::format("{:x}\r\n{}\n\r\n", line.size() + 1, line));
+  count_buffers();
+}
+
+void connection::end_stream() {
+  if (!is_old_) link_.write("0\r\n\r\n");
+  on_answered();
+}
+
+bool connection::is_slow() const { return link_.unsent() > (hub_.is_full() ? 0 : most_unsent); }
+
+void connection::on_answered() {
+  exchange_.reset();
+  std::string().swap(body_);
+  streams_ = head_only_ = false;
+  if (keeps_alive_ && !parser_) {
+    stage_ = stage::head;
+    late_.set_in(is_known_ ? time_to_idle : time_to_send);
+  } else {
+    close();
+  }
+  advance();
+}
+
+}  // namespace coterie::gateway

@@ -1,0 +1,84 @@
+// One client: its requests one after the other, within the limits of size and time. Knows where a request and an answer
+// begin and end, not what they say.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "gateway/access.hpp"
+#include "gateway/hub.hpp"
+#include "gateway/parser.hpp"
+#include "gateway/problems.hpp"
+
+namespace coterie::gateway {
+
+/// The way to a client, as net::byte_stream has it. It calls nothing of the connection from inside these.
+class link {
+ public:
+  virtual void write(std::string_view) = 0;
+  virtual std::size_t unsent() const = 0;
+  virtual void pause(bool) = 0;
+  virtual void close() = 0;
+
+ protected:
+  ~link() = default;
+};
+
+class connection {
+ public:
+  connection(hub&, link&, door);
+  /// The client is gone, in order or not.
+  ~connection();
+  connection(const connection&) = delete;
+  connection& operator=(const connection&) = delete;
+
+  // ---- for its driver ----
+  void on_bytes(std::string_view);
+  /// The client has closed in order: a stream ends, and another answer is still written.
+  void on_last_byte();
+  void on_drained();
+
+  // ---- for its exchange ----
+  const door& entrance() const { return door_; }
+  /// The exchange is admitted, and gets its body now: whole, or as it comes.
+  void read_body(std::size_t most, bool as_it_comes);
+  /// `headers` has whole lines.
+  void answer(unsigned status, std::string_view type, std::string_view body, std::string_view headers = {});
+  void answer(const problem&, std::string_view headers = {});
+  void begin_stream();
+  void write_line(std::string_view);
+  void end_stream();
+  /// The client does not take what it is sent.
+  bool is_slow() const;
+
+ private:
+  enum class stage : std::uint8_t { head, admission, body, answer, closed };
+  void advance();
+  bool read_head();
+  bool read_more_body();
+  void give_up(const problem&);
+  void write_head(unsigned status, std::string_view type, std::string_view headers);
+  void on_answered();
+  void on_late();
+  void leave_exchange(bool in_order);
+  void close();
+  void count_buffers();
+
+  hub& hub_;
+  link& link_;
+  const door door_;
+  std::string in_, body_;
+  std::unique_ptr<parser> parser_;  // while a request is being read
+  std::shared_ptr<exchange> exchange_;
+  alarm late_;
+  std::size_t most_body_ = 0, counted_ = 0;  // the second is its share of hub::buffered
+  stage stage_ = stage::head;
+  bool advancing_ = false, all_read_ = false, is_known_ = false;
+  // Of the present request.
+  bool keeps_alive_ = false, is_old_ = false, head_only_ = false, as_it_comes_ = false, streams_ = false;
+};
+
+}  // namespace coterie::gateway

@@ -1,0 +1,318 @@
+#include "gateway/exchange.hpp"
+
+#include <algorithm>
+#include <exception>
+
+#include <fmt/format.h>
+
+#include "gateway/connection.hpp"
+#include "gateway/page.hpp"
+#include "gateway/shapes.hpp"
+#include "http/items.hpp"
+
+namespace coterie::gateway {
+
+namespace {
+constexpr duration beat_period = 4s;  // a quiet stream is found after two of these at most
+constexpr std::string_view version_1 = "/v1/";
+constexpr std::size_t most_unwanted_body = 1'024;
+}  // namespace
+
+void activity::on_gone(bool) { x.finish(); }
+void activity::beat() { x.say_text(R"({"type":"beat"})"); }
+
+exchange::exchange(hub& h, connection& c, request r)
+    : all(h), asked(std::move(r)), client_(&c), peer_(c.entrance().peer), began_(h.now()), beat_(h, guarded([this] {
+                                                                                                   on_beat();
+                                                                                                 })) {}
+
+template <class F>
+void exchange::guard_run(F f) {
+  if (is_finished_) return;
+  const auto alive = shared_from_this();
+  try {
+    f();
+  } catch (const problem& p) {
+    cut(p);
+  } catch (const std::exception& e) {
+    all.node.log(log_level::error, fmt::format("api: {} {:.300} failed: {}", asked.method, asked.path(), e.what()));
+    cut({"indeterminate", "the node failed to serve this: its log says why"});
+  }
+}
+
+std::function<void()> exchange::guarded(std::function<void()> f) {
+  return [this, f = std::move(f)] { guard_run(f); };
+}
+
+// ---- the way in ----------------------------------------------------------------------------------------------------
+
+void exchange::admit() {
+  all.exchanges.emplace(this, shared_from_this());
+  guard_run([this] {
+    const auto& door = client_->entrance();
+    if (door.is_surplus) throw problem{"limit", "this node takes no more connections", nullptr, true};
+    if (all.is_full() && client_->is_slow()) throw problem{"limit", "take your answers first", nullptr, true};
+    check_site(asked, door, all.options.names);
+    if (asked.path() == "/" && (asked.method == "GET" || asked.method == "HEAD")) return serve_page(*this);
+    find_route();
+    if (door.role) who.may = *door.role;
+    if (door.role || (route_ != nullptr && !route_->needs)) return let_in();
+    who = shown_in(asked);
+    look_up_token();
+  });
+}
+
+void exchange::find_route() {
+  if (!asked.path().starts_with(version_1)) return;
+  const auto path = asked.path().substr(version_1.size());
+  const auto method = asked.method == "HEAD" ? std::string_view("GET") : asked.method;
+  const bool named_apart = asked.target.find("?name=") != path.npos || asked.target.find("&name=") != path.npos;
+  for (const auto& r : routes()) {
+    const bool fits = r.has_name()
+                          ? path.starts_with(r.path) || (named_apart && path == r.path.substr(0, r.path.size() - 1))
+                          : path == r.path;
+    if (!fits) continue;
+    other_methods_ += fmt::format("{}{}", other_methods_.empty() ? "" : ", ", r.method);
+    if (r.method == method) route_ = &r;
+  }
+  if (route_ != nullptr) other_methods_ = std::string();
+}
+
+// A token that was made a moment ago may not have reached this node.
+void exchange::look_up_token() {
+  const auto take = [this](const machine::token_record* known) {
+    if (!is_valid(who, known, all.node.now().wall)) throw problem{"no_token", "the token is not known, or has ended"};
+    who = *known;
+    let_in();
+  };
+  if (const auto* known = all.token(who.id); known != nullptr && known->hash == who.hash) return take(known);
+  ask<wire::token_list>(wire::list_tokens{}, [this, take](const wire::token_list& l) {
+    const auto it = std::ranges::find(l.tokens, who.id, &machine::token_record::id);
+    take(it == l.tokens.end() ? nullptr : &*it);
+  });
+}
+
+void exchange::let_in() {
+  is_in_ = true;
+  if (route_ == nullptr && other_methods_.empty())
+    refuse(errc::not_found, "there is no such route: /v1/openapi.json has all");
+  if (route_ == nullptr) throw problem{"other_method", "this path takes " + other_methods_};
+  if (route_->needs && who.may < *route_->needs)
+    throw problem{"not_allowed",
+                  fmt::format("this needs the role {}", http::role_names.at(static_cast<std::size_t>(*route_->needs)))};
+  const auto path = asked.path();
+  if (const auto rest = std::string_view(asked.target).substr(path.size()); rest.size() > 1) {
+    std::string allowed = route_->has_name() ? "timeout_ms name" : "timeout_ms";
+    for (const auto option : parts_of(route_->options, ' '))
+      if (option == lowered(option)) allowed.append(" ").append(option);
+    query = arguments::of_query(rest.substr(1), allowed);
+  }
+  if (route_->has_name()) {
+    name = decoded(path.substr(std::min(version_1.size() + route_->path.size(), path.size())));
+    if (!name.empty() && query.has("name")) refuse(errc::bad_argument, "the name stands in the path and in the query");
+    name = query.text("name", name);
+    if (name.empty()) refuse(errc::bad_name, "the name is empty: it stands at the end of the path");
+  }
+  // A condition or a key that is passed over would make a change that was not meant.
+  for (const auto& [header, said] : {std::pair("If-Match", &asked.if_match), {"If-None-Match", &asked.if_none_match}})
+    if (*said && route_->method != "GET" && route_->options.find(header) == path.npos)
+      refuse(errc::bad_argument, fmt::format("{} does not count here", header));
+  if (route_->needs && (route_->has_name() || route_->sees_all)) check_reach(name);
+  client_->read_body(route_->body.empty() ? most_unwanted_body : route_->most_body,
+                     route_->body_goes_on && asked.chunked);
+}
+
+void exchange::serve(std::string whole_body) {
+  asked.body = std::move(whole_body);
+  guard_run([this] {
+    // curl -d wait_ms=0 must not wait for ever.
+    if (route_->body.empty() && asked.body.find_first_not_of("{} \r\n") != std::string::npos)
+      refuse(errc::bad_argument, "this route takes no body: options stand in the query");
+    route_->serve(*this);
+  });
+  std::string().swap(asked.body);
+  asked.authorization.reset();
+}
+
+void exchange::check_token() {
+  if (who.id.empty() || !is_in_ || client_ == nullptr) return;
+  const auto* known = all.token(who.id);
+  const bool stays = is_valid(who, known, all.node.now().wall) && known->may >= who.may && known->names == who.names;
+  if (!stays && lasts()) guard_run([] { throw problem{"no_token", "the token was removed or changed, or has ended"}; });
+}
+
+void exchange::check_reach(std::string_view what) const {
+  if (!reaches(who, what))
+    throw problem{"not_allowed",
+                  fmt::format("this token reaches only names that begin with {}", fmt::join(who.names, " or "))};
+}
+
+std::optional<wire::staleness> exchange::staleness() const {
+  const auto most = query.span("max_age_ms");
+  return most || query.flag("stale") ? std::optional(wire::staleness{most}) : std::nullopt;
+}
+
+std::optional<machine::lock_guard> exchange::guard() const {
+  if (!query.has("lock") && !query.has("fence")) return std::nullopt;
+  query.need({"lock", "fence"});
+  check_reach(query.text("lock"));
+  return machine::lock_guard{query.text("lock"), query.number("fence")};
+}
+
+std::uint32_t exchange::limit() const {
+  const auto n = query.number<std::uint32_t>("limit", 100);
+  if (n < 1 || n > 10'000) refuse(errc::bad_argument, "'limit' has to be 1 to 10000");
+  return n;
+}
+
+// ---- the node ------------------------------------------------------------------------------------------------------
+
+call_number exchange::call(wire::request r, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of f) {
+  if (is_finished_) return 0;
+  if (const auto said = query.span("timeout_ms")) timeout = said;
+  const auto own = std::make_shared<call_number>();
+  *own = all.call(std::move(r), timeout, [this, own, f = std::move(f)](const wire::response& a, bool last) {
+    if (last) std::erase_if(calls_, [&](const auto& c) { return c.first == *own; });
+    guard_run([&] { f(a, last); });
+  });
+  calls_.emplace_back(*own, is_stream);
+  return *own;
+}
+
+void exchange::cancel(call_number number) {
+  std::erase_if(calls_, [&](const auto& c) { return c.first == number; });
+  all.forget(number, true);
+}
+
+void exchange::be_named(std::string as) {
+  named_ = std::move(as);
+  all.named[named_] = this;
+}
+
+void exchange::finish() {
+  if (std::exchange(is_finished_, true)) return;
+  for (const auto& [number, is_stream] : std::exchange(calls_, {})) all.forget(number, is_stream);
+  if (const auto it = all.named.find(named_); it != all.named.end() && it->second == this) all.named.erase(it);
+  beat_.set(never);
+  all.exchanges.erase(this);
+}
+
+// ---- the answer ----------------------------------------------------------------------------------------------------
+
+void exchange::log(unsigned status, std::string_view more) {
+  const bool is_refused = status == 401 || status == 403;
+  const bool changes = route_ != nullptr && route_->method != "GET";
+  const bool counts = all.options.audit ? changes || status >= 400 : changes && route_->needs == role::operate;
+  if (!is_refused && !counts) return;
+  auto line = fmt::format("api: {}{} {} {:.300}{}: {}{}{}", is_in_ && !who.id.empty() ? "token " + who.id + " at " : "",
+                          peer_, asked.method, asked.path(), query.has("name") ? " " + text_of(name) : "", status,
+                          more.empty() ? "" : " ", more);
+  if (is_in_ && (all.options.audit || !is_refused))
+    all.node.log(log_level::info, std::move(line));
+  else
+    all.log_refusal(std::move(line));
+}
+
+void exchange::note(std::string_view what) { log(200, what); }
+
+void exchange::reply(const json& j) {
+  j.is_null() ? reply("", "", "") : reply("application/json", text_of(j) + "\n", "");
+}
+
+void exchange::reply(std::string_view type, std::string_view content, std::string_view headers) {
+  const auto alive = shared_from_this();
+  const auto status = route_ != nullptr ? route_->status : 200;
+  log(status, "");
+  finish();
+  if (auto* const c = std::exchange(client_, nullptr)) c->answer(status, type, content, headers);
+}
+
+void exchange::write_end(const problem* p) {
+  if (p != nullptr) log(p->kind().status, p->code);
+  auto* const c = std::exchange(client_, nullptr);
+  if (c == nullptr) return;
+  if (!streams_ && p != nullptr)
+    return c->answer(*p, p->code == "other_method" ? "Allow: " + other_methods_ + "\r\n" : "");
+  if (!streams_) c->begin_stream();
+  c->write_line(text_of({{"type", "end"}, {"error", p != nullptr ? document_of(*p) : json()}}));
+  c->end_stream();
+}
+
+void exchange::fail(const problem& p) {
+  const auto alive = shared_from_this();
+  finish();
+  write_end(&p);
+}
+
+void exchange::fail(const failure& f) {
+  const bool changes = is_in_ && route_->method != "GET" && !lasts();
+  if (f.code == errc::closed && changes && all.has_halted())
+    return fail(problem{"indeterminate", "the node has stopped while this was under way"});
+  fail(problem_of(f));
+}
+
+void exchange::end() {
+  const auto alive = shared_from_this();
+  finish();
+  write_end(nullptr);
+}
+
+void exchange::cut(const problem& p) {
+  if (!activity_ || client_ == nullptr) return fail(p);
+  const auto alive = shared_from_this();
+  write_end(&p);
+  on_gone(false);
+}
+
+// ---- streams -------------------------------------------------------------------------------------------------------
+
+void exchange::begin() {
+  if (client_ == nullptr || std::exchange(streams_, true)) return;
+  client_->begin_stream();
+  beat_.set_in(beat_period);
+}
+
+void exchange::say_text(std::string_view line) {
+  begin();
+  has_spoken_ = true;
+  if (client_ != nullptr) client_->write_line(line);
+}
+
+bool exchange::is_slow() const { return client_ == nullptr || client_->is_slow(); }
+std::int64_t exchange::age_ms() const { return (all.now() - began_) / 1ms; }
+
+void exchange::on_beat() {
+  if (who.ends != wall_time()) check_token();
+  if (client_ == nullptr) return;
+  if (!has_spoken_ && !is_slow()) activity_->beat();
+  has_spoken_ = false;
+  if (!is_finished_) beat_.set_in(beat_period);
+}
+
+void exchange::on_lines(std::string_view lines) {
+  for (const auto line : parts_of(lines, '\n'))
+    if (line != "\r" && activity_ && client_ != nullptr) guard_run([&] { activity_->on_line(line); });
+}
+
+void exchange::on_drained() {
+  if (activity_) guard_run([this] { activity_->on_drained(); });
+}
+
+void exchange::on_gone(bool in_order) {
+  client_ = nullptr;
+  guard_run([&] { activity_ ? activity_->on_gone(in_order) : finish(); });
+}
+
+json with_age(json j, const std::optional<wire::as_of>& as_of) {
+  if (as_of) j["as_of"] = http::to_json(*as_of);
+  return j;
+}
+
+json page_of(json items, json next, const std::optional<wire::as_of>& as_of) {
+  auto j = json::object();
+  j["items"] = items.is_null() ? json::array() : std::move(items);
+  j["next"] = std::move(next);
+  return with_age(std::move(j), as_of);
+}
+
+}  // namespace coterie::gateway

@@ -1,0 +1,156 @@
+// One request and its answer, as routes see them: what was asked and by whom, the calls to the node, and one reply or a
+// stream of lines. When it is finished none of its functions is called any more, and its streams at the node end.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "gateway/access.hpp"
+#include "gateway/arguments.hpp"
+#include "gateway/hub.hpp"
+#include "gateway/problems.hpp"
+#include "gateway/request.hpp"
+#include "gateway/routes.hpp"
+
+namespace coterie::gateway {
+
+class connection;
+
+/// What goes on for as long as a request is open. Its exchange owns it.
+class activity {
+ public:
+  explicit activity(exchange& of) : x(of) {}
+  virtual ~activity() = default;
+  activity(const activity&) = delete;
+  activity& operator=(const activity&) = delete;
+
+  /// Nothing reaches the client any more. `in_order`: it has closed, and so knows. The exchange is to be finished, now
+  /// or later.
+  virtual void on_gone(bool in_order);
+  /// The client has taken all that it was sent.
+  virtual void on_drained() {}
+  /// Of a body that goes on.
+  virtual void on_line(std::string_view) {}
+  /// Nothing was said for some seconds.
+  virtual void beat();
+
+ protected:
+  exchange& x;
+};
+
+class exchange : public std::enable_shared_from_this<exchange> {
+ public:
+  exchange(hub&, connection&, request);
+
+  hub& all;
+  request asked;
+  caller who;
+  std::string name;  ///< of routes that have one
+  arguments query;
+
+  // ---- what was asked ----
+  arguments body(std::string_view shape) const { return arguments::of_json(asked.body, shape); }
+  /// Refuses a name that the caller's token does not reach; an empty one is a prefix of all.
+  void check_reach(std::string_view) const;
+  std::optional<wire::staleness> staleness() const;
+  std::optional<machine::lock_guard> guard() const;
+  std::uint32_t limit() const;
+
+  // ---- the node ----
+  /// One answer. A failure becomes the exchange's own.
+  template <class Answer, class F>
+  void ask(wire::request r, F then, std::optional<milliseconds> timeout = {}) {
+    call(std::move(r), timeout, false, [this, then = std::move(then)](const wire::response& a, bool) mutable {
+      if (const auto* wanted = std::get_if<Answer>(&a)) return then(*wanted);
+      if (const auto* f = std::get_if<failure>(&a)) fail(*f);
+    });
+  }
+  /// One answer, which may be a failure.
+  void ask_any(wire::request r, hub::on_answer_of f) { call(std::move(r), {}, false, std::move(f)); }
+  /// All answers, failures too.
+  call_number follow(wire::request r, hub::on_answer_of f) { return call(std::move(r), {}, true, std::move(f)); }
+  /// The node ends the call, and no answer comes any more.
+  void cancel(call_number);
+  /// For an alarm of its activity.
+  std::function<void()> guarded(std::function<void()>);
+
+  // ---- the answer: each of these three finishes the exchange ----
+  /// With the route's status; null is no body.
+  void reply(const json& = nullptr);
+  void reply(std::string_view type, std::string_view body, std::string_view headers);
+  /// As the answer, or as the last line.
+  void fail(const problem&);
+  void fail(const failure&);
+
+  // ---- a stream ----
+  template <class Activity, class... Arguments>
+  Activity& start(Arguments&&... a) {
+    if (asked.method == "HEAD") refuse(errc::bad_argument, "a stream has no end: use GET");
+    auto made = std::make_unique<Activity>(*this, std::forward<Arguments>(a)...);
+    auto& it = *made;
+    activity_ = std::move(made);
+    return it;
+  }
+  /// The first line does that by itself.
+  void begin();
+  void say(const json& line) { say_text(text_of(line)); }
+  void say_text(std::string_view line);
+  /// Says the last line, and finishes.
+  void end();
+  /// Says why, and is to its activity as if the client had vanished.
+  void cut(const problem&);
+  bool is_slow() const;
+  bool is_streaming() const { return streams_; }
+  bool has_client() const { return client_ != nullptr; }
+  /// Since the request came: so a client sees by how much a line was late.
+  std::int64_t age_ms() const;
+  /// Other requests find it under that in hub::named, until it is finished.
+  void be_named(std::string);
+  activity* doing() const { return activity_.get(); }
+  /// With `api-audit`: what the log says of it beside its route.
+  void note(std::string_view);
+  void finish();
+
+  // ---- for its connection and its hub ----
+  void admit();
+  void serve(std::string body);
+  void on_lines(std::string_view);
+  void on_drained();
+  void on_gone(bool in_order);
+  void check_token();
+  /// It goes on until the client closes.
+  bool lasts() const { return activity_ != nullptr; }
+
+ private:
+  call_number call(wire::request, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of);
+  template <class F>
+  void guard_run(F);
+  void find_route();
+  void look_up_token();
+  void let_in();
+  void write_end(const problem*);
+  void log(unsigned status, std::string_view more);
+  void on_beat();
+
+  connection* client_;  // null when it is answered, or the client is gone
+  std::string peer_;
+  const route* route_ = nullptr;
+  const instant began_;
+  std::vector<std::pair<call_number, bool>> calls_;  // with whether each is a stream
+  std::string named_, other_methods_;
+  alarm beat_;
+  bool is_in_ = false, streams_ = false, has_spoken_ = false, is_finished_ = false;
+  std::unique_ptr<activity> activity_;
+};
+
+/// `{"items", "next"}`, and how old that is.
+json page_of(json items, json next = nullptr, const std::optional<wire::as_of>& = {});
+json with_age(json, const std::optional<wire::as_of>&);
+
+}  // namespace coterie::gateway

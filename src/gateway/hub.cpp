@@ -1,0 +1,90 @@
+#include "gateway/hub.hpp"
+
+#include <algorithm>
+
+#include "gateway/exchange.hpp"
+
+namespace coterie::gateway {
+
+void alarm::set(instant at) {
+  if (at_ != never) hub_.alarms_.erase({at_, this});
+  at_ = at;
+  if (at == never) return;
+  const bool sooner = at < hub_.next_wake();
+  hub_.alarms_.emplace(at, this);
+  if (sooner) hub_.node.wake_sooner();
+}
+
+void alarm::set_in(duration d) { set(hub_.now() + d); }
+
+hub::hub(surroundings& s, hub_options o) : node(s), options(std::move(o)) {
+  if (options.has_port) follow_tokens();
+}
+
+hub::~hub() {
+  while (!exchanges.empty()) std::shared_ptr(exchanges.begin()->second)->finish();
+  for (const auto& [number, c] : calls_) node.cancel(c.of_node);
+}
+
+call_number hub::call(wire::request r, std::optional<std::chrono::milliseconds> timeout, on_answer_of f) {
+  const auto number = ++last_call_;
+  calls_[number] = {node.submit(number, std::move(r), timeout), std::make_shared<on_answer_of>(std::move(f))};
+  return number;
+}
+
+void hub::tell(wire::request r) { node.submit(++last_call_, std::move(r), {}); }
+
+void hub::forget(call_number number, bool cancel) {
+  if (const auto gone = calls_.extract(number); gone && cancel) node.cancel(gone.mapped().of_node);
+}
+
+void hub::end_runner(call_number number) {
+  if (const auto it = calls_.find(number); it != calls_.end()) node.end_runner(it->second.of_node);
+}
+
+void hub::on_answer(call_number number, const wire::response& what, bool last) {
+  const auto it = calls_.find(number);
+  if (it == calls_.end()) return;
+  const auto f = it->second.answer;
+  // The driver itself ends a stream that comes quicker than it is passed on.
+  if (last) forget(number, std::holds_alternative<failure>(what));
+  (*f)(what, last);
+}
+
+void hub::tick() {
+  for (const auto until = now(); next_wake() <= until;) {
+    auto& due = *alarms_.begin()->second;
+    due.set(never);
+    const auto f = due.f_;  // it may end its alarm
+    f();
+  }
+}
+
+// ---- tokens --------------------------------------------------------------------------------------------------------
+
+// A node that has no state yet refuses.
+void hub::follow_tokens() {
+  call(wire::follow_tokens{}, {}, [this](const wire::response& r, bool last) {
+    if (last && !halted_) ask_again_.set_in(1s);
+    const auto* list = std::get_if<wire::token_list>(&r);
+    if (list == nullptr) return;
+    tokens_.clear();
+    for (const auto& t : list->tokens) tokens_.emplace(t.id, t);
+    for (const auto& [at, x] : std::map(exchanges)) x->check_token();
+  });
+}
+
+const machine::token_record* hub::token(std::string_view id) const {
+  const auto it = tokens_.find(id);
+  return it == tokens_.end() ? nullptr : &it->second;
+}
+
+void hub::log_refusal(std::string text) {
+  constexpr duration each = 200ms, saved_up = 4s;
+  const auto t = now();
+  if (logged_ > t) return;
+  logged_ = std::max(logged_, t - saved_up) + each;
+  node.log(log_level::warn, std::move(text));
+}
+
+}  // namespace coterie::gateway

@@ -1,0 +1,138 @@
+// What all connections of the API share: the node, the time, the tokens, and what is held. The API is a state machine
+// like the engine: bytes, answers and time come in, and it knows no socket and no thread. For one thread only.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "base/log.hpp"
+#include "base/time.hpp"
+#include "wire/request.hpp"
+
+namespace coterie::gateway {
+
+class exchange;
+class hub;
+
+/// Numbers the calls of one hub.
+using call_number = std::uint64_t;
+
+/// The node, as the API sees it. It calls nothing of the hub from inside these.
+class surroundings {
+ public:
+  /// The answers go to hub::on_answer under that number. Gives the node's own number for the call.
+  virtual std::uint64_t submit(call_number, wire::request, std::optional<std::chrono::milliseconds> timeout) = 0;
+  /// These two as runtime::driver has them, by the node's number.
+  virtual void cancel(std::uint64_t call) = 0;
+  virtual void end_runner(std::uint64_t call) = 0;
+  virtual times now() = 0;
+  /// For how long the node's session of that epoch is sure.
+  virtual duration lease_left(session_epoch) = 0;
+  virtual void log(log_level, std::string) = 0;
+  /// hub::next_wake() has come nearer.
+  virtual void wake_sooner() = 0;
+
+ protected:
+  ~surroundings() = default;
+};
+
+struct hub_options {
+  duration session_ttl = 5s;
+  std::vector<std::string> names{};  ///< by which clients reach the port
+  bool audit = false;                ///< each change and refusal is logged
+  bool has_port = false;             ///< then the tokens are followed
+  std::uint64_t nonce = 0;           ///< tickets of other nodes, and of earlier starts, have another one
+};
+
+/// Calls its function once when the time has come that it was set to last.
+class alarm {
+ public:
+  alarm(hub& h, std::function<void()> f) : hub_(h), f_(std::move(f)) {}
+  ~alarm() { set(never); }
+  alarm(const alarm&) = delete;
+  alarm& operator=(const alarm&) = delete;
+  void set(instant);
+  void set_in(duration);
+
+ private:
+  friend hub;
+  hub& hub_;
+  std::function<void()> f_;
+  instant at_ = never;
+};
+
+/// Connections end before their hub.
+class hub {
+ public:
+  using on_answer_of = std::function<void(const wire::response&, bool last)>;
+
+  hub(surroundings&, hub_options);
+  ~hub();
+  hub(const hub&) = delete;
+  hub& operator=(const hub&) = delete;
+
+  // ---- for its driver ----
+  void on_answer(call_number, const wire::response&, bool last);
+  /// Calls that fail from now on may have been carried out.
+  void on_halted() { halted_ = true; }
+  void tick();
+  instant next_wake() const { return alarms_.empty() ? never : alarms_.begin()->first; }
+
+  // ---- for connections, exchanges and routes ----
+  surroundings& node;
+  const hub_options options;
+  instant now() const { return node.now().steady; }
+  bool has_halted() const { return halted_; }
+
+  call_number call(wire::request, std::optional<std::chrono::milliseconds> timeout, on_answer_of);
+  /// Nobody waits for the answer.
+  void tell(wire::request);
+  /// No answer comes any more. With `cancel` the node ends the call, too.
+  void forget(call_number, bool cancel);
+  void end_runner(call_number);
+
+  /// As this node has them; null when it knows none of that id.
+  const machine::token_record* token(std::string_view id) const;
+  /// So long before the node's lease ends a client is told that it is over, so that it knows before anybody else owns
+  /// what it had.
+  duration grace() const { return std::min<duration>(1s, options.session_ttl / 5); }
+  /// At most some lines a second: who is refused decides how often.
+  void log_refusal(std::string);
+
+  /// Exchanges that are not finished, which may outlive their connections.
+  std::map<exchange*, std::shared_ptr<exchange>> exchanges;
+  /// Those that other requests can name: holds by their lock and fence, work by its ticket.
+  std::map<std::string, exchange*, std::less<>> named;
+  std::uint64_t last_worker = 0;
+  /// Bytes of requests that are being read, and of answers that clients have not taken.
+  std::size_t buffered = 0;
+  bool is_full() const { return buffered > most_buffered; }
+
+ private:
+  friend alarm;
+  static constexpr std::size_t most_buffered = 256u << 20;
+  struct open_call {
+    std::uint64_t of_node = 0;
+    std::shared_ptr<on_answer_of> answer;
+  };
+  void follow_tokens();
+
+  std::set<std::pair<instant, alarm*>> alarms_;
+  std::unordered_map<call_number, open_call> calls_;
+  call_number last_call_ = 0;
+  std::map<std::string, machine::token_record, std::less<>> tokens_;
+  alarm ask_again_{*this, [this] { follow_tokens(); }};
+  instant logged_{};
+  bool halted_ = false;
+};
+
+}  // namespace coterie::gateway

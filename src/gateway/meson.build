@@ -1,0 +1,26 @@
+sources = files(
+  'access.cpp',
+  'arguments.cpp',
+  'connection.cpp',
+  'exchange.cpp',
+  'hub.cpp',
+  'openapi.cpp',
+  'page.cpp',
+  'parser.cpp',
+  'problems.cpp',
+  'shapes.cpp',
+  'routes/cluster.cpp',
+  'routes/job_json.cpp',
+  'routes/jobs.cpp',
+  'routes/journals.cpp',
+  'routes/locks.cpp',
+  'routes/messages.cpp',
+  'routes/queues.cpp',
+  'routes/table.cpp',
+  'routes/value_watch.cpp',
+  'routes/values.cpp',
+  'routes/work.cpp',
+  'routes/work_kinds.cpp',
+)
+uses = [http_dep, secure_dep, wire_dep, base_dep]
+uses_privately = [beast_dep]

@@ -1,0 +1,128 @@
+// The OpenAPI document of gateway/routes.hpp.
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "base/version.hpp"
+#include "gateway/problems.hpp"
+#include "gateway/request.hpp"
+#include "gateway/routes.hpp"
+#include "gateway/shapes.hpp"
+#include "http/items.hpp"
+
+namespace coterie::gateway {
+
+namespace {
+
+json member(std::string_view name, json value) {
+  auto j = json::object();
+  j[std::string(name)] = std::move(value);
+  return j;
+}
+
+json schema_of(std::string_view type) {
+  if (type.ends_with('?'))
+    return member("anyOf", json::array({schema_of(type.substr(0, type.size() - 1)), member("type", "null")}));
+  const auto inner = type.substr(1, type.size() - 2);
+  if (type.starts_with('[')) return {{"type", "array"}, {"items", schema_of(inner)}};
+  if (type.starts_with('(')) return {{"type", "string"}, {"enum", parts_of(inner, '|')}};
+  if (type == "time") return {{"type", "string"}, {"format", "date-time"}};
+  if (type == "fence") return {{"type", "string"}, {"format", "uint64"}, {"pattern", "^[0-9]+$"}};
+  const bool is_shape = std::ranges::find(shapes(), type, &shape::name) != shapes().end();
+  return is_shape ? member("$ref", fmt::format("#/components/schemas/{}", type)) : member("type", type);
+}
+
+json schema_of(const shape& s) {
+  json j{{"type", "object"}, {"description", s.help}, {"properties", json::object()}, {"required", json::array()}};
+  for (const auto& m : members_of(s.name)) {
+    j["properties"][std::string(m.name)] = schema_of(m.type);
+    if (m.needed) j["required"].push_back(m.name);
+  }
+  return j;
+}
+
+json content_of(std::string_view types, const char* as_json = "application/json") {
+  auto j = json::object();
+  for (const auto type : parts_of(types, ' '))
+    if (type == "bytes")
+      j["application/octet-stream"] = json::object();
+    else
+      j[as_json] = member("schema", schema_of(type));
+  return j;
+}
+
+json parameters_of(const route& r) {
+  auto all = json::array();
+  if (r.has_name())
+    all.push_back({{"name", "name"},
+                   {"in", "path"},
+                   {"required", true},
+                   {"description", "the rest of the path, slashes included; or `?name=`"},
+                   {"schema", schema_of("string")}});
+  auto names = parts_of(r.options, ' ');
+  names.emplace_back("timeout_ms");
+  for (const auto name : names) {
+    const auto& o = option_called(name);
+    all.push_back({{"name", o.name},
+                   {"in", o.name == lowered(o.name) ? "query" : "header"},
+                   {"description", o.help},
+                   {"schema", schema_of(o.type)}});
+  }
+  return all;
+}
+
+json success_of(const route& r) {
+  auto content = content_of(r.answer);
+  if (!r.lines.empty()) {
+    auto lines = json::array();
+    for (const auto one : parts_of(r.lines, ' ')) lines.push_back(schema_of(one));
+    for (const auto* one : {"beat_line", "end_line"}) lines.push_back(schema_of(one));
+    content["application/x-ndjson"] = member("schema", member("oneOf", std::move(lines)));
+  }
+  auto j = member("description", r.lines.empty() ? "It is done." : "A stream's schema is that of each line.");
+  if (!content.empty()) j["content"] = std::move(content);
+  return j;
+}
+
+json operation_of(const route& r) {
+  auto id = fmt::format("{}_{}{}", lowered(r.method), r.path, r.has_name() ? "name" : "");
+  std::ranges::replace_if(
+      id, [](char c) { return c == '/' || c == '.'; }, '_');
+  json j{{"operationId", id}, {"summary", r.help}, {"parameters", parameters_of(r)}};
+  j["security"] = json::array();
+  if (r.needs)
+    j["security"].push_back(member("token", json::array({http::role_names.at(static_cast<std::size_t>(*r.needs))})));
+  if (!r.body.empty())
+    j["requestBody"] =
+        member("content", content_of(r.body, r.body_goes_on ? "application/x-ndjson" : "application/json"));
+  j["responses"][fmt::to_string(r.status)] = success_of(r);
+  j["responses"]["default"] = member("$ref", "#/components/responses/problem");
+  return j;
+}
+
+json whole_description() {
+  json j{{"openapi", "3.1.0"},
+         {"info",
+          {{"title", "coterie"},
+           {"version", coterie_version},
+           {"description", "Version 1 only grows: clients ignore members and lines that they do not know."}}}};
+  for (const auto& r : routes())
+    j["paths"][fmt::format("/v1/{}{}", r.path, r.has_name() ? "{name}" : "")][lowered(r.method)] = operation_of(r);
+  for (const auto& k : problem_kinds()) j["x-problems"].push_back(document_of(k));
+  auto& parts = j["components"];
+  for (const auto& s : shapes()) parts["schemas"][std::string(s.name)] = schema_of(s);
+  parts["responses"]["problem"] = {{"description", "It has failed; x-problems has the codes."},
+                                   {"content", content_of("problem", "application/problem+json")}};
+  parts["securitySchemes"]["token"] = {{"type", "http"}, {"scheme", "bearer"}};
+  return j;
+}
+
+}  // namespace
+
+const std::string& openapi() {
+  // Never destroyed: a host may exit while its node serves.
+  static const auto* const text = new std::string(whole_description().dump(1) + "\n");
+  return *text;
+}
+
+}  // namespace coterie::gateway

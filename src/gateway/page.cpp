@@ -1,0 +1,22 @@
+#include "gateway/page.hpp"
+
+#include <fmt/format.h>
+
+#include "http/cluster.hpp"
+#include "secure/tokens.hpp"
+
+namespace coterie::gateway {
+
+void serve_page(exchange& x) {
+  constexpr std::string_view opens = "<script>";
+  const auto first = http::page.find(opens) + opens.size();
+  const auto script = http::page.substr(first, http::page.rfind("</script>") - first);
+  x.reply(
+      "text/html; charset=utf-8", http::page,
+      fmt::format("Content-Security-Policy: default-src 'none'; style-src 'unsafe-inline'; script-src '{}'; "
+                  "connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'\r\n"
+                  "Referrer-Policy: no-referrer\r\n",
+                  secure::hash_of_script(script)));
+}
+
+}  // namespace coterie::gateway

@@ -1,0 +1,92 @@
+#include "gateway/parser.hpp"
+
+#include <limits>
+#include <utility>
+
+#include <fmt/format.h>
+#include <boost/beast/http/basic_parser.hpp>
+
+namespace coterie::gateway {
+
+namespace bh = boost::beast::http;
+
+struct parser::beast final : bh::basic_parser<true> {
+  using text = boost::beast::string_view;
+  using error = boost::beast::error_code;
+
+  request head;
+  std::string* body = nullptr;
+  std::size_t head_bytes = 0;
+  bool has_fields = false, names_coding = false;
+  const char* wrong = nullptr;  // what Beast lets pass, and a proxy may have read in another way
+
+  void on_request_impl(bh::verb, text method, text target, int version, error&) override {
+    head.method.assign(method.data(), method.size());
+    head.target.assign(target.data(), target.size());
+    head.is_old = version < 11;
+  }
+  std::optional<std::string>* place_of(const std::string& name) {
+    if (name == "host") return &head.host;
+    if (name == "origin") return &head.origin;
+    if (name == "authorization") return &head.authorization;
+    if (name == "if-match") return &head.if_match;
+    if (name == "if-none-match") return &head.if_none_match;
+    return name == "idempotency-key" ? &head.idempotency_key : nullptr;
+  }
+  void on_field_impl(bh::field known, text name, text value, error&) override {
+    if (has_fields) return;  // a trailer
+    const std::string_view said(value.data(), value.size());
+    if (known == bh::field::expect) head.expects_continue = lowered(said) == "100-continue";
+    if (known == bh::field::transfer_encoding && (std::exchange(names_coding, true) || lowered(said) != "chunked"))
+      wrong = "no other Transfer-Encoding than chunked is known here";
+    if (known == bh::field::content_encoding && lowered(said) != "identity")
+      wrong = "bodies are taken as they are: send none with a Content-Encoding";
+    auto* const place = place_of(lowered({name.data(), name.size()}));
+    if (place == nullptr) return;
+    if (*place) wrong = "a header that may stand once stands twice";
+    *place = said;
+  }
+  void on_header_impl(error&) override { has_fields = true; }
+  std::size_t on_body_impl(text part, error&) override {
+    body->append(part.data(), part.size());
+    return part.size();
+  }
+  std::size_t on_chunk_body_impl(std::uint64_t, text part, error& e) override { return on_body_impl(part, e); }
+  void on_response_impl(int, text, int, error&) override {}
+  void on_body_init_impl(const boost::optional<std::uint64_t>&, error&) override {}
+  void on_chunk_header_impl(std::uint64_t, text, error&) override {}
+  void on_finish_impl(error&) override {}
+};
+
+parser::parser() : beast_(std::make_unique<beast>()) {
+  beast_->header_limit(most_head_bytes);
+  beast_->body_limit(std::numeric_limits<std::uint64_t>::max());  // that is for the route to say
+}
+parser::~parser() = default;
+
+result<std::size_t> parser::take(std::string_view in, std::string& body) {
+  auto& b = *beast_;
+  b.body = &body;
+  const bool had_head = has_head();
+  std::size_t used = 0;
+  beast::error e;
+  while (!e && used < in.size() && !has_all() && has_head() == had_head)
+    used += b.put(boost::asio::const_buffer(in.data() + used, in.size() - used), e);
+  if (!had_head) b.head_bytes += used;
+  const bool waits = e == bh::error::need_more;
+  if (e == bh::error::header_limit || b.head_bytes > most_head_bytes || (waits && in.size() - used > most_head_bytes))
+    return fail(errc::limit, fmt::format("the head of a request has at most {} bytes", most_head_bytes));
+  if (e && !waits) return fail(errc::bad_argument, fmt::format("this is no request of HTTP/1.1 ({})", e.message()));
+  if (b.wrong != nullptr) return fail(errc::bad_argument, b.wrong);
+  if (had_head || !has_head()) return used;
+  b.head.keep_alive = b.keep_alive() && !b.head.is_old;
+  b.head.chunked = b.chunked();
+  b.head.length = b.content_length().value_or(0);
+  return used;
+}
+
+bool parser::has_head() const { return beast_->is_header_done(); }
+bool parser::has_all() const { return beast_->is_done(); }
+request& parser::head() { return beast_->head; }
+
+}  // namespace coterie::gateway

@@ -1,0 +1,31 @@
+// What a client asks, once HTTP's syntax is off. Plain data.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace coterie::gateway {
+
+struct request {
+  std::string method, target;
+  bool is_old = false;  ///< HTTP/1.0, which knows no chunks
+  bool keep_alive = true, chunked = false, expects_continue = false;
+  std::uint64_t length = 0;  ///< of the body, unless it is chunked
+  /// The headers that count here. All others are dropped.
+  std::optional<std::string> host, origin, authorization, if_match, if_none_match, idempotency_key;
+  std::string body;
+
+  bool has_body() const { return chunked || length > 0; }
+  std::string_view path() const { return std::string_view(target).substr(0, target.find('?')); }
+};
+
+/// ASCII alone has cases here.
+inline std::string lowered(std::string_view text) {
+  std::string out(text);
+  for (auto& c : out) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  return out;
+}
+
+}  // namespace coterie::gateway

@@ -1,0 +1,40 @@
+// Each route once: its path, who may use it, what it takes and gives, and the function that serves it. Requests are
+// led by this table, and the OpenAPI document is made from it.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "machine/token_types.hpp"
+
+namespace coterie::gateway {
+
+class exchange;
+using machine::role;
+
+struct route {
+  std::string_view method;
+  std::string_view path;      ///< below /v1/; with a slash at its end the rest is a name
+  std::optional<role> needs;  ///< nullopt = anybody may
+  void (*serve)(exchange&);
+  std::string_view help;
+  std::string_view options{};  ///< of shapes.hpp, with blanks between. All take timeout_ms, and `name` for theirs
+  std::string_view body{};     ///< a shape, `bytes`, or both with a blank between; empty = none
+  std::string_view answer{};   ///< a type of shapes.hpp, or `bytes`; empty = none
+  std::string_view lines{};    ///< the shapes in its stream, beside beats and the end
+  unsigned status = 200;
+  std::size_t most_body = 1u << 20;
+  bool sees_all = false;      ///< it tells of all names: not for tokens that have some
+  bool body_goes_on = false;  ///< a chunked body is lines, which come while it is answered
+
+  bool has_name() const { return path.ends_with('/'); }
+};
+std::span<const route> routes();
+
+/// The routes, the shapes and the problems as OpenAPI 3.1.
+const std::string& openapi();
+
+}  // namespace coterie::gateway

@@ -1,0 +1,135 @@
+// The node, its cluster, the tokens, and what the API says of itself.
+#include <fmt/format.h>
+
+#include "gateway/routes/serve.hpp"
+#include "http/cluster.hpp"
+#include "http/items.hpp"
+#include "secure/tokens.hpp"
+
+namespace coterie::gateway {
+
+namespace {
+
+/// A slow client misses some, and sees that in their indexes.
+class event_lines final : public activity {
+ public:
+  explicit event_lines(exchange& of) : activity(of) {
+    const auto after = x.query.number("after");
+    x.begin();
+    x.follow(wire::follow_events{after, true}, [this](const wire::response& r, bool) {
+      if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
+      const auto& e = std::get<wire::event_out>(r);
+      if (!x.is_slow()) x.say({{"type", "event"}, {"after", e.index}, {"event", http::to_json(e)}});
+    });
+  }
+};
+
+struct node_order {
+  wire::request what;
+  std::optional<milliseconds> patience{};
+};
+
+/// One after the other, and then the status.
+void carry_out(exchange& x, std::vector<node_order> orders) {
+  if (orders.empty()) return serve::show_status(x);
+  auto first = std::move(orders.front());
+  orders.erase(orders.begin());
+  x.ask<wire::done>(
+      std::move(first.what), [&x, orders = std::move(orders)](const wire::done&) { carry_out(x, orders); },
+      first.patience);
+}
+
+}  // namespace
+
+void serve::show_status(exchange& x) {
+  x.ask<wire::status_info>(wire::get_status{}, [&x](const wire::status_info& s) { x.reply(http::to_json(s)); });
+}
+
+void serve::list_members(exchange& x) {
+  x.ask<wire::member_list>(wire::get_members{},
+                           [&x](const wire::member_list& l) { x.reply(page_of(http::to_json(l))); });
+}
+
+void serve::list_events(exchange& x) {
+  if (x.query.flag("watch")) return void(x.start<event_lines>());
+  x.follow(wire::follow_events{x.query.number("after"), false},
+           [&x, items = json()](const wire::response& r, bool last) mutable {
+             if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
+             if (const auto* e = std::get_if<wire::event_out>(&r)) items.push_back(http::to_json(*e));
+             if (last) x.reply(page_of(std::move(items)));
+           });
+}
+
+void serve::show_cluster(exchange& x) {
+  x.ask<wire::status_info>(wire::get_status{}, [&x](const wire::status_info& s) {
+    x.ask<wire::member_list>(wire::get_members{}, [&x, s](const wire::member_list& m) {
+      x.ask<wire::services_info>(wire::get_services{},
+                                 [&x, s, m](const wire::services_info& all) { x.reply(http::cluster(s, m, all)); });
+    });
+  });
+}
+
+void serve::patch_node(exchange& x) {
+  const auto a = x.body("node_patch");
+  std::vector<node_order> orders;
+  wire::set_tags tags;
+  for (const auto& [key, value] : a.pairs("tags"))
+    if (value)
+      tags.set[key] = *value;
+    else
+      tags.remove.push_back(key);
+  if (a.has("tags")) orders.push_back({std::move(tags)});
+  // The gate's delay comes before the drain; behind it runs and locks have at most a session's time to live to end.
+  const auto drain = a.span("drain_ms").value_or(30s);
+  if (a.has("active"))
+    orders.push_back(a.flag("active") ? node_order{wire::activate_node{}, 10s}
+                                      : node_order{wire::passivate_node{drain}, drain + 190s});
+  carry_out(x, std::move(orders));
+}
+
+void serve::patch_cluster(exchange& x) {
+  const auto a = x.body("cluster_patch");
+  std::vector<node_order> orders;
+  if (a.has("hold_level")) orders.push_back({wire::hold_level{a.flag("hold_level")}});
+  if (a.has("leader")) orders.push_back({wire::transfer_leadership{a.text("leader")}});
+  carry_out(x, std::move(orders));
+}
+
+void serve::remove_member(exchange& x) {
+  x.ask<wire::done>(wire::remove_node{x.name}, [&x](const wire::done&) { x.reply(); });
+}
+
+void serve::list_tokens(exchange& x) {
+  x.ask<wire::token_list>(wire::list_tokens{}, [&x](const wire::token_list& l) {
+    json items;
+    for (const auto& t : l.tokens) items.push_back(http::to_json(t));
+    x.reply(page_of(std::move(items)));
+  });
+}
+
+void serve::add_token(exchange& x) {
+  const auto a = x.body("token_order");
+  a.need({"role"});
+  const auto token = secure::new_token(x.name);
+  const machine::token_record record{x.name, secure::hash_of_token(token),
+                                     a.word<role>("role", {"read", "write", "operate"}), a.texts("names"),
+                                     a.time("ends").value_or(wall_time())};
+  if (a.has("ends") && record.ends <= x.all.node.now().wall) refuse(errc::bad_argument, "'ends' has passed");
+  auto shown = http::to_json(record);
+  shown["token"] = token;
+  x.ask<wire::done>(wire::add_token{record}, [&x, shown = std::move(shown)](const wire::done&) { x.reply(shown); });
+}
+
+void serve::remove_token(exchange& x) {
+  x.ask<wire::done>(wire::remove_token{x.name}, [&x](const wire::done&) { x.reply(); });
+}
+
+void serve::describe(exchange& x) { x.reply("application/json", openapi(), ""); }
+
+void serve::explain(exchange& x) {
+  const auto* kind = find_problem_kind(x.name);
+  if (kind == nullptr) refuse(errc::not_found, "no problem has that code");
+  x.reply(document_of(*kind));
+}
+
+}  // namespace coterie::gateway

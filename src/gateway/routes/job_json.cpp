@@ -1,0 +1,90 @@
+#include "gateway/routes/job_json.hpp"
+
+#include <limits>
+
+#include <fmt/format.h>
+
+namespace coterie::gateway {
+
+namespace {
+
+machine::job_param param_from(const std::string& name, const json& v) {
+  if (v.is_boolean()) return v.get<bool>();
+  if (v.is_string()) return v.get<std::string>();
+  if (v.is_number_float()) return v.get<double>();
+  const bool too_large = v.is_number_unsigned() && v.get<std::uint64_t>() > std::numeric_limits<std::int64_t>::max();
+  if (v.is_number_integer() && !too_large) return v.get<std::int64_t>();
+  refuse(
+      errc::bad_argument,
+      fmt::format("the parameter '{}' has to be a text, a number of 64 bits, true, false, or a list of these", name));
+}
+
+machine::job_params params_from(const json* all) {
+  machine::job_params out;
+  if (all == nullptr) return out;
+  if (!all->is_object()) refuse(errc::bad_argument, "'params' has to be an object");
+  for (const auto& [name, v] : all->items()) {
+    std::vector<machine::job_param> list;
+    if (v.is_array())
+      for (const auto& one : v) list.push_back(param_from(name, one));
+    if (v.is_array())
+      out[name] = std::move(list);
+    else
+      out[name] = param_from(name, v);
+  }
+  return out;
+}
+
+calendar::schedule schedule_from(const arguments& a) {
+  const bool is_cron = a.has("cron"), repeats = a.has("every_ms");
+  if (const auto n = int(is_cron) + int(repeats) + int(a.has("at")); n > 1 || (n == 0 && !a.has("after")))
+    refuse(errc::bad_argument, "a job needs one of cron, every_ms and at, or after");
+  if (!is_cron && (a.has("zone") || a.has("dst_gap") || a.has("dst_overlap")))
+    refuse(errc::bad_argument, "zone, dst_gap and dst_overlap belong to cron");
+  if (!is_cron && !repeats && (a.has("begin") || a.has("end")))
+    refuse(errc::bad_argument, "begin and end belong to cron and every_ms");
+  if (repeats) return calendar::interval_schedule{*a.span("every_ms"), a.time("begin"), {{}, a.time("end"), {}}};
+  if (a.has("at")) return calendar::once_schedule{a.time("at")};
+  if (!is_cron) return machine::job_config().when;
+  calendar::cron_schedule s{a.text("cron"), a.text("zone", "UTC"), {}, {a.time("begin"), a.time("end"), {}}};
+  s.dst.gap = a.word("dst_gap", {"shift", "skip", "at_transition"}, s.dst.gap);
+  s.dst.overlap = a.word("dst_overlap", {"automatic", "first", "both"}, s.dst.overlap);
+  return s;
+}
+
+}  // namespace
+
+machine::job_config job_config_of(const arguments& a) {
+  a.need({"runner"});
+  machine::job_config c;
+  c.runner = a.text("runner");
+  c.when = schedule_from(a);
+  c.params = params_from(a.find("params"));
+  c.on_misfire = a.word("on_misfire", {"fire_once", "skip", "fire_all"}, c.on_misfire);
+  c.catch_up = a.span("catch_up_ms").value_or(c.catch_up);
+  c.on_overlap = a.word("on_overlap", {"skip", "allow", "queue_one", "cancel_running"}, c.on_overlap);
+  c.rerun_if_lost = a.flag("rerun_if_lost");
+  c.jitter = a.span("jitter_ms").value_or(c.jitter);
+  c.retries = a.number("retries", c.retries);
+  c.retry_pause = a.span("retry_pause_ms").value_or(c.retry_pause);
+  c.keep = a.span("keep_ms").value_or(c.keep);
+  for (const auto& [key, value] : a.pairs("tags"))
+    if (value) c.tags[key] = *value;
+  c.after = a.text("after");
+  c.on_failure = a.text("on_failure");
+  return c;
+}
+
+json json_of_params(const machine::job_params& all) {
+  const auto one = [](const machine::job_param& p) { return std::visit([](const auto& v) { return json(v); }, p); };
+  auto out = json::object();
+  for (const auto& [name, value] : all) {
+    const auto* list = std::get_if<std::vector<machine::job_param>>(&value);
+    out[name] = list == nullptr ? one(std::get<machine::job_param>(value)) : json::array();
+    if (list != nullptr)
+      for (const auto& p : *list) out[name].push_back(one(p));
+  }
+  return out;
+}
+
+}  // namespace coterie::gateway

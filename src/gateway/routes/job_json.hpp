@@ -1,0 +1,13 @@
+// A job's configuration from JSON, and its parameters back.
+#pragma once
+
+#include "gateway/arguments.hpp"
+#include "machine/types.hpp"
+
+namespace coterie::gateway {
+
+/// Of the shape job_order.
+machine::job_config job_config_of(const arguments&);
+json json_of_params(const machine::job_params&);
+
+}  // namespace coterie::gateway

@@ -1,0 +1,95 @@
+// What goes from node to node without the log: messages, questions, and invalidations of caches.
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "gateway/routes/serve.hpp"
+#include "http/items.hpp"
+
+namespace coterie::gateway {
+
+namespace {
+
+/// A slow client misses some, and sees that in their numbers.
+class message_lines final : public activity {
+ public:
+  explicit message_lines(exchange& of) : activity(of) {
+    x.follow(wire::listen{x.name, !x.query.flag("remote")}, [this](const wire::response& r, bool) {
+      if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
+      const auto* m = std::get_if<wire::message_out>(&r);
+      if (m == nullptr) return beat();
+      if (x.is_slow()) return;
+      json line{{"type", "message"},
+                {"channel", m->channel},
+                {"sender", m->sender},
+                {"boot", fmt::to_string(m->boot)},
+                {"seq", m->seq}};
+      http::put_bytes(line, "body", m->body);
+      x.say(line);
+    });
+  }
+};
+
+/// A slow client is told to forget everything, and nothing more until it has caught up: then once again.
+class cache_lines final : public activity {
+ public:
+  explicit cache_lines(exchange& of) : activity(of) {
+    constexpr milliseconds most_staleness = 5s;
+    x.follow(wire::register_cache{x.name, false, most_staleness}, [this](const wire::response& r, bool) {
+      if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
+      if (const auto* v = std::get_if<wire::cache_verified>(&r)) return x.say({{"type", "verified"}, {"is", v->is}});
+      if (is_behind_) return;
+      is_behind_ = x.is_slow();
+      const auto* i = std::get_if<wire::invalidation_out>(&r);
+      if (is_behind_ || i == nullptr || (!i->key && i->mark.empty())) return reset();
+      json line{{"type", "invalidated"}};
+      http::put_bytes(line, i->key ? "key" : "mark", i->key.value_or(i->mark));
+      x.say(line);
+    });
+  }
+
+ private:
+  void reset() { x.say({{"type", "reset"}}); }
+  void on_drained() override {
+    if (std::exchange(is_behind_, false)) reset();
+  }
+  bool is_behind_ = false;
+};
+
+}  // namespace
+
+void serve::publish(exchange& x) {
+  x.ask<wire::done>(wire::publish{x.name, std::move(x.asked.body)}, [&x](const wire::done&) { x.reply(); });
+}
+
+void serve::listen(exchange& x) { x.start<message_lines>(); }
+
+void serve::ask(exchange& x) {
+  x.follow(wire::ask_nodes{x.query.text("node"), x.name, std::move(x.asked.body)},
+           [&x, all = std::vector<wire::node_answer>()](const wire::response& r, bool last) mutable {
+             if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
+             if (const auto* one = std::get_if<wire::node_answer>(&r)) all.push_back(*one);
+             if (!last) return;
+             std::ranges::sort(all, {}, &wire::node_answer::node);
+             json items;
+             for (const auto& one : all) {
+               auto j = http::to_json(one);
+               j.erase("body");
+               http::put_bytes(j, "body", one.body);
+               items.push_back(std::move(j));
+             }
+             x.reply(page_of(std::move(items)));
+           });
+}
+
+void serve::follow_cache(exchange& x) { x.start<cache_lines>(); }
+
+void serve::invalidate(exchange& x) {
+  if (x.query.has("mark") && x.query.text("mark").empty()) refuse(errc::bad_name, "the mark is empty");
+  x.ask<wire::done>(
+      wire::invalidate_cache{
+          .cache = x.name, .key = x.query.bytes("key"), .wait = x.query.flag("wait"), .mark = x.query.text("mark")},
+      [&x](const wire::done&) { x.reply(); });
+}
+
+}  // namespace coterie::gateway

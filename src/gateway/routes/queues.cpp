@@ -1,0 +1,104 @@
+// Queues, and what they have put aside. Their workers are in work_kinds.cpp.
+#include <fmt/format.h>
+
+#include "gateway/routes/serve.hpp"
+#include "http/items.hpp"
+
+namespace coterie::gateway {
+
+namespace {
+
+machine::queue_item item_of(const arguments& a, std::string message, std::string key) {
+  return {a.text("type"),
+          std::move(message),
+          std::move(key),
+          a.text("group"),
+          a.number<std::uint8_t>("priority", machine::queue_item().priority),
+          a.span("delay_ms").value_or(0ms),
+          a.span("expires_ms").value_or(0ms)};
+}
+
+/// The key of the request is one for each entry that has none.
+std::vector<machine::queue_item> batch_of(const exchange& x) {
+  for (const auto* option : {"type", "group", "priority", "delay_ms", "expires_ms"})
+    if (x.query.has(option)) refuse(errc::bad_argument, fmt::format("in a batch each entry has its own '{}'", option));
+  std::vector<machine::queue_item> all;
+  for (const auto& e : x.body("queue_batch").list("entries", "new_queue_entry")) {
+    e.need({"message"});
+    const auto& key = x.asked.idempotency_key;
+    all.push_back(item_of(e, e.text("message"), e.text("key", key ? fmt::format("{}/{}", *key, all.size()) : "")));
+  }
+  return all;
+}
+
+[[noreturn]] void has_no_queue(const std::string& name) {
+  refuse(errc::not_found, fmt::format("there is no queue '{}'", name));
+}
+
+void give_order(exchange& x, machine::entry_order what) {
+  x.query.need({"id"});
+  x.ask<wire::queue_changed>(wire::order_entry{x.name, x.query.number("id"), what}, [&x](const auto& changed) {
+    x.reply({{"count", changed.is ? 1 : 0}});
+  });
+}
+
+}  // namespace
+
+void serve::list_queues(exchange& x) {
+  x.ask<wire::queue_list>(wire::list_queues{}, [&x](const wire::queue_list& l) {
+    json items;
+    for (const auto& q : l.queues)
+      if (reaches(x.who, q.name)) items.push_back(http::to_json(q));
+    x.reply(page_of(std::move(items)));
+  });
+}
+
+void serve::show_queue(exchange& x) {
+  x.ask<wire::queue_list>(wire::list_queues{x.name}, [&x](const wire::queue_list& l) {
+    if (l.queues.empty()) has_no_queue(x.name);
+    x.reply(http::to_json(l.queues.front()));
+  });
+}
+
+void serve::add_entries(exchange& x) {
+  auto items = x.query.flag("batch")
+                   ? batch_of(x)
+                   : std::vector{item_of(x.query, std::move(x.asked.body), x.asked.idempotency_key.value_or(""))};
+  x.ask<wire::appended>(wire::add_entries{x.name, std::move(items)}, [&x](const wire::appended& a) {
+    x.reply({{"ids", a.ids}});
+  });
+}
+
+void serve::set_queue(exchange& x) {
+  const auto a = x.body("queue_options");
+  machine::queue_options o;
+  o.attempts = a.number("attempts", o.attempts);
+  o.pause = a.span("pause_ms").value_or(o.pause);
+  o.longest_pause = a.span("longest_pause_ms").value_or(o.longest_pause);
+  o.key_window = a.span("key_window_ms").value_or(o.key_window);
+  o.warn_age = a.span("warn_age_ms").value_or(o.warn_age);
+  o.most_entries = a.number("most_entries", o.most_entries);
+  o.most_bytes = a.number("most_bytes", o.most_bytes);
+  o.warn_length = a.number("warn_length", o.warn_length);
+  x.ask<wire::done>(wire::set_queue{x.name, o}, [&x, o](const wire::done&) { x.reply(http::to_json(o)); });
+}
+
+void serve::drop_queue(exchange& x) {
+  x.ask<wire::queue_changed>(wire::drop_queue{x.name}, [&x](const wire::queue_changed& changed) {
+    if (!changed.is) has_no_queue(x.name);
+    x.reply();
+  });
+}
+
+void serve::list_aside(exchange& x) {
+  x.ask<wire::entry_list>(wire::list_aside{x.name, x.query.number("after"), x.limit()}, [&x](const auto& l) {
+    json items;
+    for (const auto& e : l.entries) items.push_back(http::to_json(x.name, e));
+    x.reply(page_of(std::move(items), l.more ? json(l.next) : json()));
+  });
+}
+
+void serve::retry_entry(exchange& x) { give_order(x, machine::entry_order::retry); }
+void serve::remove_entry(exchange& x) { give_order(x, machine::entry_order::remove); }
+
+}  // namespace coterie::gateway

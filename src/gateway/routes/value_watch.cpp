@@ -1,0 +1,103 @@
+#include "gateway/routes/value_watch.hpp"
+
+#include <utility>
+
+#include "http/items.hpp"
+
+namespace coterie::gateway {
+
+namespace {
+
+class value_watch final : public activity {
+ public:
+  value_watch(exchange& of, std::string key, bool is_prefix)
+      : activity(of), key_(std::move(key)), is_prefix_(is_prefix) {
+    if (!x.query.has("after")) {
+      list();
+      return;
+    }
+    if (x.query.text("after") != "now") after_ = x.query.number("after");
+    watch();
+  }
+  ~value_watch() override {
+    if (view_ != 0) x.all.tell(wire::close_pages{view_});
+  }
+
+ private:
+  static constexpr std::uint32_t keys_at_once = 1'000;
+
+  // The node has few views, and most lists need none.
+  void list() {
+    after_.reset();
+    x.ask<wire::kv_list>(wire::get_kv{key_, is_prefix_, false, {}, {"", keys_at_once}}, [this](const wire::kv_list& l) {
+      x.say({{"type", "reset"}});
+      l.more ? list_from({}) : on_values(l);
+    });
+  }
+
+  void list_from(std::string last) {
+    x.ask<wire::kv_list>(wire::page_kv{key_, view_, {std::move(last), keys_at_once}},
+                         [this](const wire::kv_list& l) { on_values(l); });
+  }
+
+  void on_values(const wire::kv_list& l) {
+    for (const auto& v : l.values) {
+      json line{{"type", "value"}, {"key", v.key}, {"revision", v.revision}};
+      http::put_bytes(line, "value", v.value);
+      x.say(line);
+    }
+    view_ = l.more ? l.view : 0;
+    if (l.more) return when_taken([this, last = l.values.back().key] { list_from(last); });
+    after_ = l.revision;
+    x.say({{"type", "listed"}, {"after", l.revision}});
+    when_taken([this] { watch(); });
+  }
+
+  void watch() {
+    call_ = x.follow(wire::watch_kv{key_, is_prefix_, after_}, [this](const wire::response& r, bool) {
+      if (const auto* change = std::get_if<wire::kv_out>(&r)) return on_change(*change);
+      if (const auto* begun = std::get_if<wire::kv_list>(&r)) {
+        after_ = begun->revision;
+        if (!x.is_streaming()) beat();
+        return;
+      }
+      const auto& why = std::get<failure>(r);
+      why.code == errc::retention_gap ? when_taken([this] { list(); }) : x.fail(why);
+    });
+  }
+
+  void on_change(const wire::kv_out& c) {
+    json line{{"type", c.value ? "put" : "removed"}, {"key", c.key}, {"revision", c.revision}};
+    if (c.value) http::put_bytes(line, "value", *c.value);
+    if (c.ended) line["ended"] = true;
+    if (!c.more) line["after"] = *(after_ = c.revision);
+    x.say(line);
+    if (c.more || !x.is_slow()) return;
+    x.cancel(call_);
+    when_taken([this] { watch(); });
+  }
+
+  void when_taken(std::function<void()> f) {
+    if (x.is_slow())
+      next_ = std::move(f);
+    else
+      f();
+  }
+  void on_drained() override {
+    if (const auto f = std::exchange(next_, nullptr)) f();
+  }
+  void beat() override { after_ ? x.say({{"type", "beat"}, {"after", *after_}}) : activity::beat(); }
+
+  const std::string key_;
+  const bool is_prefix_;
+  std::optional<std::uint64_t> after_;  // the client has all changes up to there; nothing while it is listed
+  std::uint64_t view_ = 0;
+  call_number call_ = 0;
+  std::function<void()> next_;
+};
+
+}  // namespace
+
+void watch_values(exchange& x, std::string key, bool is_prefix) { x.start<value_watch>(std::move(key), is_prefix); }
+
+}  // namespace coterie::gateway

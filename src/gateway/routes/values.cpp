@@ -1,0 +1,135 @@
+// Values by key: single ones, lists and transactions.
+#include <charconv>
+
+#include <fmt/format.h>
+
+#include "gateway/routes/serve.hpp"
+#include "gateway/routes/value_watch.hpp"
+#include "http/items.hpp"
+
+namespace coterie::gateway {
+
+namespace {
+
+/// As the ETag had it, or without its quotes; 0: the key is not to be there.
+std::optional<std::uint64_t> expected_by(const request& r) {
+  if (r.if_none_match && (r.if_match || *r.if_none_match != "*"))
+    refuse(errc::bad_argument, "If-None-Match is *, and stands without If-Match");
+  if (!r.if_match) return r.if_none_match ? std::optional<std::uint64_t>(0) : std::nullopt;
+  std::string_view text = *r.if_match;
+  if (text.starts_with("W/")) text.remove_prefix(2);  // proxies that compress add it
+  if (text.size() > 1 && text.starts_with('"') && text.ends_with('"')) text = text.substr(1, text.size() - 2);
+  std::uint64_t n = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), n);
+  if (error != std::errc() || end != text.data() + text.size())
+    refuse(errc::bad_argument, "If-Match is one revision, as the ETag had it");
+  return n;
+}
+
+[[noreturn]] void has_other_revision(const std::string& key, std::uint64_t revision) {
+  throw problem{"other_revision",
+                revision == 0 ? fmt::format("'{}' is not there: nothing was done", key)
+                              : fmt::format("'{}' has revision {}: nothing was done", key, revision),
+                {{"key", key}, {"revision", revision}}};
+}
+
+[[noreturn]] void has_no_value(const std::string& key) {
+  refuse(errc::not_found, fmt::format("there is no key '{}'", key));
+}
+
+void reply_revision(exchange& x, std::uint64_t revision) {
+  x.reply("application/json", text_of({{"key", x.name}, {"revision", revision}}) + "\n",
+          fmt::format("ETag: \"{}\"\r\n", revision));
+}
+
+void change_value(exchange& x, std::optional<std::string> value) {
+  const auto expected = expected_by(x.asked);
+  x.ask<wire::kv_set>(wire::set_kv{{x.name, std::move(value), false, expected, x.guard()}},
+                      [&x, expected](const wire::kv_set& s) {
+                        if (s.changed) return reply_revision(x, s.revision);
+                        if (expected && *expected != s.revision) has_other_revision(x.name, s.revision);
+                        has_no_value(x.name);
+                      });
+}
+
+template <class F>
+void take_step(exchange& x, machine::step_kv step, F then) {
+  auto conditions = step.conditions;
+  x.ask<wire::kv_stepped>(wire::step_kv{std::move(step)},
+                          [conditions = std::move(conditions), then](const wire::kv_stepped& s) {
+                            if (!s.done)
+                              has_other_revision(conditions.at(static_cast<std::size_t>(s.gives)).key, s.revision);
+                            then(s);
+                          });
+}
+
+/// To the node 0 means for ever.
+milliseconds ttl_in(const arguments& a) {
+  const auto ttl = a.span("ttl_ms");
+  if (ttl == 0ms) refuse(errc::bad_argument, "'ttl_ms' has to be at least 1: without it the value stays");
+  return ttl.value_or(0ms);
+}
+
+machine::kv_op op_of(const arguments& a) {
+  using enum machine::kv_action;
+  a.need({"op", "key"});
+  const auto what = std::array{put, remove, remove_all, add, touch}.at(
+      a.word<std::size_t>("op", {"put", "remove", "remove_prefix", "add", "touch"}));
+  auto value = a.bytes("value");
+  if (value.has_value() != (what == put)) refuse(errc::bad_argument, "a put has a value, and no other change has");
+  if (a.has("amount") && what != add) refuse(errc::bad_argument, "only an add has an amount");
+  return {what, a.text("key"), std::move(value).value_or(""), what == add ? a.integer("amount", 1) : 0, ttl_in(a)};
+}
+
+}  // namespace
+
+void serve::list_values(exchange& x) {
+  const auto prefix = x.query.text("prefix");
+  x.check_reach(prefix);
+  if (x.query.flag("watch")) return watch_values(x, prefix, true);
+  const bool keys_only = x.query.flag("keys_only");
+  x.ask<wire::kv_list>(wire::get_kv{prefix, true, keys_only, x.staleness(), {x.query.text("after"), x.limit()}},
+                       [&x, keys_only](const wire::kv_list& l) {
+                         json items;
+                         for (const auto& v : l.values) items.push_back(http::to_json(v, !keys_only));
+                         auto page = page_of(std::move(items), l.more ? json(l.values.back().key) : json(), l.as_of);
+                         page["revision"] = l.revision;
+                         x.reply(page);
+                       });
+}
+
+void serve::get_value(exchange& x) {
+  if (x.query.flag("watch")) return watch_values(x, x.name, false);
+  x.ask<wire::kv_list>(wire::get_kv{x.name, false, false, x.staleness()}, [&x](const wire::kv_list& l) {
+    if (l.values.empty()) has_no_value(x.name);
+    x.reply("application/octet-stream", l.values.front().value,
+            fmt::format("ETag: \"{}\"\r\n", l.values.front().revision));
+  });
+}
+
+void serve::put_value(exchange& x) {
+  if (!x.query.has("ttl_ms")) return change_value(x, std::move(x.asked.body));
+  machine::step_kv step{
+      {}, {{machine::kv_action::put, x.name, std::move(x.asked.body), 0, ttl_in(x.query)}}, x.guard()};
+  if (const auto expected = expected_by(x.asked)) step.conditions.push_back({x.name, *expected});
+  take_step(x, std::move(step), [&x](const wire::kv_stepped& s) { reply_revision(x, s.revision); });
+}
+
+void serve::remove_value(exchange& x) { change_value(x, std::nullopt); }
+
+void serve::transact(exchange& x) {
+  const auto body = x.body("transaction");
+  body.need({"then"});
+  machine::step_kv step{{}, {}, x.guard()};
+  for (const auto& c : body.list("if", "condition")) {
+    c.need({"key", "revision"});
+    x.check_reach(c.text("key"));
+    step.conditions.push_back({c.text("key"), c.number("revision")});
+  }
+  for (const auto& c : body.list("then", "change")) x.check_reach(step.ops.emplace_back(op_of(c)).key);
+  take_step(x, std::move(step), [&x](const wire::kv_stepped& s) {
+    x.reply({{"revision", s.revision}, {"result", s.gives}});
+  });
+}
+
+}  // namespace coterie::gateway

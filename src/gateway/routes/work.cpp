@@ -1,0 +1,143 @@
+#include "gateway/routes/work.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+#include <fmt/format.h>
+
+#include "gateway/routes/serve.hpp"
+
+namespace coterie::gateway {
+
+namespace {
+
+/// A ticket is the name of its stream, a dot, and the number of a piece; 0 is the stream itself.
+std::pair<std::string_view, std::uint64_t> parts_of_ticket(std::string_view ticket) {
+  const auto dot = ticket.find('.');
+  const auto digits = ticket.substr(dot + 1);
+  std::uint64_t n = 0;
+  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), n);
+  if (!ticket.starts_with('w') || dot == ticket.npos || error != std::errc() || end != digits.data() + digits.size())
+    refuse(errc::bad_argument, "that is no ticket: take it from a line of the stream");
+  return {ticket.substr(0, dot), n};
+}
+
+[[noreturn]] void is_not_out() {
+  refuse(errc::lock_lost, "this node has no such work out: it has ended, or its stream has, or another node gave it");
+}
+
+}  // namespace
+
+work::work(exchange& of)
+    : activity(of),
+      tickets_begin_(fmt::format("w{:x}-{}", x.all.options.nonce, ++x.all.last_worker)),
+      renewal_(x.all, x.guarded([this] { beat(); })) {
+  if (!x.asked.body.empty()) refuse(errc::bad_argument, "results in the body need Transfer-Encoding: chunked");
+  x.be_named(tickets_begin_);
+}
+
+std::string work::ticket(std::uint64_t number) const { return fmt::format("{}.{}", tickets_begin_, number); }
+
+void work::say_ready() { x.say({{"type", "ready"}, {"ticket", ticket(0)}}); }
+
+void work::give(std::uint64_t number, piece p, const char* kind, json what, session_epoch under) {
+  p.began = x.all.node.now().wall;
+  out_.emplace(number, std::move(p));
+  if (under) epoch_ = under;
+  json line{{"type", "work"}, {"ticket", ticket(number)}};
+  line[kind] = std::move(what);
+  if (under) add_validity(line);
+  x.say(line);
+}
+
+void work::say_stop(std::uint64_t number) {
+  const auto it = out_.find(number);
+  if (it != out_.end() && !std::exchange(it->second.is_stopped, true))
+    x.say({{"type", "stop"}, {"ticket", ticket(number)}});
+}
+
+// The node renews its lease when a third of it is over.
+void work::add_validity(json& line) {
+  const auto now = x.all.now();
+  const auto valid = std::max(x.all.node.lease_left(epoch_) - x.all.grace(), duration(0));
+  told_ = std::max(told_, now + valid);
+  line["valid_ms"] = valid / 1ms;
+  line["at_ms"] = x.age_ms();
+  renewal_.set(now + std::clamp<duration>(valid / 4, 20ms, 1s));
+}
+
+void work::beat() {
+  if (!x.has_client()) return;
+  json line{{"type", "beat"}};
+  const bool runs = epoch_ && std::ranges::any_of(out_, [](const auto& p) { return !p.second.is_stopped; });
+  // A client whose time ran out has stopped by itself, whatever the lease does afterwards.
+  if (runs && told_ <= x.all.now())
+    for (const auto& [number, p] : out_) say_stop(number);
+  else if (runs)
+    add_validity(line);
+  if (!x.is_slow()) x.say(line);
+}
+
+std::optional<wire::request> work::settle(std::uint64_t number, const arguments& a) {
+  a.need({"what"});
+  work_result r{a.word<work_result::kind>("what", {"done", "again", "failed", "back"}), a.bytes("message").value_or(""),
+                a.span("pause_ms")};
+  if (a.has("upto")) r.upto = a.number("upto");
+  if (number == 0) {
+    if (!std::exchange(has_enough_, true)) on_enough();
+    return std::nullopt;
+  }
+  const auto it = out_.find(number);
+  if (it == out_.end()) is_not_out();
+  auto word = on_result(number, it->second, r);
+  out_.erase(it);
+  return word;
+}
+
+void work::no_more_comes() {
+  more_comes_ = false;
+  end_if_over();
+}
+
+void work::end_if_over() {
+  if (!more_comes_ && out_.empty()) x.end();
+}
+
+void work::on_line(std::string_view line) {
+  const auto a = arguments::of_json(line, "result");
+  const auto said = a.text("ticket");
+  const auto tell = [this, said](const problem& p) {
+    x.say({{"type", "refused"}, {"ticket", said}, {"error", document_of(p)}});
+  };
+  try {
+    const auto [stream, number] = parts_of_ticket(said);
+    if (stream != tickets_begin_) is_not_out();
+    if (auto word = settle(number, a))
+      x.ask_any(std::move(*word), [tell](const wire::response& r, bool) {
+        if (const auto* f = std::get_if<failure>(&r)) tell(problem_of(*f));
+      });
+  } catch (const problem& p) {
+    tell(p);
+  }
+  end_if_over();
+}
+
+void serve::take_result(exchange& x) {
+  const auto a = x.body("result");
+  a.need({"ticket"});
+  const auto said = a.text("ticket");
+  const auto [stream, number] = parts_of_ticket(said);
+  const auto found = x.all.named.find(stream);
+  if (found == x.all.named.end()) is_not_out();
+  const auto giver = found->second->shared_from_this();
+  if (giver->who.id != x.who.id || giver->who.hash != x.who.hash)
+    refuse(errc::not_owner, "that work was given to another token");
+  auto& w = *static_cast<work*>(giver->doing());
+  if (auto word = w.settle(number, a))
+    x.ask<wire::done>(std::move(*word), [&x](const wire::done&) { x.reply(); });
+  else
+    x.reply();
+  w.end_if_over();
+}
+
+}  // namespace coterie::gateway

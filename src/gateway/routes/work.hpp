@@ -1,0 +1,67 @@
+// A stream that hands out work, whatever its kind: tickets, results, and for how long what is out is sure. A kind says
+// what it asks of the node (work_kinds.cpp).
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "gateway/exchange.hpp"
+
+namespace coterie::gateway {
+
+/// How a client says that work has ended.
+struct work_result {
+  enum class kind : std::uint8_t { done, again, failed, back };
+  kind what = kind::done;
+  std::string message{};
+  std::optional<milliseconds> pause{};
+  std::optional<std::uint64_t> upto{};
+};
+
+class work : public activity {
+ public:
+  explicit work(exchange&);
+  /// Takes a result of the shape `result`; gives what the node has to be told, if anything.
+  std::optional<wire::request> settle(std::uint64_t number, const arguments&);
+  /// Ends the stream when no more work comes and none is out.
+  void end_if_over();
+
+ protected:
+  /// What is out, by a number above zero that its kind gives it.
+  struct piece {
+    std::string of{};      ///< its job
+    std::uint64_t upto{};  ///< the last id of its batch
+    wall_time began{};
+    bool is_stopped = false;
+  };
+
+  virtual wire::request on_result(std::uint64_t number, const piece&, const work_result&) = 0;
+  /// The client wants no more work. The kind calls no_more_comes(), now or later.
+  virtual void on_enough() = 0;
+
+  void say_ready();
+  /// `under`: the lease that it ends with; zero = none.
+  void give(std::uint64_t number, piece, const char* kind, json what, session_epoch under = {});
+  void say_stop(std::uint64_t number);
+  void no_more_comes();
+  /// The client believes that long in what it has.
+  instant believes_until() const { return told_ + x.all.grace(); }
+
+  std::map<std::uint64_t, piece> out_;
+
+ private:
+  void on_line(std::string_view) override;
+  void beat() override;
+  void add_validity(json& line);
+  std::string ticket(std::uint64_t number) const;
+
+  const std::string tickets_begin_;
+  session_epoch epoch_;  // of the newest piece
+  instant told_{};
+  bool has_enough_ = false, more_comes_ = true;
+  alarm renewal_;
+};
+
+}  // namespace coterie::gateway

@@ -1,0 +1,214 @@
+// The four kinds of work: entries of queues, runs of jobs, questions, and batches of journals.
+#include <algorithm>
+
+#include "gateway/routes/job_json.hpp"
+#include "gateway/routes/serve.hpp"
+#include "gateway/routes/work.hpp"
+#include "http/items.hpp"
+
+namespace coterie::gateway {
+
+namespace {
+
+using result_kind = work_result::kind;
+
+class queue_worker final : public work {
+ public:
+  explicit queue_worker(exchange& of) : work(of) {
+    x.follow(wire::work_queue{x.name, x.query.number<std::uint32_t>("at_a_time", 1)},
+             [this](const wire::response& r, bool) { on_answer(r); });
+  }
+
+ private:
+  void on_answer(const wire::response& r) {
+    if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
+    if (const auto* stop = std::get_if<wire::stop_entry>(&r)) return say_stop(stop->fence);
+    if (std::holds_alternative<wire::done>(r)) return no_more_comes();
+    if (const auto* w = std::get_if<wire::working>(&r)) {
+      worker_ = w->worker;
+      return say_ready();
+    }
+    const auto* given = std::get_if<wire::entry_given>(&r);
+    if (given == nullptr) return;
+    if (!x.has_client()) return x.all.tell(ended(given->entry.fence, machine::work_outcome::handed_back));
+    give(given->entry.fence, {}, "entry", http::to_json(x.name, given->entry), given->epoch);
+  }
+
+  wire::end_entry ended(std::uint64_t fence, machine::work_outcome what) const {
+    return {x.name, {.fence = fence, .what = what}};
+  }
+
+  wire::request on_result(std::uint64_t fence, const piece&, const work_result& r) override {
+    using enum machine::work_outcome;
+    auto e = ended(fence, std::array{done, failed, refused, handed_back}.at(static_cast<std::size_t>(r.what)));
+    e.end.error = r.message;
+    e.end.pause = r.pause;
+    return e;
+  }
+
+  void on_enough() override { x.all.tell(wire::end_work{worker_}); }
+
+  // The system closes in order for a process that its entry has killed: that must not go on for ever.
+  void on_gone(bool in_order) override {
+    if (!in_order || worker_ == 0) return x.finish();
+    on_enough();
+    for (const auto& [fence, p] : std::exchange(out_, {})) x.all.tell(ended(fence, machine::work_outcome::lost));
+    end_if_over();
+  }
+
+  std::uint64_t worker_ = 0;
+};
+
+class job_runner final : public work {
+ public:
+  explicit job_runner(exchange& of) : work(of), given_up_(x.all, x.guarded([this] { give_up(); })) {
+    call_ = x.follow(wire::add_runner{x.name}, [this](const wire::response& r, bool last) { on_answer(r, last); });
+  }
+
+ private:
+  void on_answer(const wire::response& r, bool last) {
+    if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
+    if (const auto* stop = std::get_if<wire::stop_job>(&r)) return say_stop(stop->fence);
+    const auto* due = std::get_if<wire::run_job>(&r);
+    if (due == nullptr) return last ? no_more_comes() : say_ready();
+    const auto& run = due->run;
+    if (!x.has_client())
+      return x.all.tell(on_result(run.fence, {.of = run.job, .began = x.all.node.now().wall},
+                                  {result_kind::back, "the runner went away"}));
+    give(run.fence, {.of = run.job}, "run",
+         {{"job", run.job},
+          {"scheduled", http::rfc3339(run.scheduled)},
+          {"attempt", run.attempt},
+          {"fence", std::to_string(run.fence)},
+          {"params", json_of_params(due->params)}},
+         due->local ? session_epoch() : run.session);
+  }
+
+  wire::request on_result(std::uint64_t fence, const piece& p, const work_result& r) override {
+    using enum machine::outcome;
+    const auto what = r.what == result_kind::done   ? success
+                      : p.is_stopped                ? aborted
+                      : r.what == result_kind::back ? unavailable
+                                                    : failed;
+    return wire::finish_job{{p.of, fence, what, r.message, p.began, std::max(x.all.node.now().wall - p.began, 0ms)}};
+  }
+
+  void on_enough() override {
+    if (!std::exchange(is_ended_, true)) x.all.end_runner(call_);
+  }
+
+  // A run stands in the way of the next one for as long as a client that was cut off may go on with it.
+  void on_gone(bool in_order) override {
+    on_enough();
+    in_order || out_.empty() ? give_up() : given_up_.set(believes_until());
+  }
+
+  void give_up() {
+    for (auto& [fence, p] : std::exchange(out_, {})) {
+      p.is_stopped = true;
+      x.all.tell(on_result(fence, p, {result_kind::failed, "the runner went away"}));
+    }
+    end_if_over();
+  }
+
+  call_number call_ = 0;
+  bool is_ended_ = false;
+  alarm given_up_;
+};
+
+class answerer final : public work {
+ public:
+  explicit answerer(exchange& of) : work(of) {
+    x.follow(wire::take_questions{x.name}, [this](const wire::response& r, bool) {
+      if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
+      const auto* q = std::get_if<wire::question_out>(&r);
+      q != nullptr ? on_question(*q) : say_ready();
+    });
+  }
+
+ private:
+  void on_question(const wire::question_out& q) {
+    constexpr std::size_t most_unanswered = 10'000;
+    if (x.is_slow() || is_ended_)
+      return x.all.tell(wire::answer_question{q.question, true, "who answers here takes no more"});
+    if (out_.size() >= most_unanswered) out_.erase(out_.begin());
+    json what{{"channel", q.channel}, {"sender", q.sender}, {"patience_ms", q.patience.count()}};
+    http::put_bytes(what, "body", q.body);
+    give(q.question, {}, "question", std::move(what));
+  }
+
+  wire::request on_result(std::uint64_t question, const piece&, const work_result& r) override {
+    return wire::answer_question{question, r.what != result_kind::done, r.message};
+  }
+
+  // The node fails the questions of a call that ends, so those that are out come first.
+  void on_enough() override {
+    is_ended_ = true;
+    no_more_comes();
+  }
+
+  bool is_ended_ = false;
+};
+
+class journal_consumer final : public work {
+ public:
+  explicit journal_consumer(exchange& of)
+      : work(of), consumer_(x.query.text("consumer")), most_(x.limit()), pause_(x.all, x.guarded([this] { begin(); })) {
+    x.query.need({"consumer"});
+    if (consumer_.empty()) refuse(errc::bad_name, "the consumer's name is empty");
+    x.follow(wire::watch_journal{x.name, consumer_}, [this](const wire::response& r, bool) {
+      if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
+      if (std::holds_alternative<wire::done>(r)) return say_ready();
+      has_news_ = true;
+      if (!is_busy_) begin();
+    });
+  }
+
+ private:
+  void begin() {
+    is_busy_ = std::exchange(has_news_, false) && !is_ended_;
+    if (!is_busy_) return;
+    x.follow(wire::begin_process{x.name, most_, consumer_}, [this](const wire::response& r, bool last) {
+      const auto* f = std::get_if<failure>(&r);
+      if (f != nullptr && f->code != errc::retention_gap) return x.fail(*f);
+      if (f != nullptr)
+        x.say({{"type", "gap"}, {"first", std::min(f->first, f->second)}, {"last", std::max(f->first, f->second) - 1}});
+      const auto* batch = std::get_if<wire::entries>(&r);
+      if (batch != nullptr && !batch->list.empty()) return on_batch(*batch);
+      has_news_ = has_news_ || batch == nullptr;
+      if (last) pause_.set_in(std::exchange(pause_next_, 0ms));
+    });
+  }
+
+  void on_batch(const wire::entries& batch) {
+    auto all = json::array();
+    for (const auto& e : batch.list) all.push_back(http::to_json(x.name, e));
+    give(batch.token, {.upto = batch.list.back().id}, "entries", std::move(all));
+  }
+
+  wire::request on_result(std::uint64_t token, const piece& p, const work_result& r) override {
+    const bool is_done = r.what == result_kind::done;
+    pause_next_ = r.pause.value_or(is_done ? 0s : 1s);
+    return wire::end_process{x.name, token, r.upto.value_or(is_done ? p.upto : 0), consumer_};
+  }
+
+  void on_enough() override {
+    is_ended_ = true;
+    no_more_comes();
+  }
+
+  const std::string consumer_;
+  const std::uint32_t most_;
+  milliseconds pause_next_{0};
+  bool has_news_ = false, is_busy_ = false, is_ended_ = false;  // busy: from asking for a batch to the pause's end
+  alarm pause_;
+};
+
+}  // namespace
+
+void serve::work_on_queue(exchange& x) { x.start<queue_worker>(); }
+void serve::work_on_jobs(exchange& x) { x.start<job_runner>(); }
+void serve::work_on_questions(exchange& x) { x.start<answerer>(); }
+void serve::work_on_journal(exchange& x) { x.start<journal_consumer>(); }
+
+}  // namespace coterie::gateway

@@ -1,0 +1,33 @@
+// The JSON objects that the API takes and gives, and the options in its queries, each once. The OpenAPI document
+// follows from them, and so does what a body may have in it.
+#pragma once
+
+#include <span>
+#include <string_view>
+#include <vector>
+
+namespace coterie::gateway {
+
+/// A type is one of string, integer, number, boolean, object, time and fence, the name of a shape, `[type]` for a list,
+/// or `(one|other)` for words; with `?` behind it, it may be null.
+struct shape {
+  std::string_view name, help;
+  std::string_view members;  ///< `name:type` with blanks between; `name?:type` may be missing
+};
+std::span<const shape> shapes();
+
+struct shape_member {
+  std::string_view name, type;
+  bool needed = true;
+};
+std::vector<shape_member> members_of(std::string_view shape);
+
+struct option {
+  std::string_view name, type, help;  ///< a name that begins with a capital is a header
+};
+const option& option_called(std::string_view);
+
+/// Without empty ones.
+std::vector<std::string_view> parts_of(std::string_view, char between);
+
+}  // namespace coterie::gateway

@@ -1,0 +1,90 @@
+#include "http/items.hpp"
+
+#include <fmt/format.h>
+
+#include "base/utf8.hpp"
+
+namespace coterie::http {
+
+void put_bytes(json& to, const std::string& name, const std::string& bytes) {
+  if (points_of(bytes))
+    to[name] = bytes;
+  else
+    to[name + "_hex"] = to_hex(as_bytes(bytes));
+}
+
+json to_json(const wire::as_of& x) {
+  return {{"index", x.index.value}, {"age_ms", x.age ? json(x.age->count()) : json(nullptr)}};
+}
+
+json to_json(const wire::kv_info& v, bool with_value) {
+  json r{{"key", v.key}, {"revision", v.revision}, {"size", v.size}, {"node", or_null(v.node)}};
+  if (v.left.count() != 0) r["ends_in_ms"] = v.left.count();
+  if (with_value) put_bytes(r, "value", v.value);
+  return r;
+}
+
+json to_json(const std::string& journal, const machine::journal_entry& e) {
+  return {
+      {"id", e.id}, {"journal", journal}, {"created", rfc3339(e.created)}, {"type", e.type}, {"message", e.message}};
+}
+
+json to_json(const std::string& queue, const wire::queue_entry& e) {
+  return {{"id", e.id},
+          {"queue", queue},
+          {"created", rfc3339(e.created)},
+          {"type", e.item.type},
+          {"message", e.item.message},
+          {"key", or_null(e.item.key)},
+          {"group", or_null(e.item.group)},
+          {"priority", e.item.priority},
+          {"attempt", e.attempt},
+          {"fence", e.fence == 0 ? json(nullptr) : json(fmt::format("{}", e.fence))},
+          {"error", or_null(e.error)}};
+}
+
+json to_json(const wire::run_out& out) {
+  const auto& run = out.run;
+  return {{"scheduled", rfc3339(run.scheduled)},
+          {"started", json_of(run.started)},
+          {"took_ms", run.took ? json(run.took->count()) : json(nullptr)},
+          {"outcome", run.what ? json(machine::to_string(*run.what)) : json(nullptr)},
+          {"attempt", run.attempt},
+          {"coalesced", run.coalesced},
+          {"fence", fmt::format("{}", run.fence)},
+          {"node", or_null(out.node)},
+          {"message", run.message},
+          {"by_hand", run.by_hand && !run.follows},
+          {"output_bytes", run.output}};
+}
+
+json to_json(const wire::node_answer& a) {
+  constexpr std::array results{"answered", "failed", "nobody", "late", "gone", "outdated", "busy"};
+  return {{"node", a.node}, {"result", results.at(static_cast<std::size_t>(a.what))}, {"body", a.body}};
+}
+
+json to_json(const machine::token_record& t) {
+  return {{"id", t.id},
+          {"role", role_names.at(static_cast<std::size_t>(t.may))},
+          {"names", t.names},
+          {"ends", t.ends == wall_time() ? json(nullptr) : json(rfc3339(t.ends))}};
+}
+
+json lock_in(const std::string& name, const std::vector<wire::lock_info>& found) {
+  if (!found.empty()) return to_json(found.front());
+  return {{"name", name},        {"mode", "exclusive"}, {"holders", json::array()}, {"held", 0}, {"waiters", 0},
+          {"acquired", nullptr}, {"idle", false},       {"delayed", false}};
+}
+
+json leader_in(const std::string& election, const std::vector<wire::lock_info>& found) {
+  if (found.empty() || found.front().idle) return {{"name", election}, {"node", nullptr}};
+  const auto& l = found.front();
+  return {{"name", election},
+          {"node", l.owner},
+          {"label", l.label},
+          {"fence", fmt::format("{}", l.fence)},
+          {"since", rfc3339(l.acquired)},
+          {"candidates", l.waiters}};
+}
+
+}  // namespace coterie::http

@@ -1,0 +1,34 @@
+// Tokens of the HTTP API as plain data (docs/api.md). The state has their hashes, never a token.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/time.hpp"
+
+namespace coterie::machine {
+
+/// Each may do what those before it may.
+enum class role : std::uint8_t { read, write, operate };
+
+struct token_record {
+  std::string id;
+  std::string hash;  ///< SHA-256 of the whole token, in hexadecimal digits
+  role may = role::read;
+  std::vector<std::string> names{};  ///< it reaches only what begins with one of these; empty = everything
+  wall_time ends{};                  ///< zero = never
+};
+
+// ---- commands, from level 4 on -------------------------------------------------------------------------------------
+
+/// The same hash again changes what the token may do. Another one under a known id is refused with errc::exists.
+struct token_add {
+  token_record token;
+};
+
+struct token_remove {
+  std::string id;
+};
+
+}  // namespace coterie::machine

@@ -1,0 +1,41 @@
+#include "machine/tokens.hpp"
+
+#include <fmt/format.h>
+
+namespace coterie::machine {
+
+answer token_table::add(turn& t, const token_add& c) {
+  const auto& id = c.token.id;
+  const auto known = tokens_.find(id);
+  if (known != tokens_.end() && known->second.hash != c.token.hash)
+    return refuse(errc::exists, fmt::format("there is a token '{}' already: remove it, or take another name", id));
+  if (known == tokens_.end() && tokens_.size() >= t.max.tokens)
+    return refuse(errc::limit, fmt::format("the cluster has {} tokens: remove some", tokens_.size()));
+  tokens_.insert_or_assign(id, c.token);
+  changed_.mark(id);
+  t.happened.emplace_back(token_changed{id});
+  return done();
+}
+
+answer token_table::remove(turn& t, const token_remove& c) {
+  if (tokens_.erase(c.id) == 0)
+    return refuse(errc::not_found, fmt::format("there is no token '{}': see the list of tokens", c.id));
+  changed_.mark(c.id);
+  t.happened.emplace_back(token_changed{c.id, true});
+  return done();
+}
+
+void token_table::collect(std::vector<write>& out) {
+  changed_.drain([&](const std::string& id) {
+    if (const auto it = tokens_.find(id); it != tokens_.end())
+      out.emplace_back(put{it->second});
+    else
+      out.emplace_back(erase{key_of(token_record{id, {}})});
+  });
+}
+
+void token_table::add_to(digest_builder& d) const {
+  for (const auto& [id, token] : tokens_) d.add(token);
+}
+
+}  // namespace coterie::machine

@@ -1,0 +1,24 @@
+// Where a node serves the HTTP API (docs/api.md), beside api.sock in its home.
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "base/address.hpp"
+#include "machine/token_types.hpp"
+
+namespace coterie::runtime {
+
+inline constexpr std::uint16_t default_api_port = 7420;
+
+struct api_options {
+  address port{};                              ///< empty = none
+  std::filesystem::path certificate{}, key{};  ///< empty = the port is plain
+  std::vector<std::string> names{};            ///< of the port
+  std::filesystem::path group_socket{};        ///< empty = none
+  machine::role group_role = machine::role::write;
+  bool audit = false;
+};
+
+}  // namespace coterie::runtime

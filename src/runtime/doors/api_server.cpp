@@ -1,0 +1,297 @@
+#include "runtime/doors/api_server.hpp"
+
+#include <algorithm>
+#include <array>
+#include <list>
+#include <thread>
+#include <utility>
+
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <fmt/format.h>
+#include <asio/executor_work_guard.hpp>
+#include <asio/io_context.hpp>
+#include <asio/ip/tcp.hpp>
+#include <asio/post.hpp>
+
+#include "gateway/connection.hpp"
+#include "net/byte_stream.hpp"
+#include "net/endpoint.hpp"
+#include "net/listening.hpp"
+#include "net/sockets.hpp"
+#include "runtime/clocks.hpp"
+#include "runtime/doors/api_mail.hpp"
+#include "runtime/doors/control_names.hpp"
+#include "runtime/start.hpp"
+#include "secure/safe_file.hpp"
+#include "threads/threads.hpp"
+
+namespace coterie::runtime {
+
+namespace {
+
+using any_socket = asio::local::stream_protocol;  // as of net::byte_stream::socket
+constexpr std::size_t most_refused = 64;          // connections that are only told that there are too many
+constexpr std::size_t kept_for_sockets = 32;      // who reaches the port can't shut out the node's own user
+
+/// The store and the peers need descriptors, too.
+std::size_t most_api_clients() {
+  constexpr rlim_t most = 20'000;
+  rlimit limit{};
+  return ::getrlimit(RLIMIT_NOFILE, &limit) == 0 ? std::min(limit.rlim_cur / 2, most) : most;
+}
+
+std::string user_at(int fd) {
+  ucred who{};
+  socklen_t size = sizeof who;
+  return ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &size) == 0 ? fmt::format("uid {}", who.uid) : "uid ?";
+}
+
+std::string address_at(int fd) {
+  asio::ip::tcp::endpoint e;
+  auto size = static_cast<socklen_t>(e.capacity());
+  return ::getpeername(fd, e.data(), &size) == 0 ? net::to_address(e).str() : "?";
+}
+
+}  // namespace
+
+class api_server::impl final : gateway::surroundings {
+ public:
+  impl(node n, api_options o) : node_(std::move(n)), opt_(std::move(o)) {}
+  ~impl();
+  impl(const impl&) = delete;
+
+  result<void> open(int own);
+  void listen(int own) {
+    asio::post(io_, [this, own] { take(doors_.front(), own); });
+  }
+  void look_at_certificate();
+  void on_answer(std::uint64_t call, const wire::response& what, bool last, bool& is_over) {
+    if (mail_.add(call, what, last, is_over)) asio::post(io_, [this] { read_mail(); });
+  }
+  address port;
+
+ private:
+  struct door {
+    any_socket::acceptor acceptor;
+    std::optional<machine::role> role;
+    asio::steady_timer pause{acceptor.get_executor()};
+    bool accepts = false;
+  };
+  struct client;
+
+  void run() noexcept;
+  void take(door&, int listening);
+  void accept(door&);
+  void admit(const door&, any_socket::socket);
+  void read_mail();
+  void arm();
+  std::array<secure::file_mark, 2> marks() const {
+    return {secure::mark_of(opt_.certificate), secure::mark_of(opt_.key)};
+  }
+
+  std::uint64_t submit(gateway::call_number call, wire::request r,
+                       std::optional<std::chrono::milliseconds> t) override {
+    const auto told = [this, call, is_over = false](const wire::response& a, bool last) mutable {
+      on_answer(call, a, last, is_over);
+    };
+    return node_.submit(std::move(r), told, t).value;
+  }
+  void cancel(std::uint64_t call) override { node_.cancel(engine::call_id(call)); }
+  void end_runner(std::uint64_t call) override { node_.end_runner(engine::call_id(call)); }
+  times now() override { return read_clocks(); }
+  duration lease_left(session_epoch e) override { return node_.lease->left(e); }
+  void log(log_level level, std::string text) override { node_.log(level, std::move(text)); }
+  void wake_sooner() override { is_sooner_ = true; }
+
+  const node node_;
+  const api_options opt_;
+  asio::io_context io_{1};
+  api_mail mail_;
+  std::array<secure::file_mark, 2> marks_{};  // of the certificate, for who looks at it
+  std::filesystem::path group_socket_;        // when it was made
+
+  // The thread owns these.
+  asio::steady_timer timer_{io_};
+  instant armed_ = never;
+  bool is_sooner_ = false;
+  std::shared_ptr<const secure::server_certificate> certificate_;
+  std::list<door> doors_;
+  std::vector<api_mail::letter> letters_;
+  std::optional<gateway::hub> hub_;
+  std::list<client> clients_;
+  std::list<client*> refused_;  // the oldest first
+  std::thread thread_;
+};
+
+/// Joins a stream and its connection.
+struct api_server::impl::client final : net::byte_stream::reader, gateway::link {
+  client(impl& s, any_socket::socket socket, const gateway::door& d)
+      : server(s),
+        stream(std::make_shared<net::byte_stream>(std::move(socket), *this, d.role ? nullptr : s.certificate_.get())),
+        talk(*s.hub_, *this, d) {}
+  ~client() { stream->abandon(); }
+  client(const client&) = delete;
+
+  void on_bytes(std::string_view b) override { talk.on_bytes(b); }
+  void on_last_byte() override { talk.on_last_byte(); }
+  void on_drained() override { talk.on_drained(); }
+  void on_over() override {
+    if (talk.entrance().is_surplus) server.refused_.remove(this);
+    server.clients_.erase(place);
+  }
+  void write(std::string_view b) override { stream->write(b); }
+  std::size_t unsent() const override { return stream->unsent(); }
+  void pause(bool p) override { stream->pause(p); }
+  void close() override { stream->close(); }
+
+  impl& server;
+  const std::shared_ptr<net::byte_stream> stream;
+  gateway::connection talk;
+  std::list<client>::iterator place;
+};
+
+// ---- start and end -------------------------------------------------------------------------------------------------
+
+result<void> api_server::impl::open(int own) {
+  take(doors_.emplace_back(door{any_socket::acceptor(io_), machine::role::operate}), own);
+  if (!opt_.certificate.empty()) {
+    marks_ = marks();
+    const auto loaded = secure::server_certificate::load(opt_.certificate, opt_.key);
+    if (!loaded) return tl::unexpected(loaded.error());
+    certificate_ = *loaded;
+  }
+  if (!opt_.group_socket.empty()) {
+    const auto fd = listen_for_group(opt_.group_socket, "--api-socket");
+    if (!fd) return tl::unexpected(fd.error());
+    group_socket_ = opt_.group_socket;
+    take(doors_.emplace_back(door{any_socket::acceptor(io_), opt_.group_role}), *fd);
+  }
+  if (opt_.port) {
+    const auto at = net::listen_at(opt_.port);
+    if (!at) return tl::unexpected(at.error());
+    port = at->at;
+    take(doors_.emplace_back(door{any_socket::acceptor(io_), std::nullopt}), at->fd);
+  }
+  hub_.emplace(static_cast<surroundings&>(*this),
+               gateway::hub_options{node_.session_ttl, opt_.names, opt_.audit, bool(opt_.port), random_word()});
+  thread_ = start_thread("coterie-api", [this] { run(); });
+  return {};
+}
+
+api_server::impl::~impl() {
+  if (thread_.joinable()) {
+    asio::post(io_, [this] {
+      read_mail();
+      io_.stop();
+    });
+    thread_.join();
+  }
+  clients_.clear();
+  hub_.reset();
+  if (!group_socket_.empty()) ::unlink(group_socket_.c_str());
+}
+
+void api_server::impl::look_at_certificate() {
+  if (opt_.certificate.empty()) return;
+  if (const auto now = marks(); std::exchange(marks_, now) == now) return;
+  const auto loaded = secure::server_certificate::load(opt_.certificate, opt_.key);
+  if (!loaded) return log(log_level::warn, "the API goes on with its former certificate: " + loaded.error().message);
+  asio::post(io_, [this, c = *loaded] { certificate_ = c; });
+  log(log_level::info, "the API has another certificate");
+}
+
+// ---- the thread ----------------------------------------------------------------------------------------------------
+
+void api_server::impl::run() noexcept {
+  const auto always = asio::make_work_guard(io_);
+  while (!io_.stopped()) {
+    try {
+      io_.run_one();
+    } catch (const std::exception& e) {
+      log(log_level::error, fmt::format("an exception from the API: {}", e.what()));
+    }
+    if (std::exchange(is_sooner_, false)) arm();
+  }
+}
+
+void api_server::impl::arm() {
+  const auto next = hub_->next_wake();
+  if (next >= armed_) return;
+  armed_ = next;
+  timer_.expires_after(std::max<duration>(next - now().steady, 0s));
+  timer_.async_wait([this](const std::error_code& ec) {
+    if (ec) return;
+    armed_ = never;
+    is_sooner_ = true;
+    read_mail();  // a renewal that is here counts
+    hub_->tick();
+  });
+}
+
+void api_server::impl::read_mail() {
+  letters_.clear();
+  mail_.take(letters_);
+  for (const auto& l : letters_) l.call == 0 ? hub_->on_halted() : hub_->on_answer(l.call, l.what, l.last);
+  letters_.clear();
+  if (letters_.capacity() > 1'024) letters_.shrink_to_fit();
+}
+
+void api_server::impl::take(door& d, int listening) {
+  if (listening < 0) return;
+  std::error_code ec;
+  d.acceptor.close(ec);  // who waits there goes on with the new one
+  if (d.acceptor.assign(any_socket(), listening, ec)) return void(::close(listening));
+  if (!std::exchange(d.accepts, true)) accept(d);
+}
+
+void api_server::impl::accept(door& d) {
+  d.acceptor.async_wait(any_socket::acceptor::wait_read, [this, &d](std::error_code ec) {
+    const int fd = ::accept4(d.acceptor.native_handle(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (fd < 0 && errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) {  // descriptors have run out
+      d.pause.expires_after(100ms);
+      return d.pause.async_wait([this, &d](const std::error_code&) { accept(d); });
+    }
+    accept(d);
+    if (fd < 0) return;
+    net::mark(fd);
+    any_socket::socket s(io_);
+    if (s.assign(any_socket(), fd, ec)) return void(::close(fd));
+    admit(d, std::move(s));
+  });
+}
+
+void api_server::impl::admit(const door& d, any_socket::socket s) {
+  const int fd = s.native_handle();
+  const bool is_surplus = clients_.size() - refused_.size() + (d.role ? 0 : kept_for_sockets) >= most_api_clients() ||
+                          net::few_descriptors_left(fd, 2 * most_refused);
+  if (is_surplus && refused_.size() >= most_refused) refused_.front()->on_over();
+  auto& c = clients_.emplace_back(*this, std::move(s),
+                                  gateway::door{d.role ? user_at(fd) : address_at(fd), d.role, is_surplus});
+  c.place = std::prev(clients_.end());
+  if (is_surplus) refused_.push_back(&c);
+  c.stream->start();
+}
+
+// ---- api_server ----------------------------------------------------------------------------------------------------
+
+result<std::unique_ptr<api_server>> api_server::start(node n, int own, const api_options& o) {
+  auto i = std::make_unique<impl>(std::move(n), o);
+  if (auto ok = i->open(own); !ok) return tl::unexpected(ok.error());
+  return std::unique_ptr<api_server>(new api_server(std::move(i)));
+}
+
+api_server::api_server(std::unique_ptr<impl> i) : impl_(std::move(i)) {}
+api_server::~api_server() = default;
+void api_server::listen(int own) { impl_->listen(own); }
+void api_server::look_at_certificate() { impl_->look_at_certificate(); }
+const address& api_server::port() const { return impl_->port; }
+
+void api_server::on_halted() {
+  bool is_over = false;
+  impl_->on_answer(0, wire::done{}, true, is_over);
+}
+
+}  // namespace coterie::runtime

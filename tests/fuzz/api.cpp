@@ -1,0 +1,35 @@
+// What clients send to the HTTP API, in pieces whose size the first byte gives. The node refuses each call. Whatever
+// comes, nothing fails unforeseen, and nothing is left when the client is gone.
+//
+// With libFuzzer this is a target. Without (COTERIE_STANDALONE) it is a program: `fuzz_api N FOLDER` damages the files
+// of the folder N times at random.
+#include <cstdlib>
+
+#include "fuzz/standalone.hpp"
+#include "unit/gateway/stage.hpp"
+
+using namespace coterie;
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  if (size == 0) return 0;
+  const std::string_view text(reinterpret_cast<const char*>(data) + 1, size - 1);
+  const std::size_t piece = data[0] + 1u;
+  test::stage s;
+  {
+    test::player c(s);
+    for (std::size_t at = 0; at < text.size(); at += piece) {
+      c.talk->on_bytes(text.substr(at, piece));
+      while (const auto call = s.calls.empty() ? decltype(s.calls)::node_type() : s.calls.extract(s.calls.begin()))
+        if (!std::holds_alternative<wire::work_queue>(call.mapped()))  // its body goes on
+          s.hub->on_answer(call.key(), failure{errc::no_quorum, "no"}, true);
+    }
+    if (!c.got.empty() && !c.got.starts_with("HTTP/1.1 ")) std::abort();
+  }
+  if (!s.errors.empty() || !s.hub->exchanges.empty() || s.hub->buffered != 0 || s.hub->next_wake() != never)
+    std::abort();
+  return 0;
+}
+
+#ifdef COTERIE_STANDALONE
+int main(int argc, char** argv) { return test::damage_corpus(argc, argv); }
+#endif

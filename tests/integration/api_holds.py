@@ -1,0 +1,189 @@
+#!/usr/bin/env python3
+"""A thousand clients hold locks over HTTP while nodes are killed, frozen and stopped: never two owners, and no lock is
+left. Beside them a watch is cut again and again, and sees each change once."""
+
+import asyncio
+import json
+import random
+import resource
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+
+from api import door
+from nodes import check, cluster, eventually, finish
+from ports import free_ports
+
+CLIENTS, LOCKS = 1000, 500
+TTL = ("--session-ttl", "3s")
+
+
+class crowd:
+    """A client believes in its lock for as long as it was told, whatever becomes of its connection."""
+
+    def __init__(self, nodes):
+        self.nodes, self.chance = nodes, random.Random(38)
+        self.believed, self.fences = {}, {}  # by lock: until when its last owner believes in it, and its fence
+        self.holders, self.grants, self.endings, self.wrong = {}, 0, 0, []
+        self.changes, self.resets = [], 0
+
+    async def ask(self, node, line):
+        """HTTP/1.0 has no chunks."""
+        reader, writer = await asyncio.open_unix_connection(self.nodes.folder / node / "api.sock")
+        sent = time.monotonic()
+        writer.write(f"{line} HTTP/1.0\r\n\r\n".encode())
+        try:
+            head = await reader.readuntil(b"\r\n\r\n")
+            while head.startswith(b"HTTP/1.1 200") and (text := await reader.readline()):
+                yield sent, json.loads(text)
+        finally:
+            writer.close()
+
+    async def own(self, client, lock, node):
+        until, leave = [0.0], None
+        lines = self.ask(node, f"POST /v1/locks/{lock}?beats=true")
+        try:
+            async for sent, line in lines:
+                now = time.monotonic()
+                if line["type"] == "held":
+                    if self.believed.get(lock, [0])[0] > now or self.fences.get(lock, 0) >= int(line["fence"]):
+                        self.wrong.append((lock, line))
+                    self.believed[lock], self.fences[lock], self.holders[client] = until, int(line["fence"]), node
+                    self.grants += 1
+                    leave = now + self.chance.uniform(1, 8)
+                if "valid_ms" in line:
+                    until[0] = sent + (line["at_ms"] + line["valid_ms"]) / 1000
+                self.endings += line["type"] == "ending"
+                if line["type"] == "ending" or (leave and now > leave):
+                    until[0] = 0
+                    break
+        finally:
+            self.holders.pop(client, None)
+            await lines.aclose()
+
+    async def client(self, number):
+        while True:
+            try:
+                await self.own(number, f"l{number % LOCKS}", self.chance.choice("abc"))
+            except (OSError, asyncio.IncompleteReadError):
+                pass
+            await asyncio.sleep(self.chance.uniform(0, 0.5))
+
+    async def count(self):
+        while True:
+            try:
+                node = door(self.nodes.folder / self.chance.choice("abc") / "api.sock")
+                await asyncio.to_thread(node, "POST", "transactions", {"then": [{"op": "add", "key": "n"}]}, timeout_ms=500)
+            except OSError:
+                await asyncio.sleep(0.01)
+
+    async def watch(self):
+        after = 0
+        while True:
+            lines = self.ask(self.chance.choice("abc"), f"GET /v1/values/n?watch=true&after={after}")
+            try:
+                async for _, line in lines:
+                    if line["type"] == "reset":
+                        self.changes.append(None)
+                    if line["type"] == "put":
+                        self.changes.append(int(line["value"]))
+                    after = line.get("after", after)
+                    if line["type"] == "put" and self.chance.random() < 0.1:
+                        break
+            except (OSError, asyncio.IncompleteReadError):
+                await asyncio.sleep(0.01)
+            await lines.aclose()
+
+    async def until(self, what, condition):
+        check(what, await asyncio.to_thread(eventually, condition, 90), f"{len(self.holders)} hold")
+
+    async def all_serve(self, what):
+        grants = self.grants
+        await self.until(what, lambda: self.grants > grants + 100 and len(self.holders) > LOCKS * 0.8 and set(self.holders.copy().values()) == set("abc"))
+
+    async def taken_over(self, what, node):
+        before = {f"l{c % LOCKS}": self.fences[f"l{c % LOCKS}"] for c, n in self.holders.items() if n == node}
+        await self.until(what, lambda: sum(self.fences[lock] > fence for lock, fence in before.items()) > len(before) / 4)
+
+    async def run(self):
+        nodes = self.nodes
+        tasks = [asyncio.create_task(t) for t in (self.count(), self.watch(), *map(self.client, range(CLIENTS)))]
+        await self.all_serve("the locks go round")
+        leader = await asyncio.to_thread(eventually, nodes.leader, 60)
+        nodes.kill(leader)
+        await self.taken_over("others get those of a leader that is killed", leader)
+        nodes.start(leader, *TTL)
+        await self.all_serve("it serves again")
+        frozen = next(n for n in "abc" if n != leader)
+        nodes.signal(frozen, signal.SIGSTOP)
+        await self.taken_over("others get those of a node that is frozen", frozen)
+        nodes.signal(frozen, signal.SIGCONT)
+        await self.all_serve("it serves again")
+        check("a node that stops tells its holders", await asyncio.to_thread(nodes.stop, "c", 60) == 0 and self.endings > 0, self.endings)
+        ended = [t.exception() for t in tasks if t.done()]
+        for t in tasks:
+            t.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+        check("all clients went on", ended == [], ended)
+
+
+def behind_proxies(nodes, port):
+    token = nodes.run("a", "token", "add", "far")[1].strip()
+    for program, at in zip(("nginx", "haproxy"), free_ports(2)):
+        path, file = shutil.which(program, path="/usr/sbin:/usr/bin"), nodes.folder / f"{program}.conf"
+        if not path:
+            continue
+        if program == "nginx":
+            places = "".join(f"{kind}_temp_path {nodes.folder}/t;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+            file.write_text(f"daemon off; master_process off; pid {nodes.folder}/pid; events {{}} http {{ access_log off; {places}"
+                            f"server {{ listen 127.0.0.1:{at}; location / {{ proxy_pass http://127.0.0.1:{port}; }} }} }}")
+        else:
+            file.write_text(f"listen api\n mode http\n option abortonclose\n timeout connect 5s\n timeout client 30s\n timeout server 30s\n"
+                            f" bind 127.0.0.1:{at}\n server a 127.0.0.1:{port}\n")
+        proxy = subprocess.Popen([path, "-e", "stderr", "-c", file] if program == "nginx" else [path, "-db", "-f", file])
+        try:
+            def hold(at=at, program=program):
+                try:
+                    return door(at, token)("POST", f"locks/{program}")
+                except ConnectionRefusedError:
+                    return None
+            held = eventually(hold, 30)
+            check(f"lines pass {program} as they come", held.line()["type"] == "held" and held.line(beats=True)["type"] == "beat")
+            held.close()
+            check(f"and closing does, by {program}", door(port, token)("POST", f"locks/{program}", wait_ms=30_000).status == 200)
+        finally:
+            proxy.kill()
+            proxy.wait()
+
+
+def main():
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with tempfile.TemporaryDirectory() as folder:
+        nodes = cluster(folder)
+        try:
+            for name in "abc":
+                nodes.start(name, *TTL)
+            nodes.wait(3, seconds="60s")
+            c = crowd(nodes)
+            asyncio.run(c.run())
+            check(f"never two owners, and fences rise, in {c.grants} grants", c.wrong == [], c.wrong[:5])
+            jumps = [(x, y) for x, y in zip(c.changes, c.changes[1:]) if x and y and y != x + 1]
+            check(f"the watch saw each of {len(c.changes)} changes once, or one of {c.changes.count(None)} resets", len(c.changes) > 50 and not jumps, jumps[:5])
+            a = door(nodes.folder / "a/api.sock")
+
+            def left():
+                return [x for x in a("GET", "locks", limit=1000).body.get("items", [{"idle": False}]) if not x["idle"]]
+            check("no lock is left", eventually(lambda: not left(), 60), left()[:3])
+            port = free_ports(1)[0]
+            nodes.start("c", "--api", f"127.0.0.1:{port}")
+            nodes.wait(3, "c", "60s")
+            behind_proxies(nodes, port)
+        finally:
+            nodes.end()
+    finish()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,289 @@
+#!/usr/bin/env python3
+"""Each route of the HTTP API does what the OpenAPI document says, on three nodes; and the reference is made from that."""
+
+import json
+import pathlib
+import subprocess
+import sys
+import tempfile
+import threading
+
+from api import door
+from nodes import check, cluster, eventually, finish
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+CHUNKED = {"Transfer-Encoding": "chunked"}
+
+
+def same(what, seen, wanted):
+    return check(what, seen == wanted, seen)
+
+
+def some(line, *keys):
+    return [line.get(k) for k in keys]
+
+
+def locks(a, b):
+    held = a("POST", "locks/shop/deploy", label="blue")
+    first = held.line()
+    check("a lock is owned with the first line", first["type"] == "held" and 0 < first["valid_ms"] <= 4000, first)
+    same("another node shows its owner", b("GET", "locks/shop/deploy").body["holders"], [{"node": "a", "fence": first["fence"], "label": "blue"}])
+    same("trying it fails", b("POST", "locks/shop/deploy", wait_ms=0).code, "held")
+    late = b("POST", "locks/shop/deploy", wait_ms=50, beats=True)
+    same("with beats that is the last line", [late.status, late.line()["error"]["code"]], [200, "held"])
+    guard = {"lock": "shop/deploy", "fence": first["fence"]}
+    same("its fence guards a change", b("PUT", "values/guarded", "1", **guard).status, 200)
+    check("it is renewed", held.line(beats=True)["valid_ms"] > 0)
+    waits = b("POST", "locks/shop/deploy", beats=True)
+    held.close()
+    second = waits.line()
+    check("closing gives it to the next", int(second["fence"]) > int(first["fence"]), second)
+    same("the old fence guards nothing", b("PUT", "values/guarded", "2", **guard).code, "lock_lost")
+    same("DELETE frees it, and ends its stream", [b("DELETE", "locks/shop/deploy", fence=second["fence"]).status, waits.line(), waits.line()],
+         [204, {"type": "end", "error": None}, None])
+    held = a("POST", "locks/shop/deploy", wait_ms=0)
+    b("DELETE", "locks/shop/deploy", fence=held.line()["fence"])
+    same("an operator takes it away from another node", held.line()["error"]["code"], "lock_lost")
+
+    permits = [n("POST", "locks/slots", permits=2) for n in (a, b)]
+    same("a semaphore has its permits", [p.line()["type"] for p in permits] + [a("POST", "locks/slots", permits=2, wait_ms=0).code],
+         ["held", "held", "held"])
+    odd = a("POST", "locks/", name="../a//b?c%", shared=True)
+    page = a("GET", "locks", limit=1).body
+    same("the query carries any name, and lists have pages", [page["items"][0]["name"], page["items"][0]["mode"], page["next"]],
+         ["../a//b?c%", "shared", "../a//b?c%"])
+    check("the next page goes on", "slots" in [x["name"] for x in a("GET", "locks", after=page["next"], stale=True).body["items"]])
+    for x in (odd, *permits):
+        x.close()
+
+    delayed = a("POST", "locks/slow", delay_ms=60_000)
+    delayed.line()
+    delayed.close()
+    same("a lock with a delay outlasts its request", b("POST", "locks/slow", wait_ms=300).code, "held")
+
+
+def elections(a, b):
+    news = b("GET", "elections/mail", watch=True)
+    same("nobody leads", news.line()["leader"], {"name": "mail", "node": None})
+    term = a("POST", "elections/mail", "http://a:8080\n")
+    fence = term.line()["fence"]
+    same("who watches hears who leads", some(news.line()["leader"], "node", "label", "fence"), ["a", "http://a:8080", fence])
+    follower = b("POST", "elections/mail", beats=True)
+    term.close()
+    same("the next candidate follows", [follower.line()["type"], a("GET", "elections/mail").body["node"]], ["leading", "b"])
+    follower.close()
+
+
+def values(a, b):
+    same("a key that is not there", [a("GET", "values/v/x").code, a("DELETE", "values/v/x").code], ["not_found"] * 2)
+    revision = a("PUT", "values/v/x", b"\xff\x00", {"If-None-Match": "*"}).body["revision"]
+    got = b("GET", "values/v/x")
+    same("a value is its bytes", [got.body, got.headers["ETag"]], [b"\xff\x00", f'"{revision}"'])
+    same("conditions that fail change nothing",
+         [some(b(m, "values/v/x", "y" if m == "PUT" else None, h, **o).body, "code", "revision") for m, h, o in
+          [("PUT", {"If-None-Match": "*"}, {}), ("PUT", {"If-Match": '"999"'}, {"ttl_ms": 5}), ("DELETE", {"If-Match": "999"}, {})]],
+         [["other_revision", revision]] * 3)
+    watch = b("GET", "values", prefix="v/", watch=True)
+    same("a watch lists first", [watch.line() for _ in range(3)],
+         [{"type": "reset"}, {"type": "value", "key": "v/x", "revision": revision, "value_hex": "ff00"}, {"type": "listed", "after": revision}])
+    step = {"if": [{"key": "v/x", "revision": revision}],
+            "then": [{"op": "put", "key": "v/ä", "value": "€"}, {"op": "remove", "key": "v/x"}, {"op": "add", "key": "v/n", "amount": -3}]}
+    done = a("POST", "transactions", step).body
+    same("a transaction has one revision", [done["result"], [some(watch.line(), "type", "key", "after") for _ in range(3)]],
+         [-3, [["put", "v/n", None], ["removed", "v/x", None], ["put", "v/ä", done["revision"]]]])
+    same("again its condition fails", some(a("POST", "transactions", step).body, "code", "key", "revision"), ["other_revision", "v/x", 0])
+    page = a("GET", "values", prefix="v/", limit=1).body
+    same("lists have pages", [page["items"][0]["value"], a("GET", "values", prefix="v/", after=page["next"]).body["items"][0]["value"]], ["-3", "€"])
+    a("PUT", "values/v/brief", "", ttl_ms=1)
+    same("a value ends", [some(watch.line(), "type", "ended") for _ in range(2)], [["put", None], ["removed", True]])
+    one = a("GET", "values/v/x", watch=True, after=revision)
+    same("a watch goes on from a position, at another node", some(one.line(), "type", "revision"), ["removed", done["revision"]])
+    same("from one that the cluster never had it begins anew", a("GET", "values/v/x", watch=True, after=10**12).line(), {"type": "reset"})
+    same("DELETE removes", [a("DELETE", "values/v/n").status, a("GET", "values/v/n").code], [200, "not_found"])
+
+    for first in range(0, 2500, 500):
+        a("POST", "transactions", {"then": [{"op": "put", "key": f"many/{i:04}", "value": "x" * 2000} for i in range(first, first + 500)]})
+    slow = b("GET", "values", prefix="many/", watch=True)
+    for i in range(8):
+        a("PUT", "values/many/big", str(i) * 1_000_000)
+    seen, line = {}, {}
+    while line.get("value", "")[:1] != "7":
+        line = slow.line()
+        seen = {} if line["type"] == "reset" else seen
+        seen[line.get("key")] = None
+    same("a reader that is megabytes behind gets all", len(set(seen) - {None}), 2501)
+
+
+def queues(a, b):
+    a("PUT", "queues/mail", {"attempts": 2, "pause_ms": 1})
+    ids = [n("POST", "queues/mail", "one", {"Idempotency-Key": "k"}, type="letter", priority=9).body["ids"] for n in (a, b)]
+    same("an entry with a key is added once", ids[0], ids[1])
+    a("POST", "queues/mail", {"entries": [{"message": "two"}, {"message": "three", "priority": 0}]}, batch=True)
+    same("the queue is shown", [b("GET", "queues/mail").body["length"], [q["name"] for q in b("GET", "queues").body["items"]]], [3, ["mail"]])
+    work = b("POST", "work/queues/mail")
+    ready, job = work.line(), work.line()
+    check("a worker gets the first, with a validity", some(job["entry"], "type", "message") == ["letter", "one"] and job["valid_ms"] > 0, job)
+    same("another node takes no result", a("POST", "results", {"ticket": job["ticket"], "what": "done"}).code, "lock_lost")
+    same("its own does, once", [b("POST", "results", {"ticket": job["ticket"], "what": "done"}).status for _ in range(2)], [204, 409])
+    b("POST", "results", {"ticket": work.line()["ticket"], "what": "failed", "message": "no such street"})
+    job = work.line()
+    b("POST", "results", {"ticket": job["ticket"], "what": "again", "pause_ms": 0})
+    job = work.line()
+    same("again is another attempt", some(job["entry"], "message", "attempt"), ["three", 2])
+    b("POST", "results", {"ticket": ready["ticket"], "what": "done"})
+    b("POST", "results", {"ticket": job["ticket"], "what": "done"})
+    same("who wants no more ends with the last result", work.line(), {"type": "end", "error": None})
+    aside = a("GET", "aside/mail").body["items"]
+    same("what failed is aside", [some(e, "message", "error") for e in aside], [["two", "no such street"]])
+    same("it is tried again", a("POST", "aside/mail", id=aside[0]["id"]).body, {"count": 1})
+    work = b("POST", "work/queues/mail")
+    work.line(), work.line()
+    work.close()
+    work = a("POST", "work/queues/mail", None, CHUNKED)
+    work.line()
+    job = work.line()
+    same("closing gives back what is not done", job["entry"]["message"], "two")
+    for _ in range(2):
+        work.send({"ticket": job["ticket"], "what": "done"})
+    same("results are lines of the request's body, too", some(work.line(), "type", "ticket"), ["refused", job["ticket"]])
+    work.close()
+    check("all is done", eventually(lambda: a("GET", "queues/mail").body["totals"]["done"] == 3))
+    later = a("POST", "queues/mail", "x", delay_ms=600_000).body["ids"][0]
+    same("an entry is removed", [a("DELETE", "aside/mail", id=later).body["count"] for _ in range(2)], [1, 0])
+    check("and the queue", eventually(lambda: a("DELETE", "queues/mail").status == 204) and a("GET", "queues/mail").code == "not_found")
+
+
+def journals(a, b):
+    lines = b("GET", "journals/orders", watch=True, after="now")
+    same("a journal's stream begins with its position", lines.line(beats=True), {"type": "beat", "after": 0})
+    batch = {"entries": [{"message": "1", "type": "made"}, {"message": "2"}]}
+    ids = [n("POST", "journals/orders", batch, {"Idempotency-Key": "k"}, batch=True).body["ids"] for n in (a, b)]
+    same("a batch with a key is appended once", ids[0], ids[1])
+    a("POST", "journals/orders", "3", type="paid")
+    same("its entries come", [some(lines.line()["entry"], "type", "message") for _ in range(3)], [["made", "1"], ["", "2"], ["paid", "3"]])
+    page = b("GET", "journals/orders", limit=2).body
+    same("pages", [page["next"], [e["message"] for e in b("GET", "journals/orders", after=page["next"]).body["items"]]], [ids[0][1], ["3"]])
+    same("a position that the journal never had is a gap", b("GET", "journals/orders", watch=True, after=10**9).line()["type"], "gap")
+    work = b("POST", "work/journals/orders", consumer="index", limit=2)
+    work.line()
+    seen = []
+    for result in ({"what": "again", "pause_ms": 1}, {"what": "done", "upto": ids[0][0]}, {"what": "done"}):
+        job = work.line()
+        seen.append("".join(e["message"] for e in job["entries"]))
+        b("POST", "results", {"ticket": job["ticket"], **result})
+    work.close()
+    a("POST", "journals/orders", "4")
+    work = b("POST", "work/journals/orders", consumer="index")
+    work.line()
+    same("a consumer goes on where it was", seen + [work.line()["entries"][0]["message"]], ["12", "12", "23", "4"])
+    work.close()
+
+
+def talk(a, b):
+    here, there, others = a("GET", "messages/hints"), b("GET", "messages/hints"), a("GET", "messages/hints", remote=True)
+    for x in (here, there, others):
+        x.line(beats=True)
+    a("POST", "messages/hints", b"\xfe")
+    same("a message reaches listeners of all nodes", [some(x.line(), "sender", "body_hex") for x in (here, there)], [["a", "fe"]] * 2)
+    b("POST", "messages/hints", "far")
+    same("or only those of the others", others.line()["body"], "far")
+
+    work = b("POST", "work/questions/ping")
+    work.line()
+
+    def reply():
+        asked = work.line()
+        b("POST", "results", {"ticket": asked["ticket"], "what": "done", "message": asked["question"]["body"].upper()})
+    threading.Thread(target=reply).start()
+    same("a question is answered", [some(x, "node", "result") + [x["body"] == "HEY"] for x in a("POST", "questions/ping", "hey").body["items"]],
+         [["a", "nobody", False], ["b", "answered", True], ["c", "nobody", False]])
+
+    cache = b("GET", "caches/pages")
+    seen = [cache.line()]
+    for options in ({"key": b"\xff"}, {"mark": "space"}, {}):
+        a("DELETE", "caches/pages", wait=True, **options)
+        seen.append(next(x for x in iter(cache.line, None) if x["type"] != "verified"))
+    same("a cache is told what to forget", seen,
+         [{"type": "reset"}, {"type": "invalidated", "key_hex": "ff"}, {"type": "invalidated", "mark": "space"}, {"type": "reset"}])
+
+
+def jobs(a, b):
+    order = {"runner": "report", "cron": "0 0 3 29 2 ?", "zone": "Europe/Berlin", "params": {"to": ["x", 2], "share": 0.5, "all": True}}
+    same("a job is added, and is then there", [a("PUT", "jobs/leap", order).body["changed"] for _ in range(2)], [True, False])
+    same("it is not replaced where that is said", a("PUT", "jobs/leap", {**order, "retries": 1}, {"If-None-Match": "*"}).body["changed"], False)
+    same("a wrong expression has its place", some(a("PUT", "jobs/bad", {"runner": "r", "cron": "0 0 25 * * ?"}).body, "code", "position"), ["bad_cron", 4])
+    same("it is shown", [some(b("GET", "jobs/leap").body, "zone", "params"), [j["id"] for j in b("GET", "jobs").body["items"]]],
+         [["Europe/Berlin", order["params"]], ["leap"]])
+    same("it is paused", [a("PATCH", "jobs/leap", {"paused": True}).body["count"], b("GET", "jobs/leap").body["paused"]], [1, True])
+    work = b("POST", "work/jobs/report")
+    work.line()
+    same("a node has one runner of a name", b("POST", "work/jobs/report").code, "exists")
+
+    def run(result, before=None):
+        eventually(lambda: a("POST", "runs/leap").status == 202)
+        job = work.line()
+        if before:
+            before()
+        b("POST", "results", {"ticket": job["ticket"], **result}) if result else work.close()
+        eventually(lambda: some(a("GET", "runs/leap", limit=1).body["items"][0], "fence")[0] == job["run"]["fence"] and last()[0])
+        return job["run"]["params"]
+
+    def last():
+        return some(a("GET", "runs/leap", limit=1).body["items"][0], "outcome", "message")
+    same("a run has its parameters, and its result is kept", [run({"what": "done", "message": "3 pages"}), last()], [order["params"], ["success", "3 pages"]])
+    run({"what": "failed", "message": "asked to"}, lambda: same("a cancelled run is told", [a("DELETE", "runs/leap").body["count"], work.line()["type"]], [1, "stop"]))
+    same("and is aborted", last()[0], "aborted")
+    run(None)
+    same("one whose runner goes is lost", last(), ["lost", "the runner went away"])
+    same("a job is removed", [a("DELETE", "jobs/leap").status, a("GET", "jobs/leap").code], [204, "not_found"])
+
+
+def the_cluster(nodes, a, b):
+    same("status and members are the command's", [set(a("GET", "status").body), [m["name"] for m in a("GET", "members").body["items"]]],
+         [set(nodes.json("a", "status")), [m["name"] for m in nodes.json("a", "members")]])
+    same("the page's document", a("GET", "cluster").body["node"], "a")
+    events = a("GET", "events", watch=True, after=a("GET", "events").body["items"][-1]["index"])
+    made = b("POST", "tokens/web", {"role": "read", "names": ["shop."], "ends": "2199-01-01T00:00:00Z"}).body
+    check("a token is shown once", made.pop("token").startswith("cot_web_") and a("GET", "tokens").body["items"] == [made], made)
+    check("events come", any(x["event"]["kind"] == "token.added" for x in iter(events.line, None)))
+    same("it is removed", [a("DELETE", "tokens/web").status for _ in range(2)], [204, 404])
+    held = b("POST", "locks/busy")
+    held.line()
+    threading.Thread(target=lambda: (same("a hold hears that its node becomes passive", held.line()["type"], "ending"), held.close())).start()
+    same("a node is passivated", b("PATCH", "node", {"active": False, "drain_ms": 0, "tags": {"zone": "x"}}).body["state"], "passive")
+    same("it takes no locks, which is safe to repeat", some(b("POST", "locks/busy").body, "code", "repeat"), ["passive", "safe"])
+    same("and is activated", b("PATCH", "node", {"active": True}).body["state"], "active")
+    check("the lead is moved", eventually(lambda: a("PATCH", "cluster", {"leader": "b"}).status == 200, 30) and eventually(lambda: nodes.leader() == "b"))
+    nodes.stop("c")
+    check("a member that is gone is removed", eventually(lambda: a("DELETE", "members/c").status == 204, 30))
+    same("a code is explained", a("GET", "errors/indeterminate").body["repeat"], "same_key")
+
+
+def described(a):
+    document = a("GET", "openapi.json").body
+    same("each route was called", door.described.uncalled(), [])
+    same("each shape was seen, but that of a node which is cut off", set(document["components"]["schemas"]) - door.described.shapes_seen - {"verified_line"}, set())
+    made = subprocess.run([sys.executable, ROOT / "tools/api_reference"], input=json.dumps(document), capture_output=True, text=True, check=True).stdout
+    check("the reference is made from it", made == (ROOT / "docs/api_reference.md").read_text(), "see tools/api_reference")
+
+
+def main():
+    with tempfile.TemporaryDirectory() as folder:
+        nodes = cluster(folder)
+        try:
+            for name in "abc":
+                nodes.start(name)
+            nodes.wait(3, seconds="60s")
+            check("the cluster has its level", eventually(lambda: all(nodes.json(n, "status")["level"] >= 4 for n in "abc"), 30))
+            a, b = (door(nodes.folder / n / "api.sock") for n in "ab")
+            for part in (locks, elections, values, queues, journals, talk, jobs):
+                part(a, b)
+            the_cluster(nodes, a, b)
+            described(a)
+        finally:
+            nodes.end()
+    finish()
+
+
+if __name__ == "__main__":
+    main()

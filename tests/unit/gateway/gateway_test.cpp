@@ -1,0 +1,188 @@
+// What the HTTP API does with time, with clients that go or are slow, and with a node that stops (docs/api.md).
+#include <fmt/format.h>
+
+#include "catch.hpp"
+#include "unit/gateway/stage.hpp"
+
+using namespace coterie;
+using test::player;
+using test::stage;
+
+namespace {
+
+std::string asking(std::string_view line, std::string_view body = {}) {
+  return fmt::format("{} HTTP/1.1\r\nContent-Length: {}\r\n\r\n{}", line, body.size(), body);
+}
+
+wire::lock_renewed in_5_s(const stage& s) { return {(s.age + 5s).count(), (s.age + 5s).count()}; }
+
+void grant(stage& s) {
+  const auto [raw, boot] = in_5_s(s);
+  s.answer<wire::acquire_lock>(wire::lock_granted{7, session_epoch(1), raw, boot});
+}
+
+}  // namespace
+
+TEST_CASE("api: a hold that is not renewed is told so a second before the lease ends") {
+  stage s;
+  player c(s, asking("POST /v1/locks/a"));
+  s.pass(1min);
+  CHECK(c.got.empty());
+  grant(s);
+  CHECK(c.has(R"("fence":"7","valid_ms":4000,"at_ms":60000)"));
+  s.pass(2s);
+  s.answer<wire::acquire_lock>(in_5_s(s));
+  s.pass(3999ms);
+  CHECK(!c.has("lock_lost"));
+  s.pass(1ms);
+  CHECK(c.has("lock_lost"));
+  CHECK(s.cancelled == std::vector{s.last<wire::acquire_lock>()});
+  CHECK(s.last<wire::release_lock>() == 0);
+}
+
+TEST_CASE("api: a hold is given back when its client closes, or after its delay") {
+  stage s;
+  const auto delay = GENERATE(0, 3'000);
+  player c(s, asking(fmt::format("POST /v1/locks/a?delay_ms={}", delay)));
+  grant(s);
+  c.talk->on_last_byte();
+  if (delay > 0) {
+    s.pass(2999ms);
+    CHECK(s.last<wire::release_lock>() == 0);
+    s.pass(1ms);
+  }
+  CHECK(s.asked<wire::release_lock>().fence == 7);
+  CHECK(s.hub->exchanges.empty());
+}
+
+TEST_CASE("api: the holds of a node that stops may be finished") {
+  stage s;
+  player c(s, asking("POST /v1/locks/a"));
+  grant(s);
+  s.pass(1s);
+  s.answer<wire::acquire_lock>(failure{errc::closed, "the node is stopping"}, true);
+  CHECK(c.has(R"({"type":"ending","left_ms":3000})"));
+  SECTION("who closes lets the node go") {
+    c.talk->on_last_byte();
+    CHECK(s.asked<wire::release_lock>().fence == 7);
+  }
+  SECTION("who stays gets the last line") {
+    s.pass(3s);
+    CHECK(c.has(R"("code":"closed")"));
+  }
+}
+
+TEST_CASE("api: a change that is under way when the node halts may have been made") {
+  stage s;
+  player refused(s, asking("PUT /v1/values/a", "1"));
+  s.answer<wire::set_kv>(failure{errc::closed, "the node is stopping"}, true);
+  CHECK(refused.has(R"("repeat":"safe")"));
+  player change(s, asking("PUT /v1/values/a", "1")), read(s, asking("GET /v1/values/a"));
+  s.hub->on_halted();
+  s.answer<wire::set_kv>(failure{errc::closed, "the node has stopped"}, true);
+  s.answer<wire::get_kv>(failure{errc::closed, "the node has stopped"}, true);
+  CHECK(change.has(R"("code":"indeterminate")"));
+  CHECK(read.has(R"("repeat":"safe")"));
+}
+
+TEST_CASE("api: a request has 10 s, however it trickles, and an idle connection 2 minutes") {
+  stage s;
+  player head(s, "GET /v1/st"), body(s, "PUT /v1/values/a HTTP/1.1\r\nContent-Length: 20\r\n\r\n"), idle(s);
+  for (int i = 0; i < 10; ++i) {
+    CHECK(!(head.closed || body.closed));
+    head.talk->on_bytes("a");
+    body.talk->on_bytes("a");
+    s.pass(1s);
+  }
+  CHECK((head.closed && body.closed && body.has("504")));
+  s.pass(109s);
+  CHECK(!idle.closed);
+  s.pass(1s);
+  CHECK(idle.closed);
+  CHECK(s.calls.empty());
+}
+
+TEST_CASE("api: a request is the same byte by byte") {
+  stage s;
+  player c(s);
+  for (const char b : std::string_view("PUT /v1/values/a%20b+c HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
+                                       "2\r\nab\r\n1;x=y\r\nc\r\n0\r\nIf-Match: 3\r\n\r\n"))
+    c.talk->on_bytes({&b, 1});
+  const auto& change = s.asked<wire::set_kv>().change;
+  CHECK(change.key == "a b+c");
+  CHECK(change.value == "abc");
+  CHECK(!change.expected);
+}
+
+TEST_CASE("api: what a proxy might read in another way ends the connection") {
+  stage s;
+  const std::string headers = GENERATE("Transfer-Encoding: gzip", "Transfer-Encoding: chunked\r\nContent-Length: 1",
+                                       "Content-Length: 1\r\nContent-Length: 2", "Host: a\r\nHost: b");
+  const player c(s, "PUT /v1/values/a HTTP/1.1\r\n" + headers + "\r\n\r\n" + asking("GET /v1/status"));
+  CHECK((c.closed && c.has("HTTP/1.1 400")));
+  CHECK(s.calls.empty());
+}
+
+TEST_CASE("api: a slow client's watch ends behind a whole revision, and goes on from there") {
+  stage s;
+  player c(s, asking("GET /v1/values?watch=true&after=4"));
+  s.answer<wire::watch_kv>(wire::kv_list{{}, 4});
+  c.behind = 2u << 20;
+  s.answer<wire::watch_kv>(wire::kv_out{"a", "1", 5, false, true});
+  CHECK(s.cancelled.empty());
+  s.answer<wire::watch_kv>(wire::kv_out{"b", "1", 5});
+  CHECK(s.cancelled.size() == 1);
+  const auto size = c.got.size();
+  s.pass(1min);
+  CHECK(c.got.size() == size);
+  c.behind = 0;
+  c.talk->on_drained();
+  CHECK(s.asked<wire::watch_kv>().after == 5);
+}
+
+TEST_CASE("api: a slow cache forgets everything, and again when it has caught up") {
+  stage s;
+  player c(s, asking("GET /v1/caches/a"));
+  s.answer<wire::register_cache>(wire::done{});
+  c.got.clear();
+  c.behind = 2u << 20;
+  s.answer<wire::register_cache>(wire::invalidation_out{"a", "k", "b"});
+  CHECK(c.has("reset"));
+  c.got.clear();
+  s.answer<wire::register_cache>(wire::invalidation_out{"a", "k", "b"});
+  CHECK(c.got.empty());
+  c.behind = 0;
+  c.talk->on_drained();
+  CHECK(c.has("reset"));
+}
+
+TEST_CASE("api: a run is stopped when the lease is not renewed") {
+  stage s;
+  player c(s, asking("POST /v1/work/jobs/r"));
+  wire::run_job run;
+  run.run.fence = 9;
+  run.run.session = session_epoch(1);
+  s.answer<wire::add_runner>(run);
+  s.pass(1min);
+  CHECK(!c.has("stop"));
+  s.lease = 1s;
+  s.pass(4s);
+  CHECK(c.has(R"({"type":"stop")"));
+}
+
+TEST_CASE("api: a run is not given up while a client that was cut off may go on with it") {
+  stage s;
+  player c(s, "POST /v1/work/jobs/r HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n");
+  wire::run_job run;
+  run.run.fence = 9;
+  run.run.session = session_epoch(1);
+  s.answer<wire::add_runner>(run);
+  c.talk->on_bytes("no chunk\r\n");
+  CHECK(s.runners_ended.size() == 1);
+  s.answer<wire::add_runner>(wire::done{}, true);
+  s.pass(4999ms);
+  CHECK(s.last<wire::finish_job>() == 0);
+  s.pass(1ms);
+  CHECK(s.asked<wire::finish_job>().run.what == machine::outcome::aborted);
+  CHECK(s.hub->exchanges.empty());
+}

@@ -1,0 +1,1 @@
+sources = files('gateway_test.cpp')
