@@ -54,6 +54,35 @@ def nobody():
     status, out, errors = run("status", "--json", node="nobody")
     said = json.loads(errors)
     check("as a document", status == said["exit_status"] == 3 and said["message"].startswith("no node") and out == "", errors)
+    check("that has no code", "code" not in said, errors)
+
+
+def code_of(*words, node="a"):
+    """Exit status and code, from the document that ends the errors."""
+    status, _, errors = run("--json", *words, node=node)
+    said = json.loads(errors.splitlines()[-1])
+    return (status, said.get("code")) if said["exit_status"] == status and said["message"] else errors
+
+
+def codes_without_a_node(folder):
+    (folder / "crontab").write_text("61 * * * * true\n")
+    alone = ("run", "--bootstrap", "single", "--bind", "127.0.0.1:0", "--data", str(folder / "never"), "--key", str(folder / "none"))
+    for what, words, wanted in (
+            ("a wrong option", ("status", "--frobnicate"), (2, None)),
+            ("a wrong expression", ("job", "next", "0 60 * * * ?"), (2, "bad_cron")),
+            ("a crontab that is refused", ("job", "import", str(folder / "crontab")), (1, None)),
+            ("a node that does not start", alone, (1, "bad_argument")),
+            ("also with a log in JSON", (*alone, "--log-format", "json"), (1, "bad_argument"))):
+        check(f"as a document: {what}", (seen := code_of(*words, node=None)) == wanted, seen)
+
+
+def codes():
+    inside = ("lock", "exec", "coded", "--", COTERIE, "--node", "a", "--json")
+    check("the code of a refusal", (seen := code_of("journal", "append", "A b", "t", "m")) == (1, "bad_name"), seen)
+    check("of what is not there", (seen := code_of("kv", "get", "none")) == (1, "not_found"), seen)
+    check("of a lock that is held", (seen := code_of(*inside, "lock", "exec", "coded", "--wait", "0", "--", "true")) == (106, "held"), seen)
+    breaks = f"{COTERIE} --node a lock break coded $COTERIE_FENCE && exec sleep 100"
+    check("and of one that is lost", (seen := code_of("lock", "exec", "coded", "--", "sh", "-c", breaks)) == (101, "lock_lost"), seen)
 
 
 def gossip_only(folder):
@@ -250,6 +279,7 @@ def main():
         os.environ["XDG_RUNTIME_DIR"] = str(folder)
         usage()
         nobody()
+        codes_without_a_node(folder)
         gossip_only(folder / "gossip")
         c = started(folder)
         try:
@@ -259,6 +289,7 @@ def main():
             removed(c)
             locks(c)
             shared_locks()
+            codes()
             journals()
             jobs(c)
             end(c)

@@ -101,11 +101,9 @@ int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
   try {
     return coterie::command::start({argv + 1, argv + argc});
-  } catch (const coterie::command::command_error& e) {
-    coterie::command::complain(e.what(), e.exit_status());
-    return e.exit_status();
   } catch (const std::exception& e) {
-    coterie::command::complain(e.what(), coterie::command::failed);
-    return coterie::command::failed;
+    const auto why = coterie::command::error_of(e);
+    coterie::command::complain(why);
+    return why.exit_status();
   }
 }

@@ -396,7 +396,7 @@ int cluster_init(const common& c, const cluster_init_options& o) {
   std::string names;
   for (const auto& text : o.without) {
     auto a = address::parse(text);
-    if (!a) throw command_error(wrong_usage, a.error().message);
+    if (!a) throw command_error(wrong_usage, a.error().message, a.error().code);
     left_out.push_back(a->str());
     names += (names.empty() ? "" : ", ") + a->str();
     request.seeds.push_back(std::move(*a));

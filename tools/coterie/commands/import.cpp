@@ -256,7 +256,8 @@ int job_import(const common& c, const job_import_options& o) {
   auto zone = zone_for(o.zone);
   const auto known = zones::load_zone(zones::system_folder(), zone.name);
   if (!known)
-    throw command_error(wrong_usage, fmt::format("{} ({}; --zone names another)", known.error().message, zone.from));
+    throw command_error(wrong_usage, fmt::format("{} ({}; --zone names another)", known.error().message, zone.from),
+                        known.error().code);
   zone.name = known->name;
   auto tab = parse_crontab(text_of_crontab(o.file), o.of_system || (o.file != "-" && is_of_system(o.file)));
   auto jobs = jobs_of(tab, o.runner, zone.name);
@@ -279,7 +280,8 @@ int job_import(const common& c, const job_import_options& o) {
   } else if (o.dry_run || !refused) {
     show(jobs, zone);
   }
-  if (refused && !o.dry_run) complain("nothing was added: correct these lines, or leave them out with --skip-problems");
+  if (refused && !o.dry_run)
+    throw command_error(failed, "nothing was added: correct these lines, or leave them out with --skip-problems");
   return refused || tab.problems.size() > told ? failed : ok;
 }
 

@@ -39,7 +39,8 @@ Overlap overlap_of(const cron_options& o) {
   const auto head = std::string("coterie: cron '");
   throw command_error(wrong_usage,
                       fmt::format("cron '{}': {}\n{}{}", expression, what, std::string(head.size() + at, ' '),
-                                  std::string(std::max<std::size_t>(n, 1), '^')));
+                                  std::string(std::max<std::size_t>(n, 1), '^')),
+                      errc::bad_cron);
 }
 
 std::optional<wall_time> next_time(const cron_schedule& cron, wall_time after) {
@@ -52,7 +53,7 @@ std::optional<wall_time> next_time(const cron_schedule& cron, wall_time after) {
   } catch (const error& e) {
     std::string what = e.what();
     if (const auto tail = ": " + e.code().message(); what.ends_with(tail)) what.resize(what.size() - tail.size());
-    throw command_error(wrong_usage, what);
+    throw command_error(wrong_usage, what, code_of(e));
   }
 }
 

@@ -58,7 +58,7 @@ int job_log(const common& c, const std::string& id, const std::string& time) {
     return wanted ? r.run.scheduled == *wanted && r.run.fence != 0 : r.run.what.has_value() && r.run.fence != 0;
   });
   if (run == runs.end())
-    throw command_error(failed, fmt::format("{} has no such run: see coterie job history {}", id, id));
+    throw command_error(failed, fmt::format("{} has no such run: see coterie job history {}", id, id), errc::not_found);
   const auto text = node.ask<wire::job_output_text>(wire::job_output{id, run->run.number}, c.patience()).text;
   if (c.as_json) {
     print(json{{"id", id}, {"scheduled", rfc3339(run->run.scheduled)}, {"node", or_null(run->node)}, {"output", text}});

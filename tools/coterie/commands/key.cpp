@@ -37,7 +37,7 @@ void write_all(int fd, std::string_view text, const std::string& where) {
 secret_text read_keys_given(const std::string& file) {
   if (file != "-") {
     auto text = secure::read_keys(expand_home(file));
-    if (!text) throw command_error(failed, text.error().message);
+    if (!text) throw command_error(failed, text.error().message, text.error().code);
     return std::move(*text);
   }
   const secure::secret_memory memory(64u << 10);
@@ -75,7 +75,8 @@ int change_all(const common& c, const wire::change_keys& what, const char* so) {
 }  // namespace
 
 int key_generate(const common&, const std::string& file) {
-  if (const auto able = secure::check_algorithms(); !able) throw command_error(failed, able.error().message);
+  if (const auto able = secure::check_algorithms(); !able)
+    throw command_error(failed, able.error().message, able.error().code);
   const auto text = fmt::format(
       "# A key of a coterie cluster, made on {:%Y-%m-%d}. Every node needs it, and nobody else may have it.\n{}\n",
       fmt::gmtime(std::time(nullptr)), secure::new_key());
@@ -122,7 +123,7 @@ int keys_of_members(const common& c) {
 int key_list(const common& c, const std::string& file) {
   if (file.empty()) return keys_of_members(c);
   const auto keys = secure::load_keys(expand_home(file), "");
-  if (!keys) throw command_error(failed, keys.error().message);
+  if (!keys) throw command_error(failed, keys.error().message, keys.error().code);
   json all = json::array();
   table t({"KEY", "USE"});
   for (std::size_t i = 0; i < (*keys)->size(); ++i) {
@@ -141,7 +142,7 @@ int key_install(const common& c, const std::string& file) {
   const auto text = read_keys_given(file);
   const auto where = file == "-" ? "standard input" : file;
   if (const auto keys = secure::keyring::parse(text.view(), ""); !keys)
-    throw command_error(failed, fmt::format("{}: {}", where, keys.error().message));
+    throw command_error(failed, fmt::format("{}: {}", where, keys.error().message), keys.error().code);
   const auto alone = secure::with_keys("", text.view());  // without its comments
   return change_all(c, {{wire::key_change::install, *alone, ""}}, "already there");
 }

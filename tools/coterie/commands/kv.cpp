@@ -55,7 +55,7 @@ ms ttl_of(const kv_change& o) {
 }
 
 [[noreturn]] void has_no_key(const std::string& key) {
-  throw command_error(failed, fmt::format("there is no key '{}': see coterie kv list", key));
+  throw command_error(failed, fmt::format("there is no key '{}': see coterie kv list", key), errc::not_found);
 }
 
 wire::kv_set change(const common& c, const std::string& key, std::optional<std::string> value, const kv_change& o) {

@@ -75,7 +75,7 @@ int lock_break(const common& c, const std::string& name, std::uint64_t fence) {
 namespace {
 
 [[noreturn]] void own(const command_error& e) {
-  throw command_error(e.exit_status() >= own_error ? e.exit_status() : own_error + e.exit_status(), e.what());
+  throw command_error(e.exit_status() >= own_error ? e.exit_status() : own_error + e.exit_status(), e.what(), e.code());
 }
 
 class exec {

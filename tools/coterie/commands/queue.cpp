@@ -17,7 +17,7 @@ namespace coterie::command {
 namespace {
 
 [[noreturn]] void no_such_queue(const std::string& name) {
-  throw command_error(failed, fmt::format("there is no queue '{}': see coterie queue list", name));
+  throw command_error(failed, fmt::format("there is no queue '{}': see coterie queue list", name), errc::not_found);
 }
 
 std::optional<wire::queue_info> find_queue(const common& c, client& node, const std::string& name) {
@@ -184,8 +184,10 @@ int queue_order(const common& c, const std::string& name, machine::entry_order w
                            retries ? "due again" : "removed"));
   if (ids.empty()) return ok;  // somebody else was sooner with the others
   if (!missing.empty())
-    throw command_error(failed, fmt::format("{} has no entry {}{}: see coterie queue show {}", name,
-                                            fmt::join(missing, ", "), retries ? " aside" : "", name));
+    throw command_error(failed,
+                        fmt::format("{} has no entry {}{}: see coterie queue show {}", name, fmt::join(missing, ", "),
+                                    retries ? " aside" : "", name),
+                        errc::not_found);
   if (!taken.empty())
     throw command_error(
         held, fmt::format("a worker has entry {}: wait for its end, or stop the worker", fmt::join(taken, ", ")));

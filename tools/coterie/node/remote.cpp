@@ -143,7 +143,7 @@ class line {
 
 void use_cluster_key(const std::string& file) {
   auto loaded = secure::load_keys(file, "");
-  if (!loaded) throw command_error(failed, loaded.error().message);
+  if (!loaded) throw command_error(failed, loaded.error().message, loaded.error().code);
   own_keys = std::make_shared<const secure::tls_setup>(std::move(*loaded), secure::tls_setup::purpose::control);
 }
 
@@ -151,7 +151,7 @@ bool is_remote() { return own_keys != nullptr; }
 
 int connect_remotely(const std::string& where) {
   const auto at = address::parse(where, default_control_port);
-  if (!at) throw command_error(wrong_usage, at.error().message);
+  if (!at) throw command_error(wrong_usage, at.error().message, at.error().code);
   std::array<int, 2> ends{};
   auto node = connect_by_tcp(*at);
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0)

@@ -123,11 +123,9 @@ void node_log::pass_on_output(const std::string& job, std::string_view line) {
            line_writer::kind::minor);
 }
 
-void node_log::say_last(std::string_view why) {
-  if (json_)
-    say(log_level::error, why);
-  else
-    out_.add(fmt::format("coterie: {}\n", why));
+void node_log::say_last(const command_error& why, bool asked_for) {
+  if (json_) say(log_level::error, why.what());
+  if (!json_ || asked_for) out_.add(complaint(why));
 }
 
 std::string node_log::line_of(bool as_json, const std::string& node, log_level level, std::string_view message,

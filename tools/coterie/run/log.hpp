@@ -54,8 +54,9 @@ class node_log {
   void pass_on_output(const std::string& job, std::string_view line);
   /// A moment at most, for jobs that print more than is read.
   void wait_for_reader() { out_.wait_for_room(); }
-  /// Why the command ends, as all commands say it.
-  void say_last(std::string_view why);
+  /// Why the command ends, as all commands say it. A log in JSON has it as a line of its own kind, and in the form
+  /// of all commands only where that is `asked_for`, by --json.
+  void say_last(const command_error& why, bool asked_for);
 
   static log_level level_of(std::string_view line);
 

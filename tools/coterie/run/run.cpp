@@ -83,14 +83,15 @@ void add_manifests(node_options& n, node_log& log) {
 }
 
 node start_node(const run_options& o, node_log& log) {
-  if (const auto within = settings::check(o); !within) throw command_error(failed, within.error().message);
+  if (const auto within = settings::check(o); !within)
+    throw command_error(failed, within.error().message, within.error().code);
   node_options n = o;
   n.log = [&log](const std::string& line) { log.pass_on(line); };
   add_manifests(n, log);
   try {
     return node::start(std::move(n), o);
   } catch (const error& e) {
-    throw command_error(failed, e.what());
+    throw error_of(e);
   }
 }
 
@@ -316,7 +317,7 @@ class foreground {
 
 }  // namespace
 
-int run(const common&, const run_options& said) {
+int run(const common& c, const run_options& said) {
   ::signal(SIGPIPE, SIG_IGN);
   raise_descriptor_limit();
   const watcher w;
@@ -329,9 +330,9 @@ int run(const common&, const run_options& said) {
     return foreground(said, o, w, *log).run();
   } catch (const std::exception& e) {
     if (!log) throw;
-    log->say_last(e.what());
-    const auto* known = dynamic_cast<const command_error*>(&e);
-    return known != nullptr ? known->exit_status() : failed;
+    const auto why = error_of(e);
+    log->say_last(why, c.as_json);
+    return why.exit_status();
   }
 }
 

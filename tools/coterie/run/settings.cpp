@@ -183,11 +183,12 @@ run_options options_from(const json& all) {
 }
 
 void refuse_what_cannot_run(const run_options& o) {
-  if (const auto within = settings::check(o); !within) throw command_error(failed, within.error().message);
+  if (const auto within = settings::check(o); !within)
+    throw command_error(failed, within.error().message, within.error().code);
   try {
     node::check(o, o);
   } catch (const error& e) {
-    throw command_error(failed, e.what());
+    throw error_of(e);
   }
 }
 

@@ -21,8 +21,25 @@ int status_of(errc e) noexcept {
   }
 }
 
+errc code_to_tell(const command_error& e) noexcept {
+  for (const auto code : {errc::no_quorum, errc::timeout, errc::held, errc::indeterminate})
+    if (status_of(code) == e.exit_status() % own_error) return code;
+  return e.code();
+}
+
+errc code_of(const std::exception& e) noexcept {
+  const auto* thrown = dynamic_cast<const std::system_error*>(&e);
+  const bool ours = thrown != nullptr && thrown->code().category() == coterie_category();
+  return ours ? static_cast<errc>(thrown->code().value()) : errc{};
+}
+
 command_error error_of(const failure& f) {
   return {status_of(f.code), f.message.empty() ? describe(f.code) : f.message, f.code};
+}
+
+command_error error_of(const std::exception& e) {
+  const auto* known = dynamic_cast<const command_error*>(&e);
+  return known != nullptr ? *known : command_error(failed, e.what(), code_of(e));
 }
 
 void raise(const failure& f) { throw error_of(f); }
@@ -31,7 +48,7 @@ void raise(const error& e) {
   std::string what = e.what();
   const auto tail = ": " + e.code().message();
   if (what.ends_with(tail)) what.resize(what.size() - tail.size());
-  throw command_error(failed, what);
+  throw command_error(failed, what, code_of(e));
 }
 
 }  // namespace coterie::command

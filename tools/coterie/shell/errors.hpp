@@ -29,7 +29,7 @@ class command_error : public std::runtime_error {
  public:
   command_error(int s, const std::string& text, errc code = {}) : std::runtime_error(text), status_(s), code_(code) {}
   int exit_status() const { return status_; }
-  /// What the node refused with; zero when the command itself found the error.
+  /// As a call in C++ would fail; zero when only the command knows this error.
   errc code() const { return code_; }
 
  private:
@@ -40,7 +40,13 @@ class command_error : public std::runtime_error {
 /// What an errno says.
 std::string reason(int error);
 int status_of(errc) noexcept;
+/// For scripts. Where the exit status stands for a code, it is that one: both say whether anything was done.
+errc code_to_tell(const command_error&) noexcept;
+/// Zero for an exception that has none of ours.
+errc code_of(const std::exception&) noexcept;
 command_error error_of(const failure&);
+/// Whatever was thrown, as it ends the command.
+command_error error_of(const std::exception&);
 [[noreturn]] void raise(const failure&);
 [[noreturn]] void raise(const error&);  ///< what the C++ API threw
 

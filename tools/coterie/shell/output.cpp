@@ -122,21 +122,31 @@ std::string words(const wire::as_of& x) {
 void print_line(const json& j) { print_text(j.dump(-1, ' ', false, json::error_handler_t::replace) + "\n"); }
 
 namespace {
+
 bool complains_in_json = false;
-}
 
-void complain_in_json() { complains_in_json = true; }
-
-std::string complaint(std::string_view s, std::optional<int> status) {
+std::string complaint_with(std::string_view s, const json& more) {
   if (!complains_in_json) return fmt::format("coterie: {}\n", s);
   json j{{"message", s}};
-  if (status) j["exit_status"] = *status;
+  j.update(more);
   return j.dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
 }
 
-void complain(std::string_view s, std::optional<int> status) {
-  const auto line = complaint(s, status);
-  std::fwrite(line.data(), 1, line.size(), stderr);
+void print_complaint(const std::string& line) { std::fwrite(line.data(), 1, line.size(), stderr); }
+
+}  // namespace
+
+void complain_in_json() { complains_in_json = true; }
+
+std::string complaint(std::string_view s) { return complaint_with(s, json::object()); }
+
+std::string complaint(const command_error& e) {
+  json more{{"exit_status", e.exit_status()}};
+  if (const auto code = code_to_tell(e); code != errc{}) more["code"] = coterie::to_string(code);
+  return complaint_with(e.what(), more);
 }
+
+void complain(std::string_view s) { print_complaint(complaint(s)); }
+void complain(const command_error& e) { print_complaint(complaint(e)); }
 
 }  // namespace coterie::command

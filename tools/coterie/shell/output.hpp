@@ -10,6 +10,7 @@
 
 #include "base/time.hpp"
 #include "http/items.hpp"
+#include "shell/errors.hpp"
 #include "wire/request.hpp"
 
 namespace coterie::command {
@@ -68,11 +69,15 @@ void print_line(const json&);  ///< one line
 void print_list(const char* name, json list, const std::optional<wire::as_of>&);
 /// "as of entry 42, at most 120 ms old".
 std::string words(const wire::as_of&);
-/// To standard error, with "coterie: " in front. `status`: this ends the command, which exits with it.
-void complain(std::string_view, std::optional<int> status = {});
+/// To standard error, with "coterie: " in front. The command goes on.
+void complain(std::string_view);
+/// The same for what ends the command.
+void complain(const command_error&);
 /// The line that complain() writes.
-std::string complaint(std::string_view, std::optional<int> status = {});
-/// From then on each complaint is a document of one line: {"message", "exit_status"}.
+std::string complaint(std::string_view);
+std::string complaint(const command_error&);
+/// From then on each complaint is a document of one line: {"message"}. What ends the command has its "exit_status",
+/// too, and a "code" where there is one.
 void complain_in_json();
 
 }  // namespace coterie::command
