@@ -40,6 +40,7 @@ def usage():
     check("an unknown command", run("frobnicate", node=None)[0] == 2)
     check("an unknown option", run("run", "--frobnicate", "x", node=None)[0] == 2)
     check("an unknown zone", run("job", "next", "0 0 0 * * ?", "--zone", "Europe/Atlantis", node=None)[0] == 2)
+    check("an option's value is no command", "Usage: coterie kv" in run("--node", "status", "kv", "--help", node=None)[1])
     check("--version", run("--version", node=None)[1].startswith("coterie "))
     status, _, errors = run("job", "next", "0 60 * * * ?", node=None)
     line, mark = (errors.split("\n") + [""])[:2]

@@ -1,5 +1,9 @@
 #include "words/grammar.hpp"
 
+#include <algorithm>
+#include <array>
+#include <string_view>
+
 #include <fmt/format.h>
 
 #include "base/version.hpp"
@@ -9,7 +13,47 @@
 
 namespace coterie::command {
 
-grammar::grammar() {
+namespace {
+
+struct group_of_words {
+  void (*add)(grammar&);
+  std::string_view names;  ///< of its commands; one that is missing here only starts later
+  bool has(const std::string& name) const {
+    return fmt::format(" {} ", names).find(fmt::format(" {} ", name)) != std::string::npos;
+  }
+};
+
+/// In the order of --help.
+constexpr std::array all_groups{
+    group_of_words{add_node_words, "run config doctor debug dev"},
+    group_of_words{add_cluster_words,
+                   "members status events why rtt remove leave activate passivate tag key cluster home plugin"},
+    group_of_words{add_bench_words, "bench"},
+    group_of_words{add_lock_words, "lock lead leader"},
+    group_of_words{add_job_words, "job"},
+    group_of_words{add_journal_words, "journal"},
+    group_of_words{add_queue_words, "queue"},
+    group_of_words{add_kv_words, "kv"},
+    group_of_words{add_message_words, "cache send listen ask answer"},
+    group_of_words{add_token_words, "token"},
+};
+
+/// The first word that is neither an option of all commands nor the value of one; empty when that is no name.
+std::string first_name(const CLI::App& app, const std::vector<std::string>& words) {
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    const auto& w = words[i];
+    if (!w.starts_with("--")) return w.find(' ') == std::string::npos ? w : "";
+    const auto equals = w.find('=');
+    const auto* option = app.get_option_no_throw(w.substr(0, equals));
+    if (option == nullptr || w.ends_with('=')) break;
+    if (equals == std::string::npos && option->get_items_expected_max() > 0) ++i;
+  }
+  return {};
+}
+
+}  // namespace
+
+grammar::grammar(const std::vector<std::string>& words) {
   app.require_subcommand(0, 1);
   app.fallthrough();
   app.set_version_flag("--version", std::string("coterie ") + coterie_version);
@@ -23,16 +67,13 @@ grammar::grammar() {
   app.add_flag("--json", c.as_json, "print one JSON document, or one a line for streams");
   add_duration(
       &app, "--timeout", [this](ms d) { c.timeout = d; }, "how long to wait for an answer [5s]");
-  add_node_words(*this);
-  add_cluster_words(*this);
-  add_bench_words(*this);
-  add_lock_words(*this);
-  add_job_words(*this);
-  add_journal_words(*this);
-  add_queue_words(*this);
-  add_kv_words(*this);
-  add_message_words(*this);
-  add_token_words(*this);
+  // To make all groups takes longer than to ask a node. Help and advice need them all.
+  const auto name = first_name(app, words);
+  const auto named = std::ranges::find_if(all_groups, [&](const group_of_words& g) { return g.has(name); });
+  if (named != all_groups.end())
+    named->add(*this);
+  else
+    for (const auto& g : all_groups) g.add(*this);
 }
 
 CLI::App* word_group::add(CLI::App* to, const std::string& name, const std::string& help, action a) {

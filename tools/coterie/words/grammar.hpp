@@ -16,7 +16,8 @@ namespace coterie::command {
 using action = std::function<int()>;
 
 struct grammar {
-  grammar();
+  /// With the commands that these words may mean.
+  explicit grammar(const std::vector<std::string>& words);
   CLI::App app{"coterie: one cluster out of identical processes", "coterie"};
   common c;
   std::vector<std::string> behind;            ///< the words behind --
