@@ -6,11 +6,11 @@
 #include <vector>
 
 #include <fmt/format.h>
-#include <toml++/toml.h>
 
 #include "base/overloaded.hpp"
 #include "commands.hpp"
 #include "run/settings.hpp"
+#include "run/toml.hpp"
 #include "settings/check.hpp"
 #include "shell/account.hpp"
 #include "shell/output.hpp"

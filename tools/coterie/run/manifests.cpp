@@ -11,8 +11,8 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <toml++/toml.h>
 
+#include "run/toml.hpp"
 #include "shell/text.hpp"
 
 namespace coterie::command {
