@@ -23,6 +23,7 @@ scripts = [
   'key_commands.py',
   'keys.py',
   'kv.py',
+  'libraries.py',
   'observers.py',
   'operating.py',
   'package_scripts.py',

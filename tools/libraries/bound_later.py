@@ -19,6 +19,7 @@ TEXT = """// Made by tools/libraries/bound_later.py.
 #include <dlfcn.h>
 
 namespace {{
+[[gnu::section(".looked_up")]] constexpr char soname[] = "{library}";  // tools/package reads it
 constexpr std::array names{{{names}}};
 
 [[noreturn]] void missing() {{
@@ -35,7 +36,7 @@ namespace {{
 /// Before anything here can call one. The library's own calls stay in it, too; sanitizers know no such loading.
 [[gnu::constructor(101)]] void bind() {{
   const bool watched = ::dlsym(RTLD_DEFAULT, "__sanitizer_report_error_summary") != nullptr;
-  void* const library = ::dlopen("{library}", RTLD_NOW | RTLD_LOCAL | (watched ? 0 : RTLD_DEEPBIND));
+  void* const library = ::dlopen(soname, RTLD_NOW | RTLD_LOCAL | (watched ? 0 : RTLD_DEEPBIND));
   for (std::size_t i = 0; i < names.size(); ++i) {{
     void* const found = library == nullptr ? nullptr : ::dlsym(library, names[i]);
     {table}[i] = found != nullptr ? found : reinterpret_cast<void*>(&missing);
@@ -57,24 +58,28 @@ namespace {{
 
 
 def symbols(*command: str) -> list[list[str]]:
-    """Name and kind of each."""
+    """Name and kind of each, and where it is defined its place and size."""
     out = subprocess.run(["nm", "-P", *command], check=True, capture_output=True, text=True).stdout
-    return [line.split()[:2] for line in out.splitlines() if len(line.split()) > 1]
+    return [line.split() for line in out.splitlines() if len(line.split()) > 1]
+
+
+def soname_of(library: str) -> str:
+    about = subprocess.run(["readelf", "-d", library], check=True, capture_output=True, text=True).stdout
+    soname = re.search(r"SONAME.*\[(.*)\]", about)
+    if soname is None:
+        sys.exit(f"{library} has no soname")
+    return soname[1]
 
 
 def main() -> None:
     output, rest = sys.argv[1], sys.argv[2:]
     libraries, archives = rest[:rest.index("--")], rest[rest.index("--") + 1:]
-    given = {re.sub("@.*", "", name): kind for library in libraries for name, kind in symbols("-D", "--defined-only", library)}
-    used = sorted({name for name, _ in symbols("-u", *archives)} & given.keys())
+    given = {re.sub("@.*", "", name): kind for library in libraries for name, kind, *_ in symbols("-D", "--defined-only", library)}
+    used = sorted({name for name, *_ in symbols("-u", *archives)} & given.keys())
     if any(given[name] not in "TWi" for name in used):
         sys.exit("there are variables among these: " + ", ".join(name for name in used if given[name] not in "TWi"))
-    about = subprocess.run(["readelf", "-d", libraries[0]], check=True, capture_output=True, text=True).stdout
-    soname = re.search(r"SONAME.*\\[(.*)\\]".replace("\\\\", "\\"), about)
-    if soname is None:
-        sys.exit(f"{libraries[0]} has no soname")
     pathlib.Path(output).write_text(TEXT.format(
-        table=pathlib.Path(output).stem + "_functions", library=soname[1], names=", ".join(f'"{name}"' for name in used),
+        table=pathlib.Path(output).stem + "_functions", library=soname_of(libraries[0]), names=", ".join(f'"{name}"' for name in used),
         functions="\n".join(f'FUNCTION("{name}", "{8 * i}")' for i, name in enumerate(used))))
 
 

@@ -33,6 +33,7 @@
 #include "run/runner.hpp"
 #include "run/settings.hpp"
 #include "settings/check.hpp"
+#include "shell/libraries.hpp"
 #include "shell/process.hpp"
 
 namespace coterie::command {
@@ -321,6 +322,7 @@ int run(const common& c, const run_options& said) {
   ::signal(SIGPIPE, SIG_IGN);
   raise_descriptor_limit();
   const watcher w;
+  load_libraries();
   std::optional<node_log> log;
   try {
     log.emplace(said.log_format == "json", in_force(said).name);
