@@ -1,0 +1,127 @@
+"""The way in, and each service. What their methods do is written in `coterie.aio`."""
+
+from __future__ import annotations
+
+from .. import aio
+from .._core.finding import Addresses, Trust
+from .facade import Facade, call, listing
+from .holds import holding
+from .streams import watching, working
+from .thread import LoopThread
+from .work import Question, Run, Task, batch_or_gap
+
+
+def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = None,
+            timeout: float = 30) -> Cluster:
+    """A client of one cluster, for any number of threads.
+
+    `nodes` are http://HOST:PORT, https://HOST:PORT, or paths of sockets or data directories. Else
+    COTERIE_API names them, else they are those that run on this machine. `token` and `ca`, a PEM
+    file, are else COTERIE_TOKEN and COTERIE_CA. A call tries for `timeout` seconds.
+    """
+    thread = LoopThread()
+    try:
+        inner = thread.run(lambda: aio.connect(nodes, token=token, ca=ca, timeout=timeout))
+    except BaseException:
+        thread.stop()
+        raise
+    return Cluster(thread, inner)
+
+
+class Values(Facade[aio.Values]):
+    __doc__ = aio.Values.__doc__
+
+    get = call(aio.Values.get)
+    put = call(aio.Values.put)
+    remove = call(aio.Values.remove)
+    items = listing(aio.Values.items)
+    keys = listing(aio.Values.keys)
+    transact = call(aio.Values.transact)
+    watch = watching(aio.Values.watch)
+    watch_key = watching(aio.Values.watch_key)
+
+
+class Queue(Facade[aio.Queue]):
+    add = call(aio.Queue.add)
+    add_all = call(aio.Queue.add_all)
+    work = working(aio.Queue.work, Task)
+    info = call(aio.Queue.info)
+    configure = call(aio.Queue.configure)
+    aside = listing(aio.Queue.aside)
+    retry = call(aio.Queue.retry)
+    remove = call(aio.Queue.remove)
+    drop = call(aio.Queue.drop)
+
+
+class Journal(Facade[aio.Journal]):
+    append = call(aio.Journal.append)
+    append_all = call(aio.Journal.append_all)
+    read = call(aio.Journal.read)
+    follow = watching(aio.Journal.follow)
+    process = working(aio.Journal.process, batch_or_gap)
+
+
+class Channel(Facade[aio.Channel]):
+    publish = call(aio.Channel.publish)
+    listen = watching(aio.Channel.listen)
+    ask = call(aio.Channel.ask)
+    questions = working(aio.Channel.questions, Question)
+
+
+class Cache(Facade[aio.Cache]):
+    __doc__ = aio.Cache.__doc__
+
+    invalidate = call(aio.Cache.invalidate)
+    watch = watching(aio.Cache.watch)
+
+
+class Jobs(Facade[aio.Jobs]):
+    put = call(aio.Jobs.put)
+    get = call(aio.Jobs.get)
+    all = listing(aio.Jobs.all)
+    pause = call(aio.Jobs.pause)
+    resume = call(aio.Jobs.resume)
+    run = call(aio.Jobs.run)
+    cancel = call(aio.Jobs.cancel)
+    remove = call(aio.Jobs.remove)
+    history = call(aio.Jobs.history)
+    runner = working(aio.Jobs.runner, Run)
+
+
+class Cluster(Facade[aio.Cluster]):
+    def __init__(self, thread: LoopThread, inner: aio.Cluster) -> None:
+        super().__init__(thread, inner)
+        self.values = Values(thread, inner.values)
+        self.jobs = Jobs(thread, inner.jobs)
+
+    lock = holding(aio.Cluster.lock)
+    lock_info = call(aio.Cluster.lock_info)
+    locks = listing(aio.Cluster.locks)
+    lead = holding(aio.Cluster.lead)
+    leader = call(aio.Cluster.leader)
+    watch_leader = watching(aio.Cluster.watch_leader)
+    queues = listing(aio.Cluster.queues)
+    status = call(aio.Cluster.status)
+    members = call(aio.Cluster.members)
+
+    def queue(self, name: str) -> Queue:
+        return Queue(self._thread, self._inner.queue(name))
+
+    def journal(self, name: str) -> Journal:
+        return Journal(self._thread, self._inner.journal(name))
+
+    def channel(self, name: str) -> Channel:
+        return Channel(self._thread, self._inner.channel(name))
+
+    def cache(self, name: str) -> Cache:
+        return Cache(self._thread, self._inner.cache(name))
+
+    def close(self) -> None:
+        """Closes workers, then watches. What is still held is `lost`, and given back."""
+        self._thread.stop(self._inner.close)
+
+    def __enter__(self) -> Cluster:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()

@@ -1,0 +1,44 @@
+"""Makes blocking methods of those for asyncio, with their signatures and descriptions."""
+
+from __future__ import annotations
+
+import functools
+from typing import TYPE_CHECKING, AsyncIterator, Awaitable, Callable, Generic, Iterator, TypeVar
+
+from .thread import LoopThread
+
+A = TypeVar("A")
+T = TypeVar("T")
+
+if TYPE_CHECKING:
+    from typing_extensions import Concatenate, ParamSpec
+
+    P = ParamSpec("P")
+
+
+class Facade(Generic[A]):
+    def __init__(self, thread: LoopThread, inner: A) -> None:
+        self._thread = thread
+        self._inner = inner
+
+
+def call(method: Callable[Concatenate[A, P], Awaitable[T]]
+         ) -> Callable[Concatenate[Facade[A], P], T]:
+    def blocking(self: Facade[A], /, *args: P.args, **options: P.kwargs) -> T:
+        return self._thread.run(lambda: method(self._inner, *args, **options))
+    functools.update_wrapper(blocking, method)
+    return blocking
+
+
+def listing(method: Callable[Concatenate[A, P], AsyncIterator[T]]
+            ) -> Callable[Concatenate[Facade[A], P], Iterator[T]]:
+    def blocking(self: Facade[A], /, *args: P.args, **options: P.kwargs) -> Iterator[T]:
+        items = method(self._inner, *args, **options)
+        while True:
+            try:
+                item = self._thread.run(items.__anext__)
+            except StopAsyncIteration:
+                return
+            yield item
+    functools.update_wrapper(blocking, method)
+    return blocking

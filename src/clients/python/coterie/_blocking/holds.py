@@ -1,0 +1,57 @@
+"""A lock or a term of office, as a thread has it."""
+
+from __future__ import annotations
+
+import functools
+from typing import TYPE_CHECKING, Any, Callable
+
+from .. import aio
+from ..aio._holds import HoldFacts
+from ..errors import Closed, LockLost
+from .facade import A, Facade
+from .thread import LoopThread
+
+if TYPE_CHECKING:
+    from typing_extensions import Concatenate
+
+    from .facade import P
+
+
+class Hold(HoldFacts):
+    """When the event `lost` is set, stop: leaving the `with` raises LockLost then.
+
+    `ending` asks to finish while it is still valid, for its node stops. It is set with `lost`, too.
+    """
+
+    def __init__(self, thread: LoopThread, inner: aio.Hold) -> None:
+        super().__init__(inner._held)
+        self._thread = thread
+        self.lost = inner.lost.for_threads
+        self.ending = inner.ending.for_threads
+
+    def release(self) -> None:
+        """It is free when this returns, if its node answers. Raises LockLost if it was lost."""
+        try:
+            self._thread.run(self._held.release)
+        except Closed:
+            if self.lost.is_set() and not self._thread.is_inherited():
+                raise LockLost(f"{self.name} was lost: the client was closed") from None
+
+    def __enter__(self) -> Hold:
+        return self
+
+    def __exit__(self, kind: Any, error: BaseException | None, trace: Any) -> None:
+        try:
+            self.release()
+        except LockLost:
+            if error is None or isinstance(error, Exception):
+                raise
+
+
+def holding(method: Callable[Concatenate[A, P], aio.Opening[aio.Hold]]
+            ) -> Callable[Concatenate[Facade[A], P], Hold]:
+    def blocking(self: Facade[A], /, *args: P.args, **options: P.kwargs) -> Hold:
+        return Hold(self._thread, self._thread.run(
+            lambda: method(self._inner, *args, **options), undo=aio.Hold.release))
+    functools.update_wrapper(blocking, method)
+    return blocking

@@ -1,0 +1,129 @@
+"""The client's thread, and how others wait for it."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import sys
+import threading
+from typing import Any, Awaitable, Callable, TypeVar
+
+from ..errors import Closed
+
+T = TypeVar("T")
+
+
+class LoopThread:
+    """A daemon: a program that ends without closing frees what it holds by ending."""
+
+    def __init__(self) -> None:
+        self._process = os.getpid()
+        self._loop = asyncio.new_event_loop()
+        self._gate = threading.RLock()  # a signal's handler may enter it again
+        self._is_stopped = False
+        self._tasks: set[asyncio.Future[Any]] = set()  # the loop does not keep them alive
+        self._thread = threading.Thread(target=self._serve, name="coterie", daemon=True)
+        self._thread.start()
+
+    def _serve(self) -> None:
+        try:
+            self._loop.run_forever()
+            self._loop.run_until_complete(self._end_tasks())
+        finally:
+            self._loop.close()
+
+    async def _end_tasks(self) -> None:
+        # Calls that were under way end by themselves, and say what may have been done.
+        if others := asyncio.all_tasks() - {asyncio.current_task()}:
+            await asyncio.wait(others, timeout=1)
+        while others := asyncio.all_tasks() - {asyncio.current_task()}:
+            for task in others:
+                task.cancel()
+            await asyncio.wait(others)
+        await self._loop.shutdown_asyncgens()
+        await self._loop.shutdown_default_executor()
+
+    def is_inherited(self) -> bool:
+        return os.getpid() != self._process
+
+    def soon(self, what: Callable[[], object]) -> None:
+        if self.is_inherited():
+            raise Closed("this client was made before a fork: connect again in the child")
+        with self._gate:
+            if self._is_stopped:
+                raise Closed("the client is closed")
+            self._loop.call_soon_threadsafe(what)
+
+    def run(self, make: Callable[[], Awaitable[T]],
+            undo: Callable[[T], Awaitable[object]] | None = None) -> T:
+        """Ctrl-C cancels it. Where that comes too late, `undo` gets what nobody has taken."""
+        results: list[T] = []
+        errors: list[Exception] = []
+        tasks: list[asyncio.Future[None]] = []
+        # A plain lock: Ctrl-C can leave a Future's locked, and the loop would then stand still.
+        is_running = threading.Lock()
+        is_running.acquire()
+
+        async def work() -> None:
+            try:
+                results.append(await make())
+            except Exception as error:
+                errors.append(error)
+
+        def start() -> None:
+            tasks.append(self._start(work()))
+            tasks[0].add_done_callback(lambda _: is_running.release())
+
+        async def clean_up(result: T) -> None:
+            with contextlib.suppress(Exception):
+                if undo:
+                    await undo(result)
+
+        def abandon() -> None:
+            if results:
+                self._start(clean_up(results[0]))
+            elif tasks:
+                tasks[0].cancel()
+
+        try:
+            self.soon(start)
+            is_running.acquire()
+            if results:
+                return results[0]
+        except BaseException:
+            with contextlib.suppress(Closed):
+                self.soon(abandon)
+            raise
+        raise errors.pop() if errors else Closed("the client is closed")
+
+    def _start(self, what: Awaitable[T]) -> asyncio.Future[T]:
+        task = asyncio.ensure_future(what)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    def end(self, make: Callable[[], Awaitable[object]]) -> None:
+        """Runs what closes something, unless all is closed. The collector may call it anywhere."""
+        with contextlib.suppress(Closed):
+            if threading.current_thread() is self._thread:
+                self.soon(lambda: self._start(make()))
+            elif not sys.is_finalizing():
+                self.run(make)
+
+    def stop(self, last: Callable[[], Awaitable[object]] | None = None) -> None:
+        """Ends the thread after `last`, also when the caller is interrupted meanwhile."""
+        async def end() -> None:
+            try:
+                if last:
+                    await last()
+            finally:
+                with self._gate:
+                    if not self._is_stopped:
+                        self._is_stopped = True
+                        self._loop.call_soon(self._loop.stop)
+
+        if not self.is_inherited() and not sys.is_finalizing():
+            with contextlib.suppress(Closed):
+                self.soon(lambda: self._start(end()))
+            self._thread.join()

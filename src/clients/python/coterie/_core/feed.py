@@ -1,0 +1,155 @@
+"""A stream that is opened again whenever it ends, and whose reader takes one item at a time."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import time
+from collections import deque
+from typing import Any, Generic, TypeVar
+
+from ..errors import BadArgument, Closed, Error, Exists, Indeterminate, NotAllowed, NotFound
+from ..errors import Unavailable
+from .client import Client, Tries, log, passes
+from .http import Connection, Request
+from .nodes import Node
+from .shapes import Json
+from .waiting import Bell
+
+T = TypeVar("T")
+
+
+def as_it_is(item: Any) -> Any:
+    return item
+
+
+class Feed(Generic[T]):
+    """Until its first line it fails as a call does. From then on it tries for ever."""
+
+    def __init__(self, client: Client, request: Request) -> None:
+        self.client = client
+        self._request = request
+        self._items: deque[T] = deque()
+        self._bell = Bell()
+        self._pump: asyncio.Task[None] | None = None
+        self._only_at: Node | None = None
+        self._has_begun = False
+        self._is_closed = False
+        self._failure: Exception | None = None
+
+    # ---- for kinds of streams
+
+    async def _on_line(self, line: Json, connection: Connection) -> None:
+        """The next line is not read before this returns."""
+        raise NotImplementedError
+
+    def _on_down(self) -> None:
+        """The connection has ended, or is closed next."""
+
+    # ---- for the reader
+
+    async def open(self) -> None:
+        if not self._pump and not self._is_closed:
+            self.client.check_open()
+            self._pump = self.client.spawn(self._run())
+            self.client.streams.add(self.close)
+        try:
+            await self._bell.until(lambda: self._has_begun or self._is_over())
+        except BaseException:
+            self._abort()
+            raise
+        if not self._has_begun:
+            raise self._failure or Closed("it was closed before it began")
+
+    async def take(self, timeout: float | None) -> T | None:
+        """None when the time is over. Raises Closed at the end."""
+        if self.client.is_inherited():
+            self.client.check_open()
+        if not self._has_begun:
+            await self.open()
+        if not await self._bell.until(lambda: self._items or self._is_over(), timeout):
+            return None
+        if self._is_closed or not self._items:
+            raise self._failure or Closed("it is closed")
+        self._bell.ring()
+        return self._items.popleft()
+
+    def put_back(self, item: T) -> None:
+        """What was taken for somebody who has gone."""
+        self._items.appendleft(item)
+        self._bell.ring()
+
+    async def close(self) -> None:
+        if not self.client.is_inherited():
+            self._abort()
+            if self._pump:
+                await asyncio.wait([self._pump])
+
+    def _abort(self) -> None:
+        self._is_closed = True
+        self._items.clear()
+        self._bell.ring()
+        self.client.streams.discard(self.close)
+        if self._pump:
+            self._pump.cancel()
+
+    def _is_over(self) -> bool:
+        return self._is_closed or self._failure is not None
+
+    # ---- the stream
+
+    async def _run(self) -> None:
+        try:
+            await self._keep_reading()
+        except Exception as error:
+            self._failure = error
+        finally:
+            self._is_closed = self._is_closed or not self._failure
+            self._bell.ring()
+            self.client.streams.discard(self.close)
+
+    async def _keep_reading(self) -> None:
+        tries = Tries(self.client, self.client.timeout)
+        taken: set[Node] = set()  # there another has this runner, or answers on this channel
+        while True:
+            node = self._only_at or self.client.node
+            had_begun, began = self._has_begun, time.monotonic()
+            heard, error = await self._read_at(node)
+            if self._is_closed:
+                return
+            if self._has_begun:
+                if isinstance(error, (BadArgument, NotAllowed, NotFound, Closed)):
+                    raise error
+                if heard:
+                    log.warning("%s of %s goes on after: %s", self._request.route,
+                                self._request.name or self._request.query.get("prefix"), error)
+                if not had_begun or (heard and time.monotonic() - began > 1):
+                    tries = Tries(self.client, math.inf)
+            elif isinstance(error, Exists):
+                taken.add(node)
+                if len(taken) == len(self.client.nodes):
+                    raise error
+            elif isinstance(error, Indeterminate):
+                error = Unavailable(str(error))
+            elif not passes(error):
+                raise error
+            await tries.after(node, error)
+
+    async def _read_at(self, node: Node) -> tuple[bool, Error]:
+        """Whether a line has come, and why no more do."""
+        heard = False
+        try:
+            connection = await self.client.open(node, self._request)
+            try:
+                while (line := await self.client.line(connection)) is not None:
+                    heard = self._has_begun = True
+                    await self._on_line(line, connection)
+                    self._bell.ring()
+            finally:
+                if heard:
+                    self._on_down()
+                    self._bell.ring()
+                self.client.give_back(connection)
+        except Error as error:
+            return heard, error
+        return heard, Unavailable(f"{node} has ended the stream")

@@ -1,0 +1,91 @@
+"""Makes the client: from arguments, else the environment, else the nodes of this machine."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import os
+import re
+import ssl
+from typing import Sequence, Union
+
+from ..errors import BadArgument, Error, Unavailable
+from . import nodes
+from .client import Client
+from .http import Request
+from .nodes import Node
+from .shapes import Json
+
+Path = Union[str, "os.PathLike[str]"]
+Addresses = Union[Path, Sequence[Path], None]
+Trust = Union[Path, ssl.SSLContext, None]
+
+
+async def client_for(addresses: Addresses, token: str | None, ca: Trust, timeout: float) -> Client:
+    if not 0 < timeout < math.inf:
+        raise BadArgument("the timeout is a number of seconds above 0")
+    token = (os.environ.get("COTERIE_TOKEN", "") if token is None else token).strip()
+    if not re.fullmatch("[!-~]*", token):
+        raise BadArgument("that is no token: it looks like cot_NAME_SECRET")
+    if addresses is None:
+        addresses = os.environ.get("COTERIE_API", "").strip() or None
+    found = await _of_this_machine(timeout) if addresses is None else _named(addresses)
+    tls = _context(ca) if any(node.tls for node in found) else None
+    return Client(found, token, tls, timeout)
+
+
+def _named(addresses: Path | Sequence[Path]) -> list[Node]:
+    if isinstance(addresses, str):
+        addresses = [part.strip() for part in addresses.split(",") if part.strip()]
+    elif isinstance(addresses, os.PathLike):
+        addresses = [addresses]
+    if not addresses:
+        raise BadArgument("the list of nodes is empty")
+    return list(dict.fromkeys(nodes.node_at(os.fspath(one)) for one in addresses))
+
+
+def _context(ca: Trust) -> ssl.SSLContext:
+    if isinstance(ca, ssl.SSLContext):
+        return ca
+    file = ca or os.environ.get("COTERIE_CA") or None
+    try:
+        return ssl.create_default_context(cafile=file)
+    except OSError as error:
+        raise BadArgument(f"cannot read certificates from {file}: {error}") from None
+
+
+async def _of_this_machine(timeout: float) -> list[Node]:
+    """As the command does: other directories count only when no node lives in the own one."""
+    own = nodes.own_directory()
+    live = (await _answering(nodes.nodes_in([own]), timeout)
+            or await _answering(nodes.nodes_in(nodes.other_directories()), timeout))
+    if not live:
+        raise Unavailable(f"no node of this machine answers (there is none in {own}): start one, "
+                          "as with `coterie dev`, or set COTERIE_API")
+    names = {status["cluster"] for status in live.values()}
+    ids = {status["cluster_id"] for status in live.values()} - {None}  # None: it is yet to join
+    if len(names) > 1 or len(ids) > 1:
+        told = ", ".join(f"{node} of {status['cluster']}" for node, status in live.items())
+        raise BadArgument(f"the nodes of this machine belong to several clusters ({told}): "
+                          "name those of one in COTERIE_API")
+    return sorted(live, key=lambda node: not live[node]["ready"])
+
+
+async def _answering(found: list[Node], timeout: float) -> dict[Node, Json]:
+    """The status of each that gives one."""
+    if not found:
+        return {}
+    client = Client(found, None, None, timeout)
+
+    async def status_of(node: Node) -> Json:
+        try:
+            asked = Request("GET", "status")
+            return (await client.call_at(node, asked, client.patience, client.patience)).json
+        except Error:
+            return {}
+
+    try:
+        answers = await asyncio.gather(*map(status_of, found))
+    finally:
+        await client.close()
+    return {node: status for node, status in zip(found, answers) if status}

@@ -1,0 +1,133 @@
+"""A lock or a term of office: waiting for it, knowing when it is lost, and giving it back."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+
+from ..errors import Error, Indeterminate, LockLost, Unavailable
+from .client import Client, Tries, log, passes
+from .http import Connection, Request
+from .shapes import Json, ms
+from .validity import Timeline, Validity
+from .waiting import Signal
+
+
+class Held:
+    """The end of the connection frees the lock, so it stays open until `release`, lost or not."""
+
+    def __init__(self, client: Client, connection: Connection, timeline: Timeline,
+                 line: Json) -> None:
+        self.name: str = line["name"]
+        self.fence = int(line["fence"])
+        self.lost = Signal(self._has_run_out)
+        self.ending = Signal(self._has_run_out)
+        self.validity = Validity(timeline.sure_until(line, time.monotonic()), self._lose)
+        self._client = client
+        self._connection = connection
+        self._timeline = timeline
+        self._why = "its node has not renewed it in time"
+        self._is_let_go = False
+        self._releasing: asyncio.Task[None] | None = None
+        self._reader = client.spawn(self._read())
+        client.streams.add(self._close)
+
+    def _has_run_out(self) -> bool:
+        return self.validity.is_over() and not self._is_let_go
+
+    def _lose(self) -> None:
+        self.validity.cancel()
+        if not self._is_let_go:
+            self.lost._set()
+            self.ending._set()
+
+    async def _read(self) -> None:
+        try:
+            while (line := await self._client.line(self._connection)) is not None:
+                if "valid_ms" in line:
+                    self.validity.renew(self._timeline.sure_until(line, time.monotonic()))
+                if line.get("type") == "ending":
+                    self._client.avoid(self._connection.node)
+                    self.ending._set()
+            self._why = "another caller has freed it"
+        except Error as error:
+            if not self.lost.is_set():
+                self._why = str(error)
+            if isinstance(error, LockLost):  # it counts also when it crosses the DELETE
+                self._is_let_go = False
+        finally:
+            self._lose()
+
+    async def release(self) -> None:
+        """Raises LockLost when the hold has not lasted until now."""
+        if self._client.is_inherited():
+            return
+        if not self._releasing:
+            if self.validity.is_over():
+                self._lose()
+            else:
+                self._is_let_go = True
+                self.validity.cancel()
+            self._releasing = self._client.spawn(self._release(frees=self._is_let_go))
+        await asyncio.shield(self._releasing)
+        if self.lost.is_set():
+            raise LockLost(f"{self.name} was lost: {self._why}")
+
+    async def _release(self, frees: bool) -> None:
+        client, node = self._client, self._connection.node
+        try:
+            if frees:
+                free = Request("DELETE", "locks", self.name, {"fence": self.fence})
+                with contextlib.suppress(LockLost):  # the stream says why
+                    await client.call_at(node, free, client.patience, client.patience)
+                await asyncio.wait([self._reader], timeout=client.patience)
+            elif self._reader.cancel():
+                client.avoid(node)
+        except Error as error:
+            log.warning("%s ends with its connection, or its node's lease: %s", self.name, error)
+        finally:
+            self._reader.cancel()
+            client.give_back(self._connection)
+            client.streams.discard(self._close)
+
+    async def _close(self) -> None:
+        """With the client. Whoever still uses the hold is told before it is given back."""
+        if not self._releasing and not self.validity.is_over():
+            self._why = "the client was closed"
+            self._lose()
+            self._releasing = self._client.spawn(self._release(frees=True))
+        with contextlib.suppress(LockLost):
+            await self.release()
+
+
+async def acquire(client: Client, request: Request, wait: float | None) -> Held:
+    """Goes on at another node after any cut, for a request that has ended holds nothing."""
+    ms(wait)  # refuses what is no duration
+    end = None if wait is None else time.monotonic() + wait
+    tries = Tries(client, client.timeout)
+    while True:
+        node = client.node
+        left = None if end is None else max(end - time.monotonic(), 0)
+        request.query.update(beats=True, wait_ms=ms(left))
+        has_waited = False
+        try:
+            connection = await client.open(node, request)
+            try:
+                timeline = Timeline(connection.sent)
+                while (line := await client.line(connection)) is not None:
+                    if line.get("type") in ("held", "leading"):
+                        if timeline.sure_until(line, now := time.monotonic()) > now:
+                            return Held(client, connection, timeline, line)
+                        break
+                    has_waited = True
+                raise Unavailable(f"{node} has not given {request.name} in time")
+            except BaseException:
+                client.give_back(connection)
+                raise
+        except Error as error:
+            if not passes(error) and not isinstance(error, (Indeterminate, LockLost)):
+                raise
+            if has_waited and error.code not in ("no_quorum", "timeout"):
+                tries = Tries(client, client.timeout)  # the cluster was there until now
+            await tries.after(node, error if passes(error) else Unavailable(str(error)))

@@ -1,0 +1,104 @@
+"""Between records and the API's JSON."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import json
+import math
+from datetime import datetime, timezone
+from typing import Any, Dict, TypeVar, Union, get_args, get_origin, get_type_hints
+
+from ..errors import BadArgument
+from ..records import Guard
+
+Json = Dict[str, Any]
+T = TypeVar("T")
+
+
+def ms(seconds: float | None) -> int | None:
+    """What is above zero stays so, for to the API zero has a meaning of its own."""
+    if seconds is None:
+        return None
+    if not 0 <= seconds < math.inf:
+        raise BadArgument(f"{seconds} is no duration: give seconds, from 0 on")
+    return max(round(seconds * 1000), 1) if seconds else 0
+
+
+def rfc3339(time: datetime | None) -> str | None:
+    if time is None:
+        return None
+    if time.utcoffset() is None:
+        raise BadArgument("a time needs its zone: give tzinfo, or call astimezone()")
+    return time.astimezone(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+def as_bytes(data: bytes | str) -> bytes:
+    return data.encode() if isinstance(data, str) else bytes(memoryview(data))
+
+
+def bytes_member(name: str, data: bytes | str) -> Json:
+    return {name: data} if isinstance(data, str) else {name + "_hex": as_bytes(data).hex()}
+
+
+def guarded(guard: Guard | None) -> Json:
+    return {"lock": guard.lock, "fence": guard.fence} if guard else {}
+
+
+def encoded(members: Json) -> bytes:
+    """Without the members that are None."""
+    given = {name: value for name, value in members.items() if value is not None}
+    return json.dumps(given, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
+
+
+@functools.lru_cache(maxsize=None)
+def _members(kind: Any) -> dict[str, Any]:
+    """The type of each field, without Optional."""
+    return {name: get_args(hint)[0] if get_origin(hint) is Union else hint
+            for name, hint in get_type_hints(kind).items()}
+
+
+def json_of(record: Any) -> Json:
+    """Of a flat record, whose floats are durations."""
+    members: Json = {}
+    for name, value in vars(record).items():
+        if value is None:
+            continue
+        if name == "value":
+            members.update(bytes_member(name, value))
+        elif _members(record.__class__)[name] is float:
+            members[name + "_ms"] = ms(value)
+        else:
+            members[name] = value
+    return members
+
+
+def parse(kind: type[T], members: Json) -> T:
+    """Takes the fields of a record from NAME, NAME_ms or NAME_hex, and ignores the rest."""
+    fields: Json = {}
+    key: Any = kind
+    for name, hint in _members(key).items():
+        if members.get(name + "_ms") is not None:
+            fields[name] = members[name + "_ms"] / 1000
+        elif name + "_hex" in members:
+            data = bytes.fromhex(members[name + "_hex"])
+            fields[name] = data if hint is bytes else data.decode(errors="surrogateescape")
+        else:
+            fields[name] = _converted(hint, members.get(name))
+    return kind(**fields)
+
+
+def _converted(hint: Any, value: Any) -> Any:
+    if hint is bytes:
+        return (value or "").encode()
+    if hint is bool:
+        return bool(value)
+    if value is None:
+        return None
+    if hint is int:
+        return int(value)
+    if hint is datetime:
+        return datetime.fromisoformat(value.replace("Z", "+00:00"))
+    if get_origin(hint) is list:
+        return [_converted(get_args(hint)[0], one) for one in value]
+    return parse(hint, value) if dataclasses.is_dataclass(hint) else value

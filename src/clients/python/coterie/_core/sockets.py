@@ -1,0 +1,65 @@
+"""Connected sockets that no child process keeps: a copy would keep a dead owner's lock."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import socket
+import threading
+import weakref
+from typing import Any
+
+from .nodes import Node
+from .waiting import within
+
+_all: weakref.WeakSet[socket.socket] = weakref.WeakSet()
+_no_fork = threading.Lock()  # from making a socket until it is in _all
+
+
+def _leave_to_parent() -> None:
+    """The numbers stay in use, for the objects that have them will close them some time."""
+    _no_fork.release()
+    numbers = [s.fileno() for s in _all if s.fileno() >= 0]
+    if numbers:
+        with open(os.devnull, "rb") as nothing:
+            for number in numbers:
+                os.dup2(nothing.fileno(), number, inheritable=False)
+
+
+os.register_at_fork(before=_no_fork.acquire, after_in_parent=_no_fork.release,
+                    after_in_child=_leave_to_parent)
+
+
+async def connected(node: Node, timeout: float) -> socket.socket:
+    """Raises OSError. The addresses of a host share the time."""
+    if node.path:
+        return await _connected(socket.AF_UNIX, node.socket_path(), timeout)
+    try:
+        found = socket.getaddrinfo(node.host, node.port, type=socket.SOCK_STREAM,
+                                   flags=socket.AI_NUMERICHOST)
+    except socket.gaierror:
+        loop = asyncio.get_running_loop()
+        found = await within(timeout, loop.getaddrinfo(node.host, node.port,
+                                                       type=socket.SOCK_STREAM))
+    for family, _, _, _, address in found[:-1]:
+        with contextlib.suppress(OSError):
+            return await _connected(family, address, timeout / len(found))
+    return await _connected(found[-1][0], found[-1][4], timeout / len(found))
+
+
+async def _connected(family: int, address: Any, timeout: float) -> socket.socket:
+    with _no_fork:
+        made = socket.socket(family, socket.SOCK_STREAM)
+        _all.add(made)
+    try:
+        made.setblocking(False)
+        if family == socket.AF_UNIX:
+            made.connect(address)  # is through at once, or fails
+        else:
+            made.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            await within(timeout, asyncio.get_running_loop().sock_connect(made, address))
+    except BaseException:
+        made.close()
+        raise
+    return made

@@ -1,0 +1,123 @@
+"""Waiting for a condition, on the loop and in other threads."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from typing import Awaitable, Callable, TypeVar
+
+T = TypeVar("T")
+
+
+class Bell:
+    """Who changes what others wait for rings. Unlike `wait_for` this never loses a cancellation."""
+
+    def __init__(self) -> None:
+        self._waiters: dict[asyncio.Future[None], None] = {}
+
+    def ring(self) -> None:
+        for waiter in self._waiters:
+            _wake(waiter)
+
+    async def until(self, condition: Callable[[], object], timeout: float | None = None) -> bool:
+        """False: the time was over first."""
+        loop = asyncio.get_running_loop()
+        end = None if timeout is None else time.monotonic() + timeout
+        while not condition():
+            left = None if end is None else end - time.monotonic()
+            if left is not None and left <= 0:
+                return False
+            waiter = loop.create_future()
+            timer = None if left is None else loop.call_later(left, _wake, waiter)
+            self._waiters[waiter] = None
+            try:
+                await waiter
+            finally:
+                del self._waiters[waiter]
+                if timer:
+                    timer.cancel()
+        return True
+
+
+def _wake(waiter: asyncio.Future[None]) -> None:
+    if not waiter.done():
+        waiter.set_result(None)
+
+
+async def within(timeout: float, what: Awaitable[T]) -> T:
+    """Raises the TimeoutError that is an OSError. `what` has ended when this does."""
+    task = asyncio.ensure_future(what)
+    try:
+        await asyncio.wait([task], timeout=timeout)
+    finally:
+        if task.cancel():
+            await asyncio.wait([task])
+    if task.cancelled():
+        raise TimeoutError("no answer in time")
+    return task.result()
+
+
+class _Event(threading.Event):
+    """Does not depend on the loop's thread having had its turn, as after a pause of the process."""
+
+    def __init__(self, is_due: Callable[[], bool]) -> None:
+        super().__init__()
+        self._is_due = is_due
+
+    def is_set(self) -> bool:
+        return super().is_set() or self._is_due()
+
+    def wait(self, timeout: float | None = None) -> bool:
+        return self.is_set() or super().wait(timeout)
+
+
+class Signal:
+    """Is set once, by the client. `for_threads` is the same as a `threading.Event`."""
+
+    def __init__(self, is_due: Callable[[], bool]) -> None:
+        self.for_threads: threading.Event = _Event(is_due)
+        self._bell = Bell()
+        self._then: Callable[[], None] | None = None
+
+    def is_set(self) -> bool:
+        return self.for_threads.is_set()
+
+    async def wait(self, timeout: float | None = None) -> bool:
+        """Whether it was set within the time."""
+        return await self._bell.until(self.is_set, timeout)
+
+    def _set(self) -> None:
+        self.for_threads.set()
+        self._bell.ring()
+        then, self._then = self._then, None
+        if then:
+            then()
+
+
+class Interruption:
+    """Cancels the body of an `async with` when the signal is set."""
+
+    def __init__(self, signal: Signal) -> None:
+        task = asyncio.current_task()
+        assert task is not None
+        self._task = task
+        self._signal = signal
+        self._has_cancelled = False
+        self._cancels_before: int = getattr(task, "cancelling", int)()
+        signal._then = self._cancel
+        # A task that cancels itself is hit at its next await, which may be behind the body.
+        self._soon = asyncio.get_running_loop().call_soon(self._cancel) if signal.is_set() else None
+
+    def _cancel(self) -> None:
+        if not self._has_cancelled:
+            self._has_cancelled = self._task.cancel()
+
+    def end(self, error: BaseException | None) -> bool:
+        """Whether `error` is this cancellation alone. Before Python 3.11 tasks don't count them."""
+        self._signal._then = None
+        if self._soon:
+            self._soon.cancel()
+        return (self._has_cancelled
+                and getattr(self._task, "uncancel", int)() <= self._cancels_before
+                and isinstance(error, asyncio.CancelledError))

@@ -1,0 +1,125 @@
+"""The streams that only read: what their lines mean, and where each goes on."""
+
+from __future__ import annotations
+
+from typing import TypeVar, Union
+
+from ..errors import Indeterminate
+from ..records import Change, Entry, Gap, Invalidated, Invalidation, Leader, Listed, Message
+from ..records import Missed, Removed, Reset, Value, Verified
+from .client import Client
+from .feed import Feed
+from .http import Connection, Request
+from .shapes import Json, parse
+
+T = TypeVar("T")
+
+MOST_WAITING = 32  # items; beyond that the node keeps what a slow reader has not taken
+MOST_IN_REVISION = 1 << 20  # changes
+MOST_SENDERS = 10_000
+
+
+class _Watch(Feed[T]):
+    def _meaning(self, line: Json) -> list[T]:
+        raise NotImplementedError
+
+    async def _on_line(self, line: Json, connection: Connection) -> None:
+        self._items.extend(self._meaning(line))
+        if len(self._items) >= MOST_WAITING:
+            self._bell.ring()
+            await self._bell.until(lambda: len(self._items) < MOST_WAITING // 2)
+
+
+class ValueWatch(_Watch[Change]):
+    def __init__(self, client: Client, request: Request) -> None:
+        super().__init__(client, request)
+        self._held_back: list[Change] = []  # of a revision whose last change is yet to come
+
+    def _meaning(self, line: Json) -> list[Change]:
+        kind, query = line.get("type"), self._request.query
+        if kind == "reset":
+            query["after"] = None
+            self._held_back = []
+            return [Reset()]
+        if kind == "value":
+            return [parse(Value, line)]
+        if kind == "listed":
+            self._held_back.append(Listed(line["after"]))
+        elif kind in ("put", "removed"):
+            self._held_back.append(parse(Value, line) if kind == "put" else parse(Removed, line))
+            if len(self._held_back) > MOST_IN_REVISION:
+                raise Indeterminate("a revision has no end")
+        elif kind != "beat" or self._held_back:
+            return []
+        if "after" not in line:
+            return []
+        query["after"] = line["after"]
+        whole, self._held_back = self._held_back, []
+        return whole
+
+    def _on_down(self) -> None:
+        self._held_back = []
+
+
+class JournalWatch(_Watch[Union[Entry, Gap]]):
+    def _meaning(self, line: Json) -> list[Entry | Gap]:
+        kind = line.get("type")
+        if kind in ("entry", "beat") and "after" in line:
+            self._request.query["after"] = line["after"]
+        if kind == "entry":
+            return [parse(Entry, line["entry"])]
+        return [parse(Gap, line)] if kind == "gap" else []
+
+
+class LeaderWatch(_Watch[Leader]):
+    _told: Leader | None = None
+
+    def _meaning(self, line: Json) -> list[Leader]:
+        if line.get("type") != "leader":
+            return []
+        before, self._told = self._told, parse(Leader, line["leader"])
+        return [] if before and before.fence == self._told.fence else [self._told]
+
+
+class MessageWatch(_Watch[Union[Message, Missed]]):
+    def __init__(self, client: Client, request: Request) -> None:
+        super().__init__(client, request)
+        self._last: dict[str, tuple[str, int]] = {}  # by sender: its boot and number
+        self._was_down = False
+
+    def _meaning(self, line: Json) -> list[Message | Missed]:
+        # Said when it listens again: what the reader looks up then has all that was missed.
+        told: list[Message | Missed] = [Missed()] if self._was_down else []
+        self._was_down = False
+        if line.get("type") == "message":
+            message = parse(Message, line)
+            boot, seq = self._last.pop(message.sender, (None, 0))
+            if boot is not None and message.seq > (seq if boot == message.boot else 0) + 1:
+                told.append(Missed())
+            self._last[message.sender] = message.boot, message.seq
+            if len(self._last) > MOST_SENDERS:
+                del self._last[next(iter(self._last))]
+            told.append(message)
+        return told
+
+    def _on_down(self) -> None:
+        self._was_down = True
+        self._last.clear()
+
+
+class CacheWatch(_Watch[Invalidation]):
+    _was_down = False
+
+    def _meaning(self, line: Json) -> list[Invalidation]:
+        kind = line.get("type")
+        if kind == "reset":
+            was_down, self._was_down = self._was_down, False
+            return [Reset(), Verified(True)] if was_down else [Reset()]
+        if kind == "verified":
+            self._was_down = False  # the node's own word counts
+            return [Verified(line["is"])]
+        return [parse(Invalidated, line)] if kind == "invalidated" else []
+
+    def _on_down(self) -> None:
+        self._was_down = True
+        self._items.append(Verified(False))

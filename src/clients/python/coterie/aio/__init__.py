@@ -1,0 +1,15 @@
+"""coterie for asyncio. Records and errors are those of `coterie`."""
+
+from .._core.waiting import Signal
+from ._cluster import Cluster, connect
+from ._holds import Hold, Opening
+from ._jobs import Jobs
+from ._journals import Journal
+from ._messages import Cache, Channel
+from ._queues import Queue
+from ._streams import Watch, Worker
+from ._values import Values
+from ._work import Batch, Question, Run, Task, Work
+
+__all__ = ["Batch", "Cache", "Channel", "Cluster", "Hold", "Jobs", "Journal", "Opening", "Question",
+           "Queue", "Run", "Signal", "Task", "Values", "Watch", "Work", "Worker", "connect"]

@@ -1,0 +1,127 @@
+"""The client in its process: finding nodes, fork, Ctrl-C, and what is left after closing."""
+
+import contextlib
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+from unittest import mock
+
+import coterie
+from coterie._core import nodes as places
+from nodes import COTERIE
+
+from .support import PATIENCE, equal, raises, until
+
+
+@contextlib.contextmanager
+def program(nodes, text):
+    """It has `cluster`, and writes to the pipe that this gives."""
+    begin = ("import os, signal, sys, threading, time, coterie\n"
+             "signal.signal(signal.SIGINT, signal.default_int_handler)\n"
+             "cluster = coterie.connect(timeout=90)\n")
+    with subprocess.Popen([sys.executable, "-u", "-X", "dev", "-W", "ignore::DeprecationWarning",
+                           "-c", begin + text], text=True, stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          env=nodes.for_programs("a")) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def case_nodes_of_this_machine_are_found(nodes):
+    def cluster_here():
+        with contextlib.suppress(coterie.Unavailable), coterie.connect(timeout=PATIENCE) as cluster:
+            return cluster.status().cluster
+
+    assert cluster_here()
+    own, run = places.own_directory(), nodes.folder / "dev"
+    run.mkdir(mode=0o700)
+    with mock.patch.dict(os.environ, XDG_RUNTIME_DIR=str(run), TMPDIR=str(run)):
+        assert "coterie dev" in str(raises(coterie.Unavailable, coterie.connect))
+        nodes.dev = subprocess.Popen([COTERIE, "dev", "--nodes", "1"], stdin=subprocess.DEVNULL,
+                                     stdout=subprocess.DEVNULL)
+        try:
+            until(lambda: cluster_here() == "dev")
+            with coterie.connect(timeout=PATIENCE) as cluster:
+                equal(cluster.values.get("first"), None)
+            os.environ["XDG_RUNTIME_DIR"] = tempfile.mkdtemp(dir=run)
+            with mock.patch.object(places, "other_directories", lambda: [own, f"{run}/coterie"]):
+                error = raises(coterie.BadArgument, coterie.connect, timeout=PATIENCE)
+                assert "several clusters" in str(error)
+        finally:
+            nodes.dev.terminate()
+
+
+def case_a_child_keeps_no_lock_and_ends_none(nodes):
+    with nodes.connect("b") as other, program(nodes, """
+with cluster, cluster.lock("forked") as held:
+    if os.fork() == 0:
+        try:
+            cluster.status()
+        except coterie.Closed:
+            with coterie.connect(timeout=90) as own:
+                print(held.lost.is_set(), own.status().node)
+        sys.exit()  # leaves the with
+    os.wait()
+    cluster.values.put("forked", "", guard=held.guard)
+    if os.fork() == 0:
+        print("second child")
+    sys.stdin.read()
+    os._exit(0)
+""") as parent:
+        equal(parent.stdout.readline(), "True a\n")
+        equal(parent.stdout.readline(), "second child\n")
+        raises(coterie.Busy, other.lock, "forked", wait=0)
+        parent.kill()
+        other.lock("forked", wait=PATIENCE).release()
+
+
+def case_ctrl_c_ends_a_wait_and_leaves_nothing_held(nodes):
+    with nodes.connect("b") as other, program(nodes, """
+sys.stdin.readline()
+try:
+    cluster.lock("wanted")
+except KeyboardInterrupt:
+    print(cluster.status().node)
+sys.stdin.read()
+watch = iter(cluster.values.watch("wanted"))
+next(watch)  # it ends without closing
+""") as waiter:
+        with other.lock("wanted"):
+            print(file=waiter.stdin, flush=True)
+            until(lambda: other.lock_info("wanted").waiters == 1)
+            waiter.send_signal(signal.SIGINT)
+            equal(waiter.stdout.readline(), "a\n")
+            until(lambda: other.lock_info("wanted").waiters == 0)
+        other.lock("wanted", wait=PATIENCE).release()
+        equal((waiter.communicate(timeout=PATIENCE)[0], waiter.returncode), ("", 0))
+
+
+def case_closing_leaves_no_thread_no_socket_and_no_lock(nodes):
+    with nodes.connect("b") as other, other.lock("taken"), program(nodes, """
+cluster.close()
+before = os.listdir("/proc/self/fd")
+cluster = coterie.connect(timeout=90)
+held = cluster.lock("left", delay=60)
+worker = cluster.queue("left").work()
+watch = cluster.values.watch("left")
+def wait():
+    try:
+        cluster.lock("taken")
+    except coterie.Closed:
+        pass
+threads = [threading.Thread(target=f) for f in (wait, lambda: list(watch), lambda: list(worker))]
+for thread in threads:
+    thread.start()
+while cluster.lock_info("taken").waiters == 0:
+    time.sleep(0.02)
+cluster.close()
+for thread in threads:
+    thread.join()
+print(held.lost.is_set(), threading.active_count(), os.listdir("/proc/self/fd") == before)
+""") as user:
+        equal(user.communicate(timeout=PATIENCE)[0], "True 1 True\n")
+        other.lock("left", wait=0).release()

@@ -1,0 +1,256 @@
+"""Each service, on a cluster that is well."""
+
+import asyncio
+import threading
+from datetime import datetime, timedelta, timezone
+
+import coterie
+
+from .support import PATIENCE, beside, equal, raises, take, until
+
+
+def case_names_with_any_characters(nodes):
+    with nodes.connect() as cluster:
+        for name in ("..", "a//b/../c/", "?x=1&name=y#z", "100% +%2F", " grüße 🦊 "):
+            cluster.values.put(name, name)
+            equal(cluster.values.get(name).text, name)
+            assert name in list(cluster.values.keys(name))
+            with cluster.lock(name, label=name) as held:
+                equal((held.name, cluster.lock_info(name).holders[0].label), (name, name))
+        raises(coterie.BadArgument, cluster.values.get, "")
+
+
+def case_values(nodes):
+    with nodes.connect() as cluster:
+        values, data = cluster.values, bytes(range(256)) * 2000
+        revision = values.put("v/bytes", data, if_revision=0)
+        equal(values.get("v/bytes", stale=True), coterie.Value("v/bytes", data, revision))
+        error = raises(coterie.OtherRevision, values.put, "v/bytes", "", if_revision=0)
+        equal((error.key, error.revision), ("v/bytes", revision))
+        equal([one.value for one in values.items("v/")], [data])
+        equal([values.remove("v/bytes"), values.remove("v/bytes"), values.get("v/bytes")],
+              [True, False, None])
+        raises(coterie.Limit, values.put, "v/large", bytes(3 << 20))
+
+        values.transact(*(coterie.Put(f"v/{n:03}", b"\xff") for n in range(250)))
+        equal([one.key for one in values.items("v/")], [f"v/{n:03}" for n in range(250)])
+        equal(values.transact(coterie.Add("sum", 5), coterie.Touch("sum", 600),
+                              coterie.RemovePrefix("v/"), if_revisions={"sum": 0}).result, 250)
+        raises(coterie.OtherRevision, values.transact, coterie.Remove("sum"),
+               if_revisions={"sum": 0})
+        with values.watch_key("brief", after="now") as watch:
+            values.put("briefer", "no")
+            values.put("brief", "", ttl=0.01)
+            equal((take(watch).value, take(watch).ended, watch.take(0)), (b"", True, None))
+
+
+def case_locks(nodes):
+    with nodes.connect("a") as one, nodes.connect("b") as other:
+        with one.lock("turn") as first:
+            raises(coterie.Busy, other.lock, "turn", wait=0)
+            raises(coterie.Busy, other.lock, "turn", wait=0.05)
+            waiter = beside(other.lock, "turn")
+            assert "turn" in [info.name for info in one.locks()]
+        with waiter.result(PATIENCE) as second:
+            assert second.fence > first.fence and not first.lost.is_set()
+            raises(coterie.LockLost, one.values.put, "k", "v", guard=first.guard)
+            raises(coterie.LockLost, one.journal("j").append, "m", guard=first.guard)
+        first.release()
+        with one.lock("turn", shared=True), other.lock("turn", shared=True):
+            raises(coterie.Busy, one.lock, "turn", wait=0)
+        with one.lock("two", permits=2), other.lock("two", permits=2):
+            raises(coterie.Busy, one.lock, "two", permits=2, wait=0)
+        for _ in range(3):
+            one.lock("delayed", delay=60, wait=0).release()
+
+        held = one.lock("broken")
+        equal(nodes.run("b", "lock", "break", "broken", str(held.fence))[0], 0)
+        assert held.lost.wait(PATIENCE)
+        raises(coterie.LockLost, held.__exit__, None, None, None)
+
+
+def case_elections(nodes):
+    with nodes.connect() as cluster, cluster.watch_leader("chief") as watch:
+        equal(take(watch).node, None)
+        with cluster.lead("chief", label="me") as term:
+            seen = take(watch)
+            equal((seen.node, seen.label, seen.fence), ("a", "me", term.fence))
+            raises(coterie.Busy, cluster.lead, "chief", wait=0)
+        equal((take(watch).node, cluster.leader("chief").node), (None, None))
+
+
+def case_queues(nodes):
+    with nodes.connect() as cluster:
+        queue = cluster.queue("tasks")
+        equal(queue.configure(coterie.QueueOptions(attempts=5, pause=0.01)).pause, 0.01)
+        first = queue.add("grüße", type="t", key="schlüssel", group="g", priority=9)
+        equal(queue.add("twice", key="schlüssel"), first)
+        with queue.work() as worker:
+            with take(worker) as task:
+                raise KeyError("boom")
+            equal((task.id, task.message, task.group, task.attempt), (first, "grüße", "g", 1))
+            take(worker).back()
+            with take(worker) as task:
+                task.failed("for good")
+            equal((task.attempt, task.error), (2, "KeyError: 'boom'"))
+            raises(coterie.LockLost, task.done)
+            until(lambda: [entry.error for entry in queue.aside()] == ["for good"])
+            assert queue.retry(first)
+            take(worker).done()
+        queue = cluster.queue("idle")
+        ids = queue.add_all(["now", coterie.NewTask("later", delay=3600)])
+        assert queue.remove(ids[0])
+        equal([(one.later, one.length) for one in cluster.queues() if one.name == "idle"], [(1, 1)])
+        queue.drop()
+        raises(coterie.NotFound, queue.info)
+
+
+def case_closing_a_worker_finishes_what_has_begun_and_hands_back_the_rest(nodes):
+    with nodes.connect() as cluster:
+        queue = cluster.queue("closing")
+        queue.add_all(map(str, range(5)))
+        worker = queue.work(3)
+        with take(worker) as begun:
+            taken = take(worker)
+            closed = beside(worker.close)
+            seen = taken.stop.wait(PATIENCE), closed.done(), begun.stop.is_set()
+        closed.result(PATIENCE)
+        equal(seen, (True, False, False))
+        raises(coterie.LockLost, taken.__enter__)
+        until(lambda: (info := queue.info()).due == 4 and info.taken == 0)
+        equal(queue.info().totals, {"added": 5, "done": 1, "failed": 0, "expired": 0})
+
+
+def case_journals(nodes):
+    with nodes.connect() as cluster:
+        journal = cluster.journal("log")
+        ids = journal.append_all(["0", coterie.NewEntry("1", "t"), "2"], key="k")
+        equal(journal.append_all(["0", coterie.NewEntry("1", "t"), "2"], key="k"), ids)
+        page = journal.read(limit=2)
+        equal(([e.id for e in page.entries], page.more, page.gap), (ids[:2], True, False))
+        equal([e.message for e in journal.read(page.after).entries], ["2"])
+        with journal.process("index") as worker:
+            take(worker).done_upto(ids[0])
+            take(worker).again(pause=0)
+            with take(worker) as batch:
+                pass
+            equal([entry.id for entry in batch.entries], ids[1:])
+        with journal.follow("now") as news:
+            equal(journal.append("3"), take(news).id)
+
+
+def case_jobs(nodes):
+    with nodes.connect("ab") as cluster:
+        jobs, at = cluster.jobs, datetime.now(timezone.utc).replace(microsecond=0) + timedelta(1)
+        equal(jobs.put("j/1", runner="r", at=at, params={"n": [1, "x"]}).next, at)
+        raises(coterie.BadArgument, jobs.put, "j/2", runner="r", cron="no")
+        raises(coterie.BadArgument, jobs.put, "j/2", runner="r", at=datetime.now())
+        jobs.pause("j/1")
+        equal([(job.id, job.paused) for job in jobs.all(runner="r")], [("j/1", True)])
+        jobs.resume("j/1")
+        with jobs.runner("r") as runner:
+            jobs.run("j/1")
+            with take(runner) as run:
+                seen = run.params, jobs.cancel("j/1"), run.stop.wait(PATIENCE)
+            equal(seen, ({"n": [1, "x"]}, 1, True))
+            until(lambda: [run.outcome for run in jobs.history("j/1")] == ["aborted"])
+            with jobs.runner("r"):  # at b
+                raises(coterie.Exists, jobs.runner, "r")
+        jobs.remove("j/1")
+        equal(jobs.get("j/1"), None)
+
+
+def case_messages_questions_and_caches(nodes):
+    with nodes.connect("a") as one, nodes.connect("b") as other:
+        with one.channel("c").listen(remote=True) as heard:
+            one.channel("c").publish("own")
+            other.channel("c").publish(b"\xff")
+            message = take(heard)
+            equal((message.sender, message.body), ("b", b"\xff"))
+        with one.channel("c").questions() as questions:
+            asked = beside(other.channel("c").ask, b"\xfe", node="a", wait=PATIENCE)
+            question = take(questions)
+            question.done(question.body * 2)
+            equal(asked.result(PATIENCE), [coterie.Answer("a", "answered", b"\xfe\xfe")])
+        with one.cache("c").watch() as news:
+            until(lambda: take(news) == coterie.Reset())
+            for options in ({"key": "a b"}, {"mark": "m"}):
+                one.cache("c").invalidate(**options)
+                until(lambda: take(news) == coterie.Invalidated(**options))
+        equal((other.status().node, sorted(m.name for m in one.members())), ("b", list("abc")))
+
+
+def case_threads_share_a_client(nodes):
+    def count():
+        for _ in range(10):
+            with cluster.lock("counter") as held:
+                n = int(cluster.values.get("counter").text)
+                cluster.values.put("counter", str(n + 1), guard=held.guard)
+
+    with nodes.connect() as cluster:
+        cluster.values.put("counter", "0")
+        for thread in [beside(count) for _ in range(5)]:
+            thread.result(PATIENCE)
+        equal(cluster.values.get("counter").text, "50")
+
+
+def case_asyncio_cancels_bodies_and_waits(nodes):
+    async def main():
+        threads = threading.active_count()
+        async with coterie.aio.connect(nodes.paths("a"), timeout=PATIENCE) as cluster:
+            try:
+                async with cluster.lock("aio") as held:
+                    nodes.run("b", "lock", "break", "aio", str(held.fence))
+                    await asyncio.sleep(PATIENCE)
+                    raise AssertionError("the body goes on")
+            except coterie.LockLost:
+                assert held.lost.is_set()
+            else:
+                raise AssertionError("no LockLost")
+
+            async def hold(entered):
+                async with cluster.lock("aio"):
+                    entered.set()
+                    await asyncio.sleep(PATIENCE)
+
+            entered = asyncio.Event()
+            tasks = [asyncio.create_task(hold(entered)) for _ in range(3)]
+            await entered.wait()
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
+            assert all(task.cancelled() for task in tasks)
+            await (await cluster.lock("aio", wait=PATIENCE)).release()
+
+            await cluster.jobs.put("aio", runner="aio", cron="0 0 0 1 1 ? 2099")
+            async with cluster.jobs.runner("aio") as runner:
+                await cluster.jobs.run("aio")
+                async for run in runner:
+                    async with run:
+                        await cluster.jobs.cancel("aio")
+                        await asyncio.sleep(PATIENCE)
+                    runner.finish()
+            assert threading.active_count() <= threads
+    asyncio.run(main())
+    with nodes.connect() as blocking:
+        until(lambda: [run.outcome for run in blocking.jobs.history("aio")] == ["aborted"])
+
+
+def case_tls_with_a_token(nodes):
+    token = nodes.run("a", "token", "add", "web", "--role", "write", "--names", "web.")[1].strip()
+    with coterie.connect(nodes.url, token=token, ca=nodes.pem, timeout=PATIENCE) as cluster:
+        with cluster.lock("web.lock") as held:
+            cluster.values.put("web.key", bytes(900_000), guard=held.guard)
+        equal(len(cluster.values.get("web.key").value), 900_000)
+        errors = [raises(coterie.NotAllowed, cluster.values.get, "other")]
+        with coterie.connect(nodes.url, token=token, timeout=PATIENCE) as wary:
+            errors.append(raises(coterie.Unavailable, wary.status))
+            assert "certificate" in str(errors[-1])
+        with coterie.connect(nodes.url, token=token + "x", ca=nodes.pem) as stranger:
+            errors.append(raises(coterie.NotAllowed, stranger.status))
+        held, watch = cluster.lock("web.lock"), cluster.values.watch("web.", after="now")
+        equal(nodes.run("a", "token", "remove", "web")[0], 0)
+        errors += [raises(coterie.NotAllowed, take, watch)]
+        assert held.lost.wait(PATIENCE)
+        errors += [raises(coterie.LockLost, held.release)]
+        assert token[-20:] not in repr([(error, vars(error)) for error in errors])

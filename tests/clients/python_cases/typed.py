@@ -1,0 +1,14 @@
+"""Only for mypy, which reports an `ignore` that is not needed: blocking calls keep their types."""
+
+import coterie
+
+
+def wrong(cluster: coterie.Cluster) -> None:
+    cluster.values.put("key", 1)  # type: ignore[arg-type]
+    cluster.lock("name", patience=1)  # type: ignore[call-arg]
+    cluster.lock("name").fence.upper()  # type: ignore[attr-defined]
+    cluster.values.get("key").text  # type: ignore[union-attr]
+    for task in cluster.queue("name").work():
+        task.params  # type: ignore[attr-defined]
+    for entry in cluster.journal("name").follow():
+        entry.message  # type: ignore[union-attr]
