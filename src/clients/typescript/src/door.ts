@@ -1,0 +1,174 @@
+// The connections to one node, and one attempt at a request. It knows whether a request has left,
+// and nothing of other nodes.
+import { realpathSync, statSync } from "node:fs";
+import http from "node:http";
+import https from "node:https";
+import type { Socket } from "node:net";
+import { join, resolve } from "node:path";
+import type { TLSSocket } from "node:tls";
+
+import { CoterieError, errorOf, ignore, messageOf, type Problem } from "./errors.js";
+import { Stream, type Line } from "./stream.js";
+import { now, within } from "./waiting.js";
+import { fromJson, MOST_BYTES, targetOf, type Request } from "./wire.js";
+
+/** Well below the two minutes after which a node closes an idle connection. */
+const IDLE_MS = 30_000;
+
+export interface Credentials {
+  token?: string | undefined;
+  ca?: string | undefined;
+}
+
+export interface Attempt {
+  signal: AbortSignal;
+  /** For the connection, and then for the answer. */
+  connectMs: number;
+  answerMs: number;
+}
+
+export interface Answer {
+  etag: string | undefined;
+  body: Buffer;
+}
+
+type Take<T> = (response: http.IncomingMessage, sentAt: number) => T | Promise<T>;
+
+export class Door {
+  readonly address: string;
+  readonly #url: URL | undefined;
+  readonly #agent: http.Agent;
+  readonly #headers: Record<string, string> = {};
+
+  constructor(address: string, { token, ca }: Credentials = {}) {
+    this.#url = urlOf(address);
+    this.address = this.#url?.origin ?? resolve(address);
+    const pool = { keepAlive: true, maxFreeSockets: 32, timeout: IDLE_MS, noDelay: true };
+    const secure = this.#url?.protocol === "https:";
+    this.#agent = secure ? new https.Agent({ ...pool, ca }) : new http.Agent(pool);
+    if (this.#url && token) this.#headers.Authorization = `Bearer ${token}`;
+  }
+
+  call(request: Request, attempt: Attempt): Promise<Answer> {
+    return this.#exchange(request, attempt, async (response) => ({
+      etag: response.headers.etag,
+      body: await bodyOf(response),
+    }));
+  }
+
+  /** The attempt's signal counts until the answer begins. */
+  open<L extends Line>(request: Request, attempt: Attempt): Promise<Stream<L>> {
+    return this.#exchange(request, attempt, (body, at) => new Stream<L>(body, at, this.address));
+  }
+
+  close(): void {
+    this.#agent.destroy();
+  }
+
+  async #exchange<T>(request: Request, attempt: Attempt, take: Take<T>): Promise<T> {
+    const { signal } = attempt;
+    const body = Buffer.from(request.body ?? "");
+    const outgoing = (this.#agent instanceof https.Agent ? https : http).request({
+      ...(this.#url
+        ? { hostname: this.#url.hostname.replace(/^\[|\]$/g, ""), port: this.#url.port }
+        : { socketPath: socketAt(this.address) }),
+      agent: this.#agent,
+      method: request.method,
+      path: targetOf(request),
+      headers: { ...this.#headers, ...request.headers, "Content-Length": body.length },
+    });
+    const head = new Promise<http.IncomingMessage>((arrived, failed) => {
+      outgoing.on("response", arrived).on("error", failed);
+    });
+
+    // Nothing is written before the connection stands, so a failure until then has done nothing.
+    try {
+      await within(Promise.race([connected(outgoing), head]), attempt.connectMs, signal);
+    } catch (cause) {
+      const distrusted = Boolean((outgoing.socket as TLSSocket | null)?.authorizationError);
+      outgoing.destroy();
+      if (outgoing.reusedSocket && !signal.aborted) return this.#exchange(request, attempt, take);
+      const code = distrusted ? "bad_certificate" : "unavailable";
+      const message = `cannot reach ${this.address}: ${messageOf(cause)}`;
+      throw new CoterieError(code, message, { repeat: "safe", cause });
+    }
+
+    const sentAt = now();
+    const answer = head.then(async (response) => {
+      response.on("error", ignore);
+      if ((response.statusCode ?? 0) >= 300) throw await refusalOf(response);
+      return take(response, sentAt);
+    });
+    try {
+      outgoing.end(body);
+      return await within(answer, attempt.answerMs, signal);
+    } catch (cause) {
+      if (cause instanceof CoterieError && cause !== signal.reason) throw cause;
+      outgoing.destroy();
+      const message = `no answer from ${this.address}: ${messageOf(cause)}`;
+      throw new CoterieError("indeterminate", message, { repeat: "same_key", cause });
+    }
+  }
+}
+
+/** Gives `undefined` for a path. The message does not quote the address: it may have a secret. */
+function urlOf(address: string): URL | undefined {
+  const isPath = address !== "" && !/:\/\/|^[^/]*:\d+$/.test(address);
+  if (isPath) return undefined;
+  const url = URL.canParse(address) ? new URL(address) : undefined;
+  if (url && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`) return url;
+  throw new CoterieError(
+    "bad_argument",
+    "an address is http://host:port, https://host:port, or the path of a socket or data directory",
+  );
+}
+
+/** Links are followed here, for their paths may be too long for a socket's address. */
+function socketAt(path: string): string {
+  try {
+    return realpathSync.native(statSync(path).isDirectory() ? join(path, "api.sock") : path);
+  } catch (cause) {
+    const message = `cannot reach ${path}: ${messageOf(cause)}`;
+    throw new CoterieError("unavailable", message, { repeat: "safe", cause });
+  }
+}
+
+function connected(outgoing: http.ClientRequest): Promise<void> {
+  return new Promise((ready, failed) => {
+    outgoing.once("socket", (socket: Socket) => {
+      if (!outgoing.reusedSocket) {
+        socket.once("encrypted" in socket ? "secureConnect" : "connect", ready);
+        return;
+      }
+      // The event loop polls between two immediates, and sees whether the node has closed it.
+      setImmediate(() => setImmediate(() => {
+        if (socket.writable && !socket.readableEnded) ready();
+        else failed(new Error("the connection was closed"));
+      }));
+    });
+  });
+}
+
+async function bodyOf(response: http.IncomingMessage): Promise<Buffer> {
+  const parts: Buffer[] = [];
+  let size = 0;
+  for await (const part of response as AsyncIterable<Buffer>) {
+    size += part.length;
+    if (size > MOST_BYTES) throw new CoterieError("bad_answer", "an answer has more than 64 MiB");
+    parts.push(part);
+  }
+  return Buffer.concat(parts);
+}
+
+async function refusalOf(response: http.IncomingMessage): Promise<Error> {
+  const body = await bodyOf(response);
+  const { statusCode: status = 0, headers } = response;
+  if (headers["content-type"]?.startsWith("application/problem+json")) {
+    const seconds = headers["retry-after"];
+    const retryAfterMs = seconds === undefined ? undefined : 1_000 * (Number(seconds) || 1);
+    return errorOf(fromJson(body) as Problem, retryAfterMs);
+  }
+  // A proxy's own failure does not say whether the node got the request.
+  const message = `the status ${status} came, and not from a node's API`;
+  return status >= 500 ? new Error(message) : new CoterieError("bad_answer", message, { status });
+}

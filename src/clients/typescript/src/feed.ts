@@ -1,0 +1,117 @@
+// A stream that only reads, and goes on at any node. Each service says from where, and what its
+// lines mean.
+import { ignore } from "./errors.js";
+import type { Line } from "./stream.js";
+import { isFinal, Pacing, type Opened, type Transport } from "./transport.js";
+import type { FeedOptions } from "./types.js";
+import { Scope } from "./waiting.js";
+import type { Request } from "./wire.js";
+
+/** @internal Stands between the lines of one stream and those of the next. */
+export interface Cut {
+  type: "cut here";
+}
+
+/** @internal */
+export interface Source<L extends Line, T> {
+  /** Is asked for each stream. */
+  request(): Omit<Request, "method">;
+  hear(line: L | Cut): Iterable<T>;
+}
+
+/** Events for one `for await`. Leaving the loop closes the feed, and closing it ends the loop. */
+export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
+  /** Resolves when the feed has begun: it has what happens from then on. */
+  readonly ready: Promise<void>;
+  readonly #events: AsyncGenerator<T, void>;
+  readonly #scope: Scope;
+
+  private constructor(ready: Promise<void>, events: AsyncGenerator<T, void>, scope: Scope) {
+    this.ready = ready;
+    this.#events = events;
+    this.#scope = scope;
+    // The loop throws the same.
+    ready.catch(ignore);
+  }
+
+  /** @internal */
+  static open<L extends Line, T>(
+    transport: Transport,
+    options: FeedOptions,
+    source: Source<L, T>,
+  ): Feed<T> {
+    const scope = new Scope(options.signal, transport.closed);
+    const { signal } = scope;
+    let current: Opened<L> | undefined;
+    const end = (): void => {
+      scope.leave();
+      current?.stream.close();
+    };
+    const connect = async (lasting: boolean): Promise<Opened<L>> => {
+      try {
+        const request = { ...source.request(), method: "GET" } as const;
+        current = await transport.open<L>(request, { signal, lasting });
+        signal.throwIfAborted();
+        return current;
+      } catch (error) {
+        end();
+        throw error;
+      }
+    };
+    signal.addEventListener("abort", end);
+    const wasClosed = transport.closed.aborted;
+    const begun = connect(false);
+
+    async function* eventsOf({ door, stream, first }: Opened<L>): AsyncGenerator<T, void> {
+      try {
+        for (let line: L | undefined = first; line; line = await stream.next(signal)) {
+          signal.throwIfAborted();
+          yield* source.hear(line);
+        }
+      } catch (error) {
+        if (signal.aborted || isFinal(error)) throw error;
+      }
+      stream.close();
+      transport.avoid(door);
+      yield* source.hear({ type: "cut here" });
+    }
+
+    async function* events(): AsyncGenerator<T, void> {
+      const pacing = new Pacing();
+      try {
+        for (let opened = await begun; ; opened = await connect(true)) {
+          yield* eventsOf(opened);
+          await pacing.wait(signal);
+        }
+      } catch (error) {
+        options.signal?.throwIfAborted();
+        if (wasClosed || !signal.aborted) throw error;
+      } finally {
+        end();
+      }
+    }
+
+    return new Feed(begun.then(ignore), events(), scope);
+  }
+
+  next(): Promise<IteratorResult<T, void>> {
+    return this.#events.next();
+  }
+
+  return(): Promise<IteratorResult<T, void>> {
+    this.#scope.abort();
+    return this.#events.return();
+  }
+
+  async close(): Promise<void> {
+    await this.return();
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

@@ -1,0 +1,179 @@
+// One stream of work at one node: its tickets, their handlers and their results.
+import { CoterieError, hasCode, messageOf, Reject, Retry } from "./errors.js";
+import type { Opened, Transport } from "./transport.js";
+import type { Data } from "./types.js";
+import { Validity, type Timed } from "./validity.js";
+import { Scope } from "./waiting.js";
+import { hexOf, toJson, type Request } from "./wire.js";
+
+export type WorkLine<W> = Timed & (
+  | { type: "ready"; ticket: string }
+  | { type: "stop"; ticket: string }
+  | ({ type: "work"; ticket: string } & W)
+  | { type: "gap"; first: number; last: number }
+  | { type: "beat" }
+);
+
+export interface Result {
+  what: "done" | "again" | "failed" | "back";
+  message?: Data | undefined;
+  pauseMs?: number | undefined;
+  upto?: number | undefined;
+}
+
+/** A kind of work. `W` is what its `work` lines have. */
+export interface Trade<W> {
+  request: Omit<Request, "method">;
+  /** The first node keeps something for the worker, so no other will do. */
+  stays?: boolean;
+  /** While so many are under way no line is read. Only for work without validity. */
+  most?: number;
+  /** Calls the handler, and notes in `result` what the node is told beside the outcome. */
+  perform(work: W, stop: AbortController, result: Omit<Result, "what">): Promise<void>;
+  /** What it throws ends the worker. */
+  onGap?(gap: { first: number; last: number }): unknown;
+}
+
+interface Piece {
+  stop: Scope;
+  isTimed: boolean;
+}
+
+/** Wraps what `onGap` has thrown. */
+export class Fatal extends Error {}
+
+export class Shift<W> {
+  readonly #transport: Transport;
+  readonly #opened: Opened<WorkLine<W>>;
+  readonly #trade: Trade<W>;
+  readonly #report: (error: unknown) => void;
+  readonly #validity: Validity;
+  readonly #pieces = new Map<string, Piece>();
+  /** Handlers, and results on their way. None rejects. */
+  readonly #busy = new Set<Promise<void>>();
+  /** Aborts when results can't be given any more. */
+  readonly #broken = new Scope();
+  #ticket: string | undefined;
+  #hasEnough = false;
+  /** Results wait for it: one that overtook it would bring more work. */
+  #enoughTold: Promise<void> | undefined;
+
+  constructor(
+    transport: Transport,
+    opened: Opened<WorkLine<W>>,
+    trade: Trade<W>,
+    report: (error: unknown) => void,
+  ) {
+    this.#transport = transport;
+    this.#opened = opened;
+    this.#trade = trade;
+    this.#report = report;
+    this.#validity = new Validity(opened.stream.sentAt, () => {
+      const why = new CoterieError("lock_lost", "the work was not renewed in time");
+      for (const piece of this.#pieces.values()) if (piece.isTimed) piece.stop.abort(why);
+    });
+  }
+
+  /** Closing gives the work to others at once, so it waits until all handlers have returned. */
+  async run(): Promise<void> {
+    const { stream, first } = this.#opened;
+    try {
+      let line: WorkLine<W> | undefined = first;
+      for (; line; line = await stream.next(this.#broken.signal)) await this.#hear(line);
+      this.stopAll(new CoterieError("lock_lost", "the node has ended the work"));
+    } catch (cause) {
+      this.#broken.abort(cause);
+      const message = `the work is lost: ${messageOf(cause)}`;
+      this.stopAll(new CoterieError("lock_lost", message, { cause }));
+      throw cause;
+    } finally {
+      this.#ticket = undefined;
+      this.#validity.stop();
+      await Promise.all(this.#busy);
+      stream.close();
+    }
+  }
+
+  /** Asks for no more work. The stream ends after the last result. */
+  finish(): void {
+    this.#hasEnough = true;
+    if (this.#ticket === undefined) return;
+    this.#enoughTold = this.#tell(this.#ticket, { what: "done" });
+    this.#track(this.#enoughTold);
+    this.#ticket = undefined;
+  }
+
+  stopAll(why: Error): void {
+    for (const piece of this.#pieces.values()) piece.stop.abort(why);
+  }
+
+  async #hear(line: WorkLine<W>): Promise<void> {
+    this.#validity.hear(line);
+    switch (line.type) {
+      case "ready":
+        this.#ticket = line.ticket;
+        if (this.#hasEnough) this.finish();
+        break;
+      case "stop":
+        this.#pieces.get(line.ticket)?.stop.abort(new CoterieError("closed", "the node says stop"));
+        break;
+      case "gap":
+        try {
+          await this.#trade.onGap?.({ first: line.first, last: line.last });
+        } catch (cause) {
+          throw new Fatal(messageOf(cause), { cause });
+        }
+        break;
+      case "work":
+        this.#track(this.#work(line));
+        while (this.#busy.size >= (this.#trade.most ?? Infinity)) await Promise.race(this.#busy);
+    }
+  }
+
+  #track(task: Promise<void>): void {
+    const tracked = task.finally(() => this.#busy.delete(tracked));
+    this.#busy.add(tracked);
+  }
+
+  async #work(line: W & Timed & { ticket: string }): Promise<void> {
+    const stop = new Scope();
+    this.#pieces.set(line.ticket, { stop, isTimed: line.validMs !== undefined });
+    this.#validity.check();
+    const begins = !this.#hasEnough && !stop.signal.aborted;
+    const result: Result = begins ? await this.#perform(line, stop) : { what: "back" };
+    this.#pieces.delete(line.ticket);
+    await this.#enoughTold;
+    await this.#tell(line.ticket, result);
+  }
+
+  async #perform(work: W, stop: Scope): Promise<Result> {
+    const result: Omit<Result, "what"> = {};
+    try {
+      await this.#trade.perform(work, stop, result);
+      return { ...result, what: "done" };
+    } catch (error) {
+      result.message = messageOf(error).slice(0, 1_000);
+      if (error instanceof Reject) return { ...result, what: "failed" };
+      if (stop.signal.aborted) return { ...result, what: "back" };
+      if (error instanceof Retry) return { ...result, what: "again", pauseMs: error.pauseMs };
+      this.#report(error);
+      return { ...result, what: "again" };
+    }
+  }
+
+  async #tell(ticket: string, { message, ...result }: Result): Promise<void> {
+    const { signal } = this.#broken;
+    try {
+      const messageHex = message === undefined ? undefined : hexOf(message);
+      const body = toJson({ ticket, messageHex, ...result });
+      const request = { method: "POST", path: "results", body } as const;
+      await this.#transport.send(request, { door: this.#opened.door, signal });
+    } catch (error) {
+      if (signal.aborted) return;
+      // The node may still count the work as out: only the end of the stream gives it back then.
+      const why = `a result was not taken: ${messageOf(error)}`;
+      if (hasCode(error, "lock_lost", "not_found", "not_owner")) this.#report(error);
+      else this.#broken.abort(new CoterieError("unavailable", why, { cause: error }));
+    }
+  }
+}

@@ -1,0 +1,199 @@
+// Which node is asked, and what may be repeated at another. It knows no service.
+import type { Answer, Attempt, Door } from "./door.js";
+import { CoterieError, hasCode } from "./errors.js";
+import { SILENCE_MS, type Line, type Stream } from "./stream.js";
+import type { CallOptions, ReadOptions } from "./types.js";
+import { backoffMs, now, pause, Scope } from "./waiting.js";
+import { fromJson, type Request } from "./wire.js";
+
+/** The first attempt waits so long for a node, each further one twice as long. */
+const FIRST_PATIENCE_MS = 2_000;
+/** A node gets so much longer than `timeout_ms` to say that the time is over. */
+const MARGIN_MS = 1_000;
+
+export interface Course extends CallOptions {
+  /** After a cut: `free` has left nothing behind, `keyed` is not done twice, `once` may be. */
+  kind: "free" | "keyed" | "once";
+  /** No other node will do. */
+  door?: Door | undefined;
+  /** It has worked before: only an error that `isFinal` ends it, and no deadline. */
+  lasting?: boolean;
+  /** It gives something back, and so goes on while the client closes. */
+  tidies?: boolean;
+}
+
+export interface Turn extends Attempt {
+  door: Door;
+  /** The deadline counts from now. */
+  renew(): void;
+}
+
+export interface Opened<L extends Line> {
+  door: Door;
+  stream: Stream<L>;
+  first: L;
+}
+
+/** Neither time nor another node mends it. */
+export function isFinal(error: unknown): boolean {
+  if (!(error instanceof CoterieError) || error.code === "bad_answer") return true;
+  return error.status !== undefined && error.status < 409;
+}
+
+function mayRepeat(error: CoterieError, course: Course): boolean {
+  if (course.lasting) return !isFinal(error);
+  if (error.code === "limit") return error.retryAfterMs !== undefined;
+  return error.repeat === "safe" || (error.repeat === "same_key" && course.kind !== "once");
+}
+
+export class Transport {
+  readonly timeoutMs: number;
+  readonly first: Door;
+  /** What `close()` ends, in this order: handlers may hold locks. */
+  readonly workers = new Set<() => Promise<void>>();
+  readonly holds = new Set<() => Promise<void>>();
+  readonly #doors: Door[];
+  readonly #closing = new Scope();
+  readonly #closed = new Scope();
+  #preferred: Door;
+
+  constructor(doors: Door[], timeoutMs: number) {
+    if (!doors[0]) throw new CoterieError("bad_argument", "the list of addresses is empty");
+    this.timeoutMs = timeoutMs;
+    this.#doors = doors;
+    this.first = this.#preferred = doors[0];
+  }
+
+  /** No worker begins any more. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  /** Calls and feeds end. */
+  get closed(): AbortSignal {
+    return this.#closed.signal;
+  }
+
+  /** Calls that follow begin at the next node. */
+  avoid(door: Door): void {
+    if (this.#preferred === door) this.#preferred = this.#after(door);
+  }
+
+  /** Makes attempts until one succeeds, a repetition is not allowed, or the time is over. */
+  async persist<T>(course: Course, attempt: (turn: Turn) => Promise<T>): Promise<T> {
+    const timeoutMs = course.lasting ? Infinity : (course.timeoutMs ?? this.timeoutMs);
+    if (!(timeoutMs > 0)) throw new CoterieError("bad_argument", "timeoutMs has to be above 0");
+    const scope = new Scope(course.signal, course.tidies ? undefined : this.closed);
+    const { signal } = scope;
+    let deadline = now() + timeoutMs;
+    const renew = (): void => { deadline = now() + timeoutMs; };
+    const refusing = new Set<Door>();
+    let door = course.door ?? this.#preferred;
+    let doubt: CoterieError | undefined;
+    try {
+      for (let failures = 0; ; ++failures) {
+        signal.throwIfAborted();
+        const leftMs = Math.max(deadline - now(), 1);
+        const connectMs = Math.min(FIRST_PATIENCE_MS * 2 ** failures, SILENCE_MS, leftMs);
+        const answerMs = (course.kind === "once" ? leftMs : connectMs) + MARGIN_MS;
+        try {
+          return await attempt({ door, signal, connectMs, answerMs, renew });
+        } catch (error) {
+          if (!(error instanceof CoterieError)) throw error;
+          if (error.repeat === "same_key" && course.kind !== "free") doubt = error;
+          signal.throwIfAborted();
+          // Another node may have a good certificate, or no runner of that name yet.
+          const isOfNode = hasCode(error, "bad_certificate") ||
+            (hasCode(error, "exists") && course.kind === "free");
+          if (isOfNode && !course.lasting) refusing.add(door);
+          if (error.repeat !== "no" && error.code !== "limit") this.avoid(door);
+          const pauseMs = Math.max(backoffMs(failures), error.retryAfterMs ?? 0);
+          const goesOn = isOfNode ? refusing.size < this.#doors.length : mayRepeat(error, course);
+          if (!goesOn || now() + pauseMs >= deadline) throw error;
+          await pause(pauseMs, signal);
+          door = course.door ?? this.#after(door);
+        }
+      }
+    } catch (error) {
+      course.signal?.throwIfAborted();
+      // Whatever a later attempt was told, an earlier one may have been done.
+      if (doubt) throw doubt;
+      if (!hasCode(error, "indeterminate")) throw error;
+      throw new CoterieError("unavailable", error.message, { repeat: "safe", cause: error.cause });
+    } finally {
+      scope.leave();
+    }
+  }
+
+  send(request: Request, options: Omit<Course, "kind" | "lasting">): Promise<Answer> {
+    const isKeyed = request.headers?.["Idempotency-Key"] !== undefined;
+    const kind = request.method === "GET" ? "free" : isKeyed ? "keyed" : "once";
+    const { signal, timeoutMs, door, tidies } = options;
+    return this.persist({ kind, signal, timeoutMs, door, tidies }, (turn) => {
+      // The node gives up before the client does, and so can say whether anything was done.
+      const patienceMs = Math.min(turn.answerMs - MARGIN_MS, 10_000);
+      const query = { timeoutMs: patienceMs, ...request.query };
+      return turn.door.call({ ...request, query }, turn);
+    });
+  }
+
+  async json<T>(request: Request, options: CallOptions): Promise<T> {
+    return fromJson((await this.send(request, options)).body) as T;
+  }
+
+  read<T>(request: Omit<Request, "method">, options: ReadOptions): Promise<T> {
+    const query = { ...request.query, stale: options.stale, maxAgeMs: options.maxAgeMs };
+    return this.json({ ...request, method: "GET", query }, options);
+  }
+
+  /** The items of all pages of a list. */
+  async *list<T>(request: Omit<Request, "method">, options: ReadOptions): AsyncGenerator<T, void> {
+    interface Page { items: T[]; next: string | number | null }
+    for (let after: Page["next"] | undefined; after !== null; ) {
+      const query: Request["query"] = { ...request.query, after };
+      const page: Page = await this.read({ ...request, query }, options);
+      yield* page.items;
+      after = page.next;
+    }
+  }
+
+  /** A stream counts as open with its first line. */
+  open<L extends Line>(request: Request, course: Omit<Course, "kind">): Promise<Opened<L>> {
+    return this.persist({ ...course, kind: "free" }, async (turn) => {
+      const stream = await turn.door.open<L>(request, turn);
+      try {
+        const first = await stream.next(turn.signal);
+        if (first) return { door: turn.door, stream, first };
+        throw new CoterieError("unavailable", "the stream has ended at once", { repeat: "safe" });
+      } catch (error) {
+        stream.close();
+        throw error;
+      }
+    });
+  }
+
+  async close(): Promise<void> {
+    const why = new CoterieError("closed", "the client is closed");
+    this.#closing.abort(why);
+    await Promise.allSettled([...this.workers].map((end) => end()));
+    this.#closed.abort(why);
+    await Promise.allSettled([...this.holds].map((end) => end()));
+    for (const door of this.#doors) door.close();
+  }
+
+  #after(door: Door): Door {
+    return this.#doors[this.#doors.indexOf(door) + 1] ?? this.first;
+  }
+}
+
+/** Pauses between the streams of a feed or a worker. They grow while streams end soon. */
+export class Pacing {
+  #failures = 0;
+  #last = now();
+
+  async wait(signal: AbortSignal): Promise<void> {
+    this.#failures = now() - this.#last > 10_000 ? 0 : this.#failures + 1;
+    await pause(backoffMs(this.#failures), signal);
+    this.#last = now();
+  }
+}

@@ -1,0 +1,75 @@
+// Signals, pauses and deadlines, on the monotonic clock.
+import { setMaxListeners } from "node:events";
+
+const LONGEST_TIMER_MS = 2 ** 31 - 1;
+
+export function now(): number {
+  return performance.now();
+}
+
+export function later(ms: number, action: () => void): NodeJS.Timeout {
+  return setTimeout(action, Math.min(Math.max(Math.ceil(ms), 0), LONGEST_TIMER_MS));
+}
+
+/** An `AbortController` that follows other signals until `leave()`. */
+export class Scope extends AbortController {
+  readonly #parents: AbortSignal[];
+  readonly #follow = (): void => {
+    const parent = this.#parents.find((one) => one.aborted);
+    if (parent) this.abort(parent.reason);
+  };
+
+  constructor(...parents: (AbortSignal | undefined)[]) {
+    super();
+    setMaxListeners(0, this.signal);
+    this.#parents = parents.filter((one) => one !== undefined);
+    for (const parent of this.#parents) parent.addEventListener("abort", this.#follow);
+    this.#follow();
+  }
+
+  leave(): void {
+    for (const parent of this.#parents) parent.removeEventListener("abort", this.#follow);
+  }
+}
+
+export class Silence extends Error {
+  constructor(ms: number) {
+    super(`nothing was heard for ${Math.round(ms)} ms`);
+  }
+}
+
+/** The promise's outcome, unless the signal or `Silence` comes first. The promise goes on. */
+export function within<T>(promise: Promise<T>, ms: number, signal?: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const leave = (): void => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", abort);
+    };
+    const fail = (error: Error): void => {
+      leave();
+      reject(error);
+    };
+    const abort = (): void => { fail(signal?.reason as Error); };
+    // After a blocked event loop timers come first: what has arrived meanwhile gets its turn.
+    const timer = later(ms, () => setImmediate(() => { fail(new Silence(ms)); }));
+    signal?.addEventListener("abort", abort);
+    if (signal?.aborted) abort();
+    promise.then((value) => {
+      leave();
+      resolve(value);
+    }, fail);
+  });
+}
+
+export async function pause(ms: number, signal: AbortSignal): Promise<void> {
+  try {
+    await within(new Promise(() => {}), ms, signal);
+  } catch {
+    signal.throwIfAborted();
+  }
+}
+
+/** A random pause that grows with the number of failures, to 2 s at most. */
+export function backoffMs(failures: number): number {
+  return Math.min(20 * 2 ** failures, 2_000) * (0.5 + Math.random() / 2);
+}

@@ -1,0 +1,203 @@
+#!/usr/bin/env python3
+"""The client for TypeScript: packed, installed, linted, its README's examples, and the tests in typescript/.
+
+usage: COTERIE=path/to/coterie [NODE=another/node] typescript.py
+NODE runs the examples and the tests; the tools run with the node on the PATH.
+"""
+
+import concurrent.futures
+import json
+import os
+import pathlib
+import re
+import secrets
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(HERE.parent / "integration"))
+
+from nodes import check, cluster, eventually, finish  # noqa: E402
+from ports import free_ports  # noqa: E402
+
+SOURCE = HERE.parent.parent / "src/clients/typescript"
+NODE = os.environ.get("NODE", "node")
+NPM = ["--no-audit", "--no-fund", "--no-update-notifier"]
+PATIENCE = 280
+TOKEN = "cot_tests_" + secrets.token_hex(32)
+printing = threading.Lock()
+
+
+def say(what: str, good: bool, seen: object = "") -> bool:
+    with printing:
+        return check(what, good, seen)
+
+
+def skip(why: str) -> None:
+    print(why)
+    sys.exit(77)
+
+
+def run(folder: pathlib.Path, *words: object, **environment: str) -> tuple[bool, str]:
+    done = subprocess.run([str(w) for w in words], cwd=folder, env=os.environ | environment, stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE)
+    return done.returncode == 0, done.stdout
+
+
+class served(cluster):
+    """Its nodes have a port with TLS."""
+
+    def __init__(self, top: pathlib.Path, folder: str, names: str, *options: str) -> None:
+        (top / folder).mkdir()
+        super().__init__(top / folder, names)
+        self.top, self.options = top, options
+        self.api = dict(zip(names, free_ports(len(names))))
+        while set(self.api.values()) & set(self.ports.values()):
+            self.api = dict(zip(names, free_ports(len(names))))
+
+    def environment(self, name: str) -> dict[str, str]:
+        return os.environ | {"XDG_RUNTIME_DIR": str(self.folder / "run")}
+
+    def begin(self, name: str) -> None:
+        self.start(name, "--gate-delay", "0s", "--api", f"127.0.0.1:{self.api[name]}", "--api-certificate", str(self.top / "api.pem"),
+                   "--api-certificate-key", str(self.top / "api.key"), *self.options)
+
+    def form(self) -> bool:
+        for name in self.api:
+            self.begin(name)
+        first = next(iter(self.api))
+
+        def has_token() -> bool:
+            self.run(first, "token", "add", "tests", "--role", "write", "--from", str(self.top / "token"))
+            return "tests" in self.run(first, "token", "list")[1]
+        return bool(eventually(has_token, 90)) and not any(self.wait(len(self.api), seconds="50s"))
+
+    def described(self) -> dict[str, object]:
+        nodes = {n: {"data": str(self.folder / n), "url": f"https://127.0.0.1:{p}"} for n, p in self.api.items()}
+        return {"control": str(self.folder / "run/coterie"), **nodes}
+
+    def obey(self, what: str, name: str, *words: str) -> str:
+        if what == "run":
+            return self.run(name, *words)[1]
+        if what == "start":
+            self.begin(name)
+        elif what == "SIGKILL":
+            self.kill(name)
+        else:
+            self.signal(name, signal.Signals[what])
+        return ""
+
+
+def install(build: pathlib.Path, user: pathlib.Path) -> bool:
+    if not say("tsc makes the package", *run(build, "npm", "pack", "--ignore-scripts=false", *NPM)):
+        return False
+    (user / "package.json").write_text('{"private": true, "type": "module"}\n')
+    if not say("it installs", *run(user, "npm", "install", "--offline", *NPM, build / "coterie-0.3.0.tgz")):
+        return False
+    installed = sorted(p.name for p in (user / "node_modules").glob("[!.]*"))
+    files = sorted(p.name for p in (user / "node_modules/coterie").iterdir())
+    say("by itself, with its page and licence", (installed, files) == (["coterie"], ["LICENSE", "README.md", "dist", "package.json"]),
+        (installed, files))
+    (user / "node_modules/@types").symlink_to(build / "node_modules/@types")
+    shutil.copytree(HERE / "typescript", user / "tests")
+    return True
+
+
+def examples(build: pathlib.Path, user: pathlib.Path, address: pathlib.Path) -> None:
+    page = (user / "node_modules/coterie/README.md").read_text()
+    found = re.findall(r"^```ts\n(.*?)^```\n\n```text\n(.*?)^```$", page, re.M | re.S)
+    say("each example of the README says what it prints", len(found) == page.count("```ts") > 0, len(found))
+    for number, (code, _) in enumerate(found, 1):
+        (user / f"example{number}.mts").write_text(code)
+    options = re.findall(r"^npx tsc (.*) hello.mts$", page, re.M)[0].split()
+    if not say("they compile", *run(user, "nice", build / "node_modules/.bin/tsc", *options, "--skipDefaultLibCheck", *user.glob("*.mts"))):
+        return
+    for number, (_, printed) in enumerate(found, 1):
+        good, seen = run(user, NODE, f"example{number}.mjs", COTERIE_API=str(address))
+        say(f"example {number} prints that", good and seen == printed, seen)
+
+
+def suite(user: pathlib.Path, name: str, world: dict[str, object], nodes: served | None = None) -> None:
+    """The process says a line of JSON for each outcome, and for each thing that is to happen to a node."""
+    with tempfile.TemporaryFile("w+") as errors, subprocess.Popen(
+            [NODE, f"tests/{name}.js", json.dumps(world)], cwd=user, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors,
+            text=True) as process:
+        assert process.stdin and process.stdout
+        watchdog = threading.Timer(PATIENCE, process.kill)
+        watchdog.start()
+        try:
+            for line in process.stdout:
+                said = json.loads(line)
+                if nodes and "order" in said:
+                    print(json.dumps(nodes.obey(*said["order"])), file=process.stdin, flush=True)
+                else:
+                    say(f"{name}: {said['test']}", said["error"] is None, said["error"])
+            status = process.wait()
+        finally:
+            watchdog.cancel()
+            process.kill()
+        errors.seek(0)
+        seen = errors.read()
+        say(f"{name}: the process ends by itself, without a warning", status == 0 and not seen, (status, seen))
+
+
+def test(top: pathlib.Path, one: served, three: served) -> None:
+    build, user = top / "build", top / "user"
+    shutil.copytree(SOURCE, build, ignore=shutil.ignore_patterns("node_modules", "dist", "*.tgz"))
+    shutil.copytree(HERE / "typescript", build / "tests")
+    user.mkdir()
+    good, seen = run(build, "npm", "ci", "--prefer-offline", "--ignore-scripts", "--include=dev", "--fetch-retries=0", *NPM)
+    if not good and re.search(r"\b(ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ENETUNREACH|ETIMEDOUT|ENOTCACHED)\b", seen):
+        skip("npm can't fetch TypeScript and ESLint")
+    if not say("npm ci", good, seen):
+        return
+    (top / "token").touch(0o600)
+    (top / "token").write_text(TOKEN + "\n")
+    run(top, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=tests",
+        "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "api.key", "-out", "api.pem")
+    world = {"token": TOKEN, "caFile": str(top / "api.pem"), "one": one.described(), "three": three.described()}
+
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        tasks = [pool.submit(lambda: say("eslint", *run(build, "nice", "npm", "run", "lint", *NPM)))]
+        formed = pool.submit(lambda: one.form() and three.form())
+        if install(build, user) and say("the clusters form", formed.result(), [p.read_text()[-500:] for p in top.glob("*/?.log")]):
+            suite(user, "finding", world, one)
+            tasks += [pool.submit(suite, user, "mocked", world), pool.submit(suite, user, "faults", world, three)]
+            services = pool.submit(suite, user, "services", world, one)
+            examples(build, user, one.folder / "s")
+            services.result()
+            suite(user, "stopping", world, one)
+        for task in tasks:
+            task.result()
+
+
+def main() -> None:
+    for tool in ("node", "npm", "openssl", NODE):
+        if not shutil.which(tool):
+            skip(f"{tool} is missing")
+    version = run(HERE, "node", "--version")[1].strip()
+    if tuple(map(int, re.findall(r"\d+", version)[:2])) < (18, 18):
+        skip(f"Node.js {version} is older than 18.18")
+    for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "FORCE_COLOR"):
+        os.environ.pop(name, None)
+    with tempfile.TemporaryDirectory(prefix="coterie-test-") as name:
+        top = pathlib.Path(name).resolve()
+        os.environ["TMPDIR"] = str(top)
+        # No load makes the single node lose a lease. Tests with the three expect that it may happen.
+        one = served(top, "one", "s", "--bootstrap", "single", "--session-ttl", "120s")
+        three = served(top, "three", "abc", "--session-ttl", "3s")
+        try:
+            test(top, one, three)
+        finally:
+            one.end()
+            three.end()
+    finish()
+
+
+if __name__ == "__main__":
+    main()

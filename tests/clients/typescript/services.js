@@ -1,0 +1,298 @@
+// Each service, at a node to which nothing happens.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { getEventListeners, once } from "node:events";
+
+import { Reject, Retry } from "coterie";
+
+import { aborted, all, eventually, finish, gate, open, take, test, world } from "./harness.js";
+
+const { data, url } = world.one.s;
+const cluster = await open(data);
+const { values, locks, jobs } = cluster;
+const binary = Buffer.from([0, 255, 10, 128]);
+
+await test("names with any characters", async () => {
+  for (const name of ["..", "a/../b", "//", "/a/", "?x=1&name=y#", "%2F%", " a+b ", "größe 🔒"]) {
+    await values.put(name, name);
+    assert.equal((await values.get(name)).text, name);
+    assert.deepEqual(await all(values.keys(name)), [name]);
+    const held = await cluster.lock(name);
+    assert.equal((await locks.info(name)).holders[0].fence, held.fence);
+    await held.release();
+  }
+  for (const name of ["", "a\nb", "\ud800"]) {
+    await assert.rejects(values.put(name, ""), { code: "bad_name" });
+  }
+});
+
+await test("locks: try, wait, abort, release, guard", async () => {
+  const waiting = new AbortController();
+  const held = await cluster.lock("l", { label: "first", signal: waiting.signal });
+  assert.equal(getEventListeners(waiting.signal, "abort").length, 0);
+  assert.equal(await cluster.tryLock("l"), undefined);
+  await assert.rejects(cluster.lock("l", { waitMs: 20.5 }), { code: "held" });
+  const givenUp = cluster.lock("l", waiting);
+  await eventually(async () => (await locks.info("l")).waiters === 1);
+  waiting.abort(new Error("enough"));
+  await assert.rejects(givenUp, /enough/);
+  await eventually(async () => (await locks.info("l")).waiters === 0);
+  assert(held.valid);
+  assert((await all(locks.list())).some((lock) => lock.holders[0].label === "first"));
+
+  await values.put("guarded", "1", { guard: held });
+  const next = cluster.lock("l");
+  await held.release();
+  await held.release();
+  assert(!held.valid && !held.lost.aborted);
+  assert(BigInt((await next).fence) > BigInt(held.fence));
+  await assert.rejects(values.put("guarded", "2", { guard: held }), { code: "lock_lost" });
+  await assert.rejects(cluster.journal("j").append("x", { guard: held }), { code: "lock_lost" });
+  await (await next).release();
+});
+
+await test("a released lock is free at once, in spite of its delay", async (use) => {
+  const overTls = use(await open(url));
+  for (let i = 0; i < 10; ++i) await (await overTls.tryLock("d", { delayMs: 50_000 })).release();
+});
+
+await test("shared locks and semaphores", async (use) => {
+  for (const options of [{ shared: true }, { permits: 2 }]) {
+    const name = Object.keys(options)[0];
+    use(await cluster.lock(name, options));
+    use(await cluster.lock(name, options));
+    assert.equal(await cluster.tryLock(name, { permits: options.permits }), undefined);
+  }
+});
+
+await test("a child process does not keep the lock of a holder that is killed", async (use) => {
+  const program = `import { connect } from "coterie"; import { spawn } from "node:child_process";
+    await (await connect({ addresses: process.argv[1] })).lock("inherited");
+    console.log(spawn("sleep", ["200"], { stdio: "ignore" }).pid);`;
+  const stdio = ["ignore", "pipe", "inherit"];
+  const holder = spawn(process.execPath, ["--input-type=module", "-e", program, data], { stdio });
+  const [child] = await once(holder.stdout, "data");
+  holder.kill("SIGKILL");
+  use({ [Symbol.asyncDispose]: () => process.kill(Number(child)) });
+  use(await cluster.lock("inherited"));
+});
+
+await test("elections", async (use) => {
+  const election = cluster.election("e");
+  const leaders = use(election.watch());
+  assert.equal((await leaders.next()).value.node, null);
+  const first = await election.lead({ label: "one" });
+  assert.equal((await leaders.next()).value.fence, first.fence);
+  await assert.rejects(election.lead({ waitMs: 0 }), { code: "held" });
+  const second = election.lead({ label: "two" });
+  await first.release();
+  use(await second);
+  await eventually(async () => (await leaders.next()).value.label === "two");
+  assert.equal((await election.leader()).label, "two");
+});
+
+await test("values", async () => {
+  assert.equal(await values.get("v"), undefined);
+  assert.equal(await values.remove("v"), false);
+  const revision = await values.compareAndSet("v", 0, binary);
+  assert.deepEqual((await values.get("v", { stale: true })).bytes, binary);
+  assert.equal(await values.compareAndSet("v", 0, "again"), undefined);
+  await assert.rejects(values.remove("v", { ifRevision: revision + 1 }), { key: "v", revision });
+  assert(await values.remove("v", { ifRevision: revision }));
+  await values.put("v", "", { ttlMs: 1 });
+  await eventually(async () => !(await values.get("v")));
+  await values.put("large", Buffer.alloc(1 << 20));
+  await assert.rejects(values.put("large", Buffer.alloc(2 << 20)), { code: "limit" });
+  await assert.rejects(values.put("v", "", { ttlMs: NaN }), { code: "bad_argument" });
+});
+
+await test("transactions, and lists of several pages", async () => {
+  for (const part of ["a", "b"]) {
+    const put = (_, i) => ({ op: "put", key: `many/${part}${i}`, value: binary });
+    await values.transact({ then: Array.from({ length: 600 }, put) });
+  }
+  const listed = await all(values.list("many/"));
+  assert.equal(new Set(listed.map((one) => one.key)).size, 1_200);
+  assert.deepEqual(listed[0].bytes, binary);
+  const then = [{ op: "remove_prefix", key: "many/" }, { op: "add", key: "sum", amount: -3 }];
+  const unmet = { if: [{ key: "many/a0", revision: 0 }], then };
+  await assert.rejects(values.transact(unmet), { code: "other_revision", key: "many/a0" });
+  assert.equal((await values.transact({ then })).result, -3);
+});
+
+await test("watches, and how they end", async () => {
+  const after = await values.put("w/a", "1");
+  const feed = values.watch("w/");
+  assert.deepEqual((await take(feed, 3)).map((one) => one.type), ["reset", "value", "listed"]);
+  const then = [{ op: "remove", key: "w/a" }, { op: "put", key: "w/b", value: binary }];
+  const { revision } = await values.transact({ then });
+  const [removed, put] = await take(feed, 2);
+  assert.deepEqual(removed, { type: "removed", key: "w/a", revision, ended: false });
+  assert.deepEqual([put.bytes, put.after], [binary, revision]);
+  const waiting = feed.next();
+  await feed.close();
+  assert((await waiting).done);
+
+  const stop = new AbortController();
+  const ofKey = values.watchKey("w/b", { after, signal: stop.signal });
+  assert.deepEqual(await take(ofKey, 1), [put]);
+  stop.abort(new Error("enough"));
+  await assert.rejects(ofKey.next(), /enough/);
+  await values.watch("w/").close();
+});
+
+await test("queues: done, again, aside", async (use) => {
+  const queue = cluster.queue("q");
+  assert.equal((await queue.configure({ attempts: 2, pauseMs: 1 })).attempts, 2);
+  const id = await queue.add({ message: "good", key: "größe", priority: 9 });
+  assert.equal(await queue.add({ message: "twice", key: "größe" }), id);
+  const [, failing, rejected] = await queue.addAll(["later", "failing", "rejected"]);
+  const [seen, errors] = [[], []];
+  const worker = use(await queue.work(({ message }) => {
+    seen.push(message);
+    if (message === "failing") throw new Error("broken \ud800");
+    if (message === "rejected") throw new Reject("never");
+    if (message === "later" && seen.indexOf(message) === seen.length - 1) {
+      throw new Retry("not yet", { pauseMs: 1.5 });
+    }
+  }, { atATime: 3, onError: (error) => errors.push(error) }));
+  await eventually(async () => {
+    const { aside, totals } = await queue.info();
+    return aside === 2 && totals.done === 2;
+  });
+  await worker.close();
+  assert.deepEqual([seen.length, errors.length], [6, 2]);
+  const aside = (await all(queue.aside())).map((entry) => entry.error).sort();
+  assert.deepEqual(aside, ["broken \ufffd", "never"]);
+  assert((await queue.retry(failing)) && (await queue.remove(rejected)));
+  await queue.drop();
+  await assert.rejects(queue.info(), { code: "not_found" });
+});
+
+await test("a worker that closes finishes its entry, or hands it back", async () => {
+  const queue = cluster.queue("closing");
+  await queue.addAll(["first", "second"]);
+  const [begun, mayEnd, begunAgain] = [gate(), gate(), gate()];
+  const patient = await queue.work(() => (begun.open(), mayEnd), { graceMs: Infinity });
+  await begun;
+  const closed = patient.close();
+  mayEnd.open();
+  await closed;
+  const hasty = await queue.work(async (_, { signal }) => {
+    begunAgain.open();
+    throw await aborted(signal);
+  }, { graceMs: 0 });
+  await begunAgain;
+  await hasty.close();
+  await hasty.done;
+  await eventually(async () => (await queue.info()).taken === 0);
+  const { due, totals } = await queue.info();
+  assert.deepEqual([due, totals.done, totals.failed], [1, 1, 0]);
+});
+
+await test("journals", async (use) => {
+  const journal = cluster.journal("log");
+  const ids = await journal.appendAll(["a", { type: "t", message: "b" }], { key: "größe 🔒" });
+  assert.deepEqual(await journal.appendAll(["a", "b"], { key: "größe 🔒" }), ids);
+  const page = await journal.read({ limit: 1 });
+  assert.equal((await journal.read({ after: page.after })).items[0].type, "t");
+  const feed = use(journal.follow({ after: "now" }));
+  await feed.ready;
+  await journal.append("c");
+  assert.equal((await feed.next()).value.entry.message, "c");
+
+  const batches = [];
+  const worker = await journal.process("reader", (entries, { doneUpTo }) => {
+    batches.push(entries.map((entry) => entry.message).join(""));
+    doneUpTo(entries[0].id);
+    if (batches.length === 1) throw new Retry("not yet", { pauseMs: 1 });
+  });
+  await eventually(() => batches.length === 2);
+  await worker.close();
+  await journal.append("d");
+  use(await journal.process("reader", (entries) => batches.push(entries[0].message)));
+  await eventually(() => batches.length === 3);
+  assert.deepEqual(batches, ["abc", "bc", "d"]);
+});
+
+await test("messages and questions", async (use) => {
+  const channel = cluster.channel("c");
+  const feed = use(channel.listen());
+  await feed.ready;
+  await channel.publish(binary);
+  await cluster.channel("another").publish("between");
+  await channel.publish("");
+  assert.deepEqual((await take(feed, 2)).map((one) => one.bytes), [binary, Buffer.alloc(0)]);
+
+  const ask = async (body, patienceMs = 50_000) => (await channel.ask(body, { patienceMs }))[0];
+  assert.equal((await ask("")).result, "nobody");
+  use(await channel.answer(async ({ text, bytes }, { signal }) => {
+    if (text === "slow") throw await aborted(signal);
+    if (text === "bad") throw new Error("no idea");
+    return bytes;
+  }, { onError() {} }));
+  await assert.rejects(channel.answer(() => ""), { code: "exists" });
+  assert.notEqual((await ask("slow", 20)).result, "answered");
+  assert.deepEqual((await ask(binary)).bytes, binary);
+  const { result, text } = await ask("bad");
+  assert.deepEqual([result, text], ["failed", "no idea"]);
+});
+
+await test("caches", async (use) => {
+  const cache = cluster.cache("k");
+  const feed = use(cache.follow());
+  assert.deepEqual(await take(feed, 2), [{ type: "reset" }, { type: "verified", is: true }]);
+  for (const what of [{ key: "a b" }, { mark: "m" }, undefined]) {
+    await cache.invalidate({ ...what, wait: true });
+    const event = await eventually(async () => {
+      const { value } = await feed.next();
+      return value.type !== "verified" && value;
+    });
+    assert.deepEqual(event, what ? { type: "invalidated", ...what } : { type: "reset" });
+  }
+});
+
+await test("jobs", async (use) => {
+  const params = { snake_case: [1, 2.5], camelCase: true };
+  const runs = [];
+  use(await jobs.runner("r", async (run, { signal }) => {
+    if (runs.push(run) === 2) throw await aborted(signal);
+    return "all well";
+  }));
+  const order = { runner: "r", everyMs: 3_600_000, begin: new Date(Date.now() + 1e9), params };
+  assert((await jobs.put("job", order)).changed);
+  assert(!(await jobs.put("job", { ...order, params: {} }, { replace: false })).changed);
+  await assert.rejects(jobs.put("bad", { runner: "r", cron: "x" }), { code: "bad_cron" });
+  await jobs.pause("job");
+  assert((await jobs.get("job")).paused);
+  await jobs.resume("job");
+  assert.deepEqual((await all(jobs.list({ runner: "r" }))).map((job) => job.paused), [false]);
+
+  await jobs.run("job");
+  await eventually(async () => (await jobs.history("job"))[0]?.message === "all well");
+  assert.deepEqual(runs[0].params, params);
+  await jobs.run("job");
+  await eventually(() => runs.length === 2);
+  await jobs.cancel("job");
+  await eventually(async () => (await jobs.history("job"))[0].outcome === "aborted");
+  await jobs.remove("job");
+  assert.equal(await jobs.get("job"), undefined);
+});
+
+await test("close ends all, and tells an owner before another gets the lock", async (use) => {
+  const other = await open(url);
+  const held = await other.lock("closing");
+  const worker = await other.queue("idle").work(() => {});
+  const feed = other.values.watch("none/", { after: "now" });
+  await feed.ready;
+  const events = all(feed);
+  const waiting = assert.rejects(other.lock("closing"), { code: "closed" });
+  const next = cluster.lock("closing").then((hold) => [use(hold), held.lost.aborted]);
+  await Promise.all([other.close(), worker.done, waiting]);
+  assert.deepEqual([await events, (await next)[1]], [[], true]);
+  await assert.rejects(other.values.put("late", ""), { code: "closed" });
+  await assert.rejects(other.values.watch().next(), { code: "closed" });
+});
+
+await cluster.close();
+await finish();
