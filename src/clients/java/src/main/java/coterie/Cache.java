@@ -1,0 +1,179 @@
+package coterie;
+
+import coterie.internal.Exchange;
+import coterie.internal.Feed;
+import coterie.internal.Json;
+import coterie.internal.Request;
+import coterie.internal.Transport;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+
+/**
+ * Values in this process's memory, which anybody in the cluster can make it forget. A value whose
+ * load began before an invalidation of its key is not kept. While invalidations may be missed
+ * nothing is kept, and each get loads.
+ *
+ * @param <V> a value
+ */
+public final class Cache<V> {
+  private final Caches caches;
+  private final String name;
+  private final Function<String, ? extends V> loader;
+  private final int most;
+  private final long afterAccess;
+  private final long afterWrite;
+  /** Guards all that follows. No loader runs under it, for the loop takes it. */
+  private final Object lock = new Object();
+  private final Map<String, Load> kept = new LinkedHashMap<>(16, 0.75f, true);
+  /** An invalidation takes a load out of here: then it is neither joined nor kept. */
+  private final Map<String, Load> loading = new HashMap<>();
+  private boolean verified;
+  private long heardAt;
+
+  private final class Load {
+    private final CompletableFuture<Void> done = new CompletableFuture<>();
+    private final long began = System.nanoTime();
+    private long used;
+    private Thread thread = Thread.currentThread();
+    private V value;
+    private Throwable error;
+  }
+
+  Cache(Caches caches, String name, Function<String, ? extends V> loader, CacheSettings settings) {
+    this.caches = caches;
+    this.name = name;
+    this.loader = Objects.requireNonNull(loader, "loader");
+    most = settings.most();
+    afterAccess = settings.afterAccess();
+    afterWrite = settings.afterWrite();
+  }
+
+  /**
+   * From memory, or by the loader on this thread. Those who ask meanwhile get the same value or
+   * exception. Null is returned, but not kept.
+   */
+  public V get(String key) {
+    Objects.requireNonNull(key, "key");
+    Load load;
+    boolean isMine;
+    synchronized (lock) {
+      long now = System.nanoTime();
+      // After a pause of this process the loop may not have looked yet.
+      boolean isSure = verified && now - heardAt < Exchange.SILENCE;
+      load = isSure ? kept.get(key) : null;
+      if (load != null && now - load.used < afterAccess && now - load.began < afterWrite) {
+        load.used = now;
+        return load.value;
+      }
+      kept.remove(key);
+      load = isSure ? loading.get(key) : null;
+      isMine = load == null;
+      if (isMine) {
+        load = new Load();
+        if (isSure) {
+          loading.put(key, load);
+        }
+      } else if (load.thread == Thread.currentThread()) {
+        throw new IllegalStateException("the loader of " + name + " asks for its own key");
+      }
+    }
+    return isMine ? run(key, load) : join(load);
+  }
+
+  /** Forgets it here at once, and tells all others. Call this after the change is committed. */
+  public void remove(String key) {
+    caches.invalidate(name, key);
+  }
+
+  /** As remove, for all keys. */
+  public void removeAll() {
+    caches.invalidateAll(name);
+  }
+
+  /** Null is all keys. */
+  void forget(String key) {
+    synchronized (lock) {
+      if (key == null) {
+        kept.clear();
+        loading.clear();
+      } else {
+        kept.remove(key);
+        loading.remove(key);
+      }
+    }
+  }
+
+  CompletableFuture<Void> follow(Transport transport) {
+    var source = new InvalidationSource(name);
+    source.request();
+    return new Feed(transport, null, new Feed.Reader() {
+      @Override
+      public Request request() {
+        return source.request();
+      }
+
+      @Override
+      public void onLine(Exchange from, Json line, int length) {
+        synchronized (lock) {
+          heardAt = System.nanoTime();
+          source.onLine(line, Cache.this::apply);
+        }
+      }
+
+      @Override
+      public void onDown() {
+        synchronized (lock) {
+          source.onDown(Cache.this::apply);
+        }
+      }
+
+      @Override
+      public void onFailed(CoterieException why) {
+        transport.threads().warn("the cache " + name + " keeps nothing from now on", why);
+      }
+    }).start();
+  }
+
+  private void apply(Invalidation told) {
+    forget(told.kind() == Invalidation.Kind.KEY ? told.text() : null);
+    verified = told.kind() == Invalidation.Kind.VERIFIED
+        || verified && told.kind() != Invalidation.Kind.UNVERIFIED;
+  }
+
+  private V run(String key, Load load) {
+    try {
+      load.value = loader.apply(key);
+      return load.value;
+    } catch (RuntimeException | Error e) {
+      load.error = e;
+      throw e;
+    } finally {
+      synchronized (lock) {
+        load.thread = null;
+        load.used = System.nanoTime();
+        if (loading.remove(key, load) && load.value != null) {
+          kept.put(key, load);
+          if (kept.size() > most) {
+            kept.remove(kept.keySet().iterator().next());
+          }
+        }
+      }
+      load.done.complete(null);
+    }
+  }
+
+  private V join(Load load) {
+    load.done.join();
+    if (load.error instanceof Error e) {
+      throw e;
+    }
+    if (load.error instanceof RuntimeException e) {
+      throw e;
+    }
+    return load.value;
+  }
+}

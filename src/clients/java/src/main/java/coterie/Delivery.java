@@ -1,0 +1,205 @@
+package coterie;
+
+import coterie.internal.Exchange;
+import coterie.internal.Feed;
+import coterie.internal.Json;
+import coterie.internal.Request;
+import coterie.internal.Threads;
+import coterie.internal.Transport;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Flow;
+import java.util.concurrent.TimeUnit;
+
+/** Carries the events of one stream from the loop to one subscriber, as it asks for them. */
+final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription, Client.Part {
+  private static final int MOST_WAITING = 1 << 20;
+
+  private final Client client;
+  private final Transport transport;
+  private final Source<T> source;
+  private final Flow.Subscriber<? super T> subscriber;
+  private final Feed feed;
+  private final Signal ended;
+  private final Deque<T> waiting = new ArrayDeque<>();
+  /** Of the lines since nothing was waiting. */
+  private long bytes;
+  private long demand;
+  /** The subscriber is being called, or is about to be. */
+  private boolean running = true;
+  private Thread caller;
+  private boolean cancelled;
+  private boolean complete;
+  private RuntimeException failure;
+
+  Delivery(Client client, Source<T> source, Flow.Subscriber<? super T> subscriber) {
+    this.client = client;
+    this.source = source;
+    this.subscriber = subscriber;
+    transport = client.transport();
+    feed = new Feed(transport, null, this);
+    ended = new Signal(transport.threads());
+  }
+
+  CompletableFuture<Void> start() {
+    subscriber.onSubscribe(this);
+    try {
+      source.request();
+      client.add(this);
+    } catch (CoterieException | IllegalArgumentException e) {
+      cancel();
+      subscriber.onError(e);
+      return CompletableFuture.failedFuture(e);
+    }
+    synchronized (this) {
+      running = false;
+      if (cancelled) {
+        client.remove(this);
+      }
+      wake();
+    }
+    return feed.start();
+  }
+
+  @Override
+  public Request request() {
+    return source.request();
+  }
+
+  @Override
+  public synchronized void request(long count) {
+    if (count <= 0) {
+      waiting.clear();
+      failure = new IllegalArgumentException("a subscriber has to request more than 0");
+    } else {
+      demand = demand + count < 0 ? Long.MAX_VALUE : demand + count;
+    }
+    wake();
+  }
+
+  @Override
+  public void onLine(Exchange from, Json line, int length) {
+    source.onLine(line, this::offer);
+    synchronized (this) {
+      bytes += length;
+      if (bytes > MOST_WAITING && !waiting.isEmpty()) {
+        from.pause(true);
+      }
+    }
+  }
+
+  @Override
+  public void onDown() {
+    source.onDown(this::offer);
+  }
+
+  @Override
+  public synchronized void onFailed(CoterieException why) {
+    failure = why;
+    wake();
+  }
+
+  @Override
+  public synchronized void cancel() {
+    cancelled = true;
+    waiting.clear();
+    transport.loop().post(feed::close);
+    client.remove(this);
+    ended.set();
+  }
+
+  @Override
+  public Signal ended() {
+    return ended;
+  }
+
+  @Override
+  public synchronized Optional<CoterieException> failure() {
+    return failure instanceof CoterieException why ? Optional.of(why) : Optional.empty();
+  }
+
+  @Override
+  public void close() {
+    cancel();
+    end();
+  }
+
+  @Override
+  public synchronized void beginToEnd() {
+    complete = true;
+    waiting.clear();
+    wake();
+  }
+
+  @Override
+  public synchronized void end() {
+    if (caller != Thread.currentThread() && !awaitIdle() && caller != null) {
+      caller.interrupt();
+      awaitIdle();
+    }
+  }
+
+  private boolean awaitIdle() {
+    return Threads.waitUntil(System.nanoTime() + Threads.nanos(client.drain()), () -> !running,
+        nanos -> TimeUnit.NANOSECONDS.timedWait(this, nanos));
+  }
+
+  private synchronized void offer(T event) {
+    if (!cancelled && !complete && failure == null) {
+      waiting.add(event);
+      wake();
+    }
+  }
+
+  private boolean hasNews() {
+    return !cancelled && (waiting.isEmpty() ? complete || failure != null : demand > 0);
+  }
+
+  private void wake() {
+    if (!running && hasNews()) {
+      running = true;
+      transport.threads().execute(this::deliver);
+    }
+  }
+
+  private void deliver() {
+    boolean broke = true;
+    try {
+      for (var call = next(); call != null; call = next()) {
+        call.run();
+      }
+      broke = false;
+    } finally {
+      if (broke) {
+        cancel();
+        next();
+      }
+    }
+  }
+
+  /** Null when there is nothing to tell. */
+  private synchronized Runnable next() {
+    running = hasNews();
+    caller = running ? Thread.currentThread() : null;
+    if (!running) {
+      notifyAll();
+      return null;
+    }
+    var event = waiting.poll();
+    if (event == null) {
+      cancel();
+      var why = failure;
+      return why == null ? subscriber::onComplete : () -> subscriber.onError(why);
+    }
+    demand--;
+    if (waiting.isEmpty()) {
+      if (bytes > MOST_WAITING) {
+        transport.loop().post(feed::resume);
+      }
+      bytes = 0;
+    }
+    return () -> subscriber.onNext(event);
+  }
+}

@@ -1,0 +1,238 @@
+package coterie;
+
+import coterie.internal.Attempts;
+import coterie.internal.Exchange;
+import coterie.internal.Failure;
+import coterie.internal.Json;
+import coterie.internal.Loop;
+import coterie.internal.Request;
+import coterie.internal.Response;
+import coterie.internal.Threads;
+import coterie.internal.Transport;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/** The request behind a {@link Hold}: it waits at one node after another, holds, and gives back. */
+final class Holding implements Exchange.Receiver, Client.Part {
+  private static final Duration TIME_TO_RELEASE = Duration.ofSeconds(10);
+
+  private final Client client;
+  private final Transport transport;
+  private final Request request;
+  private final Duration patience;
+  private final long began = System.nanoTime();
+  private final Attempts attempts;
+  private final Loop.Timer again;
+  private final Lease lease;
+  private final Signal ending;
+  private final CompletableFuture<Hold> granted;
+  /** Has what the release has shown: a loss, or null. */
+  private final CompletableFuture<CoterieException> released;
+  private final CompletableFuture<Void> streamEnded = new CompletableFuture<>();
+  private final AtomicBoolean closed = new AtomicBoolean();
+  private Exchange exchange;
+  private Hold hold;
+  private long openedAt;
+  private long triesSince = began;
+  private boolean releasing;
+  private volatile CoterieException why;
+
+  /** Without patience it waits for ever. */
+  Holding(Client client, Request request, Duration patience) {
+    this.client = client;
+    this.request = request.option("beats", true);
+    this.patience = patience;
+    transport = client.transport();
+    attempts = new Attempts(transport, null);
+    again = transport.loop().timer(this::open);
+    lease = new Lease(transport, () -> transport.avoid(exchange.node()));
+    ending = new Signal(transport.threads());
+    granted = transport.promise(Failure::closed);
+    released = transport.promise(Failure::closed);
+  }
+
+  Hold acquire() throws InterruptedException {
+    start();
+    try {
+      return granted.get();
+    } catch (InterruptedException e) {
+      transport.loop().post(this::release);
+      throw e;
+    } catch (ExecutionException e) {
+      throw Transport.rethrown(e);
+    }
+  }
+
+  Hold acquireUninterruptibly() {
+    start();
+    return Transport.await(granted);
+  }
+
+  /** For catching what acquire throws. */
+  static Optional<Hold> emptyIfHeld(CoterieException e) {
+    if (e.code().equals("held")) {
+      return Optional.empty();
+    }
+    throw e;
+  }
+
+  Lease lease() {
+    return lease;
+  }
+
+  Signal ending() {
+    return ending;
+  }
+
+  void close() {
+    if (closed.getAndSet(true)) {
+      return;
+    }
+    boolean wasValid = lease.giveBack();
+    transport.loop().post(this::release);
+    var found = released.exceptionally(gone -> null).join();
+    if (!wasValid || found != null) {
+      var cause = found == null ? why : found;
+      throw new LockLostException(hold.name() + " was lost: "
+          + (cause == null ? "its time ran out" : cause.getMessage()), cause);
+    }
+  }
+
+  @Override
+  public boolean endsLast() {
+    return true;
+  }
+
+  @Override
+  public void beginToEnd() {
+    if (lease.isValid()) {
+      lose(Failure.closed());
+    }
+    transport.loop().post(this::release);
+  }
+
+  @Override
+  public void end() {
+    released.exceptionally(gone -> null).join();
+  }
+
+  private void start() {
+    client.add(this);
+    transport.loop().post(this::open);
+  }
+
+  private void open() {
+    if (releasing) {
+      return;
+    }
+    openedAt = System.nanoTime();
+    if (patience != null) {
+      request.option("wait_ms",
+          Math.max(0, Threads.nanos(patience) - (openedAt - began) + 999_999) / 1_000_000);
+    }
+    exchange = transport.stream(attempts.node(), request, this);
+  }
+
+  @Override
+  public void onLine(Json line, int length) {
+    var type = line.text("type");
+    if (hold != null && line.has("valid_ms")) {
+      lease.renew(exchange.sureUntil(line));
+    } else if (hold != null && type.equals("ending")) {
+      transport.avoid(exchange.node());
+      ending.set();
+    } else if (hold == null && (type.equals("held") || type.equals("leading"))) {
+      onGranted(line);
+    } else if (System.nanoTime() - openedAt > Exchange.PATIENCE) {
+      // A long wait at a node that is well is no failure.
+      triesSince = System.nanoTime();
+      attempts.reset();
+    }
+  }
+
+  private void onGranted(Json line) {
+    long until = exchange.sureUntil(line);
+    if (until - System.nanoTime() <= 0) {
+      // Nobody has believed in it yet.
+      exchange.close();
+      onFailure(new Failure(Failure.error("timeout", "the lock was granted too late to be of use"),
+          Failure.Kind.SAFE, 0));
+      return;
+    }
+    exchange.keep();
+    lease.renew(until);
+    hold = new Hold(this, new Guard(line.text("name"), line.number("fence")));
+    granted.complete(hold);
+  }
+
+  @Override
+  public void onAnswer(Response answer) {
+    if (releasing) {
+      streamEnded.complete(null);
+    } else {
+      onFailure(new Failure(Failure.error("lock_lost", "the node has ended the request"),
+          Failure.Kind.SAFE, 0));
+    }
+  }
+
+  // A wait that was cut may be repeated: what it was granted ends with its request.
+  @Override
+  public void onFailure(Failure failure) {
+    boolean helps = attempts.moveOn(failure);
+    if (hold != null) {
+      lose(failure.error());
+      streamEnded.complete(null);
+      return;
+    }
+    long pause = attempts.pause(failure);
+    if (helps && System.nanoTime() + pause - triesSince < Threads.nanos(transport.timeout())) {
+      again.setIn(pause);
+    } else {
+      granted.completeExceptionally(failure.error());
+      release();
+    }
+  }
+
+  private void lose(CoterieException cause) {
+    if (why == null) {
+      why = cause;
+    }
+    lease.lose();
+  }
+
+  private void release() {
+    if (releasing) {
+      return;
+    }
+    releasing = true;
+    again.cancel();
+    lease.giveBack();
+    granted.completeExceptionally(Failure.closed());
+    // A node whose lines were too late would hardly answer.
+    if (hold == null || streamEnded.isDone() || lease.lost().isSet() && why == null) {
+      finish(null);
+      return;
+    }
+    var free = new Request("DELETE", "locks", hold.name())
+        .option("fence", Long.toUnsignedString(hold.fence()));
+    transport.send(free.at(exchange.node()).once().within(TIME_TO_RELEASE))
+        .whenComplete((answer, error) -> {
+          if (error == null) {
+            streamEnded.thenRun(() -> finish(why instanceof LockLostException ? why : null));
+          } else {
+            finish(error instanceof LockLostException lost ? lost : null);
+          }
+        });
+  }
+
+  private void finish(CoterieException loss) {
+    if (exchange != null) {
+      exchange.close();
+    }
+    client.remove(this);
+    released.complete(loss);
+  }
+}

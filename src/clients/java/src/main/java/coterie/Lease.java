@@ -1,0 +1,60 @@
+package coterie;
+
+import coterie.internal.Loop;
+import coterie.internal.Transport;
+
+/** Counts the validity of a hold or of a piece of work down. Once lost, it is lost for good. */
+final class Lease {
+  private final Signal lost;
+  private final Loop loop;
+  private final Loop.Timer timer;
+  private long until;
+  private boolean counts;
+  private boolean over;
+
+  /** `then` runs on the loop when the time has run out. Until the first renewal none does. */
+  Lease(Transport transport, Runnable then) {
+    lost = new Signal(transport.threads(), this::isValid);
+    loop = transport.loop();
+    timer = loop.timer(() -> {
+      if (!isValid()) {
+        then.run();
+      }
+    });
+  }
+
+  Signal lost() {
+    return lost;
+  }
+
+  synchronized boolean isValid() {
+    if (counts && until - System.nanoTime() <= 0) {
+      lose();
+    }
+    return !over;
+  }
+
+  /** On the loop. What an earlier line has promised stays. */
+  synchronized void renew(long time) {
+    if (isValid() && (!counts || time - until > 0)) {
+      counts = true;
+      until = time;
+      timer.setAt(time);
+    }
+  }
+
+  synchronized void lose() {
+    if (!over) {
+      over = true;
+      lost.set();
+    }
+  }
+
+  /** Ends it without a signal. False when it was lost before. */
+  synchronized boolean giveBack() {
+    boolean was = isValid();
+    over = true;
+    loop.post(timer::cancel);
+    return was;
+  }
+}

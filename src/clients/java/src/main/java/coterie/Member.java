@@ -1,0 +1,14 @@
+package coterie;
+
+import coterie.internal.Json;
+import java.util.Map;
+
+/** A member, as one node sees it. The address is that for other nodes, not that of the API. */
+public record Member(String name, String id, String address, String state, String role,
+    boolean leader, boolean passive, String version, Map<String, String> tags) {
+  static Member of(Json j) {
+    return new Member(j.text("name"), j.text("id"), j.text("address"), j.text("state"),
+        j.text("role"), j.flag("leader"), j.flag("passive"), j.text("version"),
+        j.object("tags").asTexts());
+  }
+}

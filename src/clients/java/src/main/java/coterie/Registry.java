@@ -1,0 +1,46 @@
+package coterie;
+
+import coterie.internal.Failure;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.function.Supplier;
+
+/** Subscriptions that their owner ends by a key. */
+final class Registry<K> {
+  /** Null while it is being started. */
+  private final Map<K, Subscription> all = new HashMap<>();
+
+  Subscription add(K key, Supplier<Subscription> start) {
+    synchronized (this) {
+      if (all.containsKey(key) && (all.get(key) == null || !all.get(key).ended().isSet())) {
+        throw Failure.error("exists", key + " is registered already");
+      }
+      all.put(key, null);
+    }
+    Subscription made = null;
+    try {
+      made = start.get();
+    } finally {
+      replace(key, null, made);
+    }
+    var added = made;
+    added.ended().onSet(() -> replace(key, added, null));
+    return added;
+  }
+
+  void close(K key) {
+    Subscription found;
+    synchronized (this) {
+      found = all.get(key);
+    }
+    if (found != null) {
+      found.close();
+    }
+  }
+
+  private synchronized void replace(K key, Subscription old, Subscription next) {
+    if (all.remove(key, old) && next != null) {
+      all.put(key, next);
+    }
+  }
+}

@@ -1,0 +1,333 @@
+package coterie;
+
+import coterie.internal.Address;
+import coterie.internal.Exchange;
+import coterie.internal.Failure;
+import coterie.internal.Feed;
+import coterie.internal.Json;
+import coterie.internal.Log;
+import coterie.internal.Loop;
+import coterie.internal.Request;
+import coterie.internal.Threads;
+import coterie.internal.Transport;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+
+/** Takes work of any kind from one node after another. Its state belongs to the loop. */
+final class Worker implements Feed.Reader, Subscription, Client.Part {
+  private static final int MOST_WAITING = 1000;
+  private static final int MOST_WAITING_BYTES = 64 << 20;
+
+  private final Client client;
+  private final Transport transport;
+  private final Request request;
+  private final int atATime;
+  private final Task task;
+  private final Feed feed;
+  private final Signal ended;
+  private final CountDownLatch over = new CountDownLatch(1);
+  private final Loop.Timer drain;
+  private final Set<Shift> shifts = new HashSet<>();
+  private final Deque<Piece> waiting = new ArrayDeque<>();
+  private final Set<Piece> running = ConcurrentHashMap.newKeySet();
+  private Shift current;
+  private long waitingBytes;
+  private boolean hasBegun;
+  private boolean closing;
+  private boolean handsBack;
+  private boolean impatient;
+  private volatile CoterieException failure;
+
+  /** Does what a line asks for. */
+  interface Task {
+    Result run(Json line, Signal stop) throws Exception;
+  }
+
+  /** One stream. Closing it gives its work to others, so it stays open while a handler runs. */
+  private static final class Shift {
+    private final Exchange exchange;
+    private final Map<String, Piece> pieces = new HashMap<>();
+    private String ticket;
+    private boolean down;
+
+    Shift(Exchange exchange) {
+      this.exchange = exchange;
+    }
+  }
+
+  /** From its line until its result was answered. A gap has no ticket. */
+  private final class Piece {
+    private final Shift shift;
+    private final Json line;
+    private final int length;
+    private final Lease lease = new Lease(transport, () -> { });
+    private Thread thread;
+
+    Piece(Shift shift, Json line, int length) {
+      this.shift = shift;
+      this.line = line;
+      this.length = length;
+    }
+
+    synchronized void runsOn(Thread now) {
+      thread = now;
+    }
+
+    synchronized boolean isCaller() {
+      return thread == Thread.currentThread();
+    }
+
+    synchronized void interrupt() {
+      if (thread != null) {
+        thread.interrupt();
+      }
+    }
+  }
+
+  private Worker(Client client, Address only, Request request, int atATime, Task task) {
+    this.client = client;
+    this.request = request;
+    this.atATime = atATime;
+    this.task = task;
+    transport = client.transport();
+    feed = new Feed(transport, only, this);
+    ended = new Signal(transport.threads());
+    drain = transport.loop().timer(this::onDrained);
+  }
+
+  /** Returns when a node has the worker. With an address no other node is asked. */
+  static Worker start(Client client, Address only, Request request, int atATime, Task task) {
+    var worker = new Worker(client, only, request, atATime, task);
+    client.add(worker);
+    Transport.await(worker.feed.start());
+    return worker;
+  }
+
+  @Override
+  public Request request() {
+    return request;
+  }
+
+  @Override
+  public void onLine(Exchange from, Json line, int length) {
+    if (current == null) {
+      hasBegun = true;
+      from.keep();
+      current = new Shift(from);
+      shifts.add(current);
+    }
+    var shift = current;
+    var type = line.text("type");
+    var ticket = line.text("ticket");
+    if (type.equals("ready")) {
+      shift.ticket = ticket;
+    } else if (type.equals("work") || type.equals("gap")) {
+      var piece = new Piece(shift, line, length);
+      shift.pieces.put(ticket, piece);
+      waiting.add(piece);
+      waitingBytes += length;
+    } else if (type.equals("stop") && shift.pieces.containsKey(ticket)) {
+      shift.pieces.get(ticket).lease.lose();
+    }
+    if (line.has("valid_ms")) {
+      long until = from.sureUntil(line);
+      shift.pieces.values().forEach(piece -> piece.lease.renew(until));
+      // Lines that are this late would only bring work that is over before it begins.
+      if (type.equals("work") && until - System.nanoTime() <= 0) {
+        abandon(shift, Failure.error("timeout", "work came too late"));
+      }
+    }
+    advance();
+  }
+
+  @Override
+  public void onDown() {
+    if (current != null) {
+      current.down = true;
+      current.pieces.values().forEach(piece -> piece.lease.lose());
+      current = null;
+      advance();
+    }
+  }
+
+  @Override
+  public void onFailed(CoterieException why) {
+    failure = why;
+    if (hasBegun) {
+      transport.threads().warn("the worker for " + request + " has ended", why);
+    }
+    stopTaking();
+  }
+
+  @Override
+  public Signal ended() {
+    return ended;
+  }
+
+  @Override
+  public Optional<CoterieException> failure() {
+    return Optional.ofNullable(failure);
+  }
+
+  @Override
+  public void close() {
+    beginToEnd();
+    end();
+  }
+
+  @Override
+  public void beginToEnd() {
+    transport.loop().post(this::stopTaking);
+  }
+
+  @Override
+  public void end() {
+    if (running.stream().noneMatch(Piece::isCaller)) {
+      Threads.waitUntil(System.nanoTime() + 2 * Threads.nanos(client.drain()) + Exchange.SILENCE,
+          () -> over.getCount() == 0, nanos -> over.await(nanos, TimeUnit.NANOSECONDS));
+    }
+  }
+
+  private void stopTaking() {
+    if (closing) {
+      return;
+    }
+    closing = true;
+    feed.stopOpening();
+    drain.setIn(Threads.nanos(client.drain()));
+    var shift = current;
+    if (shift == null || shift.ticket == null) {
+      feed.close();
+      onDown();
+    } else {
+      // What is handed back before the node has this would come here again.
+      tell(shift, Result.done().request(shift.ticket), () -> handsBack = true);
+    }
+    advance();
+  }
+
+  private void onDrained() {
+    if (impatient || running.isEmpty() && shifts.stream().allMatch(one -> one.pieces.isEmpty())) {
+      if (!running.isEmpty()) {
+        transport.threads().warn("a handler for " + request + " ignores its stop", null);
+      }
+      finish();
+      return;
+    }
+    impatient = true;
+    drain.setIn(Threads.nanos(client.drain()));
+    for (var piece : running) {
+      piece.lease.lose();
+      piece.interrupt();
+    }
+  }
+
+  /** Begins what may begin, and closes what is over. */
+  private void advance() {
+    while (!waiting.isEmpty()) {
+      var piece = waiting.peek();
+      // The node tells a gap once.
+      boolean isGap = !piece.line.has("ticket");
+      boolean goesBack = !isGap && (handsBack || !piece.lease.isValid()
+          || waiting.size() > Math.max(MOST_WAITING, atATime) || waitingBytes > MOST_WAITING_BYTES);
+      if (!goesBack && (running.size() >= atATime || closing && !isGap)) {
+        break;
+      }
+      waitingBytes -= waiting.remove().length;
+      if (goesBack) {
+        report(piece, Result.back());
+      } else {
+        running.add(piece);
+        transport.threads().execute(() -> run(piece));
+      }
+    }
+    for (var shift : List.copyOf(shifts)) {
+      if (shift.down && shift.pieces.isEmpty()) {
+        shift.exchange.close();
+        shifts.remove(shift);
+      }
+    }
+    if (closing && shifts.isEmpty()) {
+      finish();
+    }
+  }
+
+  private void run(Piece piece) {
+    var result = Result.again("the handler has failed");
+    piece.runsOn(Thread.currentThread());
+    try {
+      boolean begins = piece.lease.isValid() || !piece.line.has("ticket");
+      result = Objects.requireNonNull(
+          begins ? task.run(piece.line, piece.lease.lost()) : Result.back(), "a handler's result");
+    } catch (Exception e) {
+      result = Result.again(e.toString());
+      if (!piece.line.has("ticket")) {
+        var why = e instanceof CoterieException known ? known
+            : new CoterieException("retention_gap", "a gap was not dealt with", e);
+        transport.loop().post(() -> onFailed(why));
+      } else if (piece.lease.isValid()) {
+        Log.warn("a handler for " + request + " has failed", e);
+      }
+    } finally {
+      piece.runsOn(null);
+      // A failure after a stop is none.
+      boolean goesBack = !piece.lease.isValid() && result.is("again") && result.upto() == null;
+      var said = goesBack ? Result.back() : result;
+      transport.loop().post(() -> {
+        running.remove(piece);
+        report(piece, said);
+        advance();
+      });
+    }
+  }
+
+  private void report(Piece piece, Result result) {
+    var ticket = piece.line.text("ticket");
+    piece.lease.giveBack();
+    if (piece.shift.down || ticket.isEmpty()) {
+      piece.shift.pieces.remove(ticket);
+    } else {
+      tell(piece.shift, result.request(ticket), () -> piece.shift.pieces.remove(ticket));
+    }
+  }
+
+  // Work whose result does not arrive would stay out for as long as its stream is open.
+  private void tell(Shift shift, Request result, Runnable then) {
+    transport.send(result.at(shift.exchange.node()).repeatedWhile(() -> !shift.down))
+        .whenComplete((answer, error) -> transport.loop().post(() -> {
+          then.run();
+          if (error instanceof CoterieException why && !(why instanceof LockLostException)) {
+            transport.threads().warn("a result for " + request + " may not have counted", why);
+            abandon(shift, why);
+          }
+          advance();
+        }));
+  }
+
+  private void abandon(Shift shift, CoterieException why) {
+    if (shift == current) {
+      shift.exchange.ignore();
+      feed.reopen(why);
+    }
+  }
+
+  private void finish() {
+    drain.cancel();
+    feed.close();
+    shifts.forEach(shift -> shift.exchange.close());
+    shifts.clear();
+    client.remove(this);
+    ended.set();
+    over.countDown();
+  }
+}

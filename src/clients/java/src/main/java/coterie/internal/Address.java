@@ -1,0 +1,67 @@
+package coterie.internal;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.SocketAddress;
+import java.net.URI;
+import java.net.URISyntaxException;
+import java.net.UnixDomainSocketAddress;
+import java.nio.file.Files;
+import java.nio.file.Path;
+
+/** Where a node listens: a path, or a host and a port. */
+public record Address(Path path, String host, int port, boolean tls) {
+  private static final int USUAL_PORT = 7420;
+
+  /** The messages do not repeat the text, which may have a secret by mistake. */
+  public static Address parse(String text) {
+    var forms = "an address is http://HOST:PORT, https://HOST:PORT, or the path of a socket or of"
+        + " a data directory";
+    if (!text.contains("://")) {
+      if (text.isEmpty() || text.matches("[^/]*:\\d+|cot_[^/]*")) {
+        throw new IllegalArgumentException(forms);
+      }
+      return of(Path.of(text));
+    }
+    try {
+      var uri = new URI(text);
+      // URI takes no host with an underscore, and containers have such names.
+      var authority = String.valueOf(uri.getRawAuthority());
+      if (text.matches("https?://([\\w.-]+|\\[[^\\]]+\\])(:\\d{1,5})?/?")) {
+        int colon = authority.endsWith("]") ? -1 : authority.lastIndexOf(':');
+        int port = colon < 0 ? USUAL_PORT : Integer.parseInt(authority.substring(colon + 1));
+        if (port <= 0xffff) {
+          return new Address(null, colon < 0 ? authority : authority.substring(0, colon), port,
+              uri.getScheme().equals("https"));
+        }
+      }
+    } catch (URISyntaxException e) {
+      throw new IllegalArgumentException(forms);
+    }
+    throw new IllegalArgumentException(forms);
+  }
+
+  static Address of(Path path) {
+    return new Address(path, "localhost", 0, false);
+  }
+
+  /** May block. It is asked for each connection, for names and links change. */
+  SocketAddress resolve() throws IOException {
+    if (path == null) {
+      return new InetSocketAddress(InetAddress.getByName(host), port);
+    }
+    var socket = Files.isDirectory(path) ? path.resolve("api.sock") : path;
+    // A link may be too long for a socket's address where its target is not.
+    return UnixDomainSocketAddress.of(Files.isSymbolicLink(socket) ? socket.toRealPath() : socket);
+  }
+
+  String authority() {
+    return path == null ? host + ":" + port : host;
+  }
+
+  @Override
+  public String toString() {
+    return path == null ? (tls ? "https://" : "http://") + authority() : path.toString();
+  }
+}

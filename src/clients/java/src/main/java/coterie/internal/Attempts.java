@@ -1,0 +1,62 @@
+package coterie.internal;
+
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+
+/** Which node is asked next, and after which pause. */
+public final class Attempts {
+  private static final long FIRST_PAUSE = TimeUnit.MILLISECONDS.toNanos(20);
+  private static final long LONGEST_PAUSE = TimeUnit.SECONDS.toNanos(2);
+
+  private final Transport transport;
+  private final Address only;
+  private Address node;
+  private int failures;
+  private int refusals;
+
+  /** With an address no other node is asked. */
+  public Attempts(Transport transport, Address only) {
+    this.transport = transport;
+    this.only = only;
+  }
+
+  public Address node() {
+    if (node == null) {
+      node = only == null ? transport.preferred() : only;
+    }
+    return node;
+  }
+
+  /** Goes on to the next node. True while it can help, whatever the attempt has done. */
+  public boolean moveOn(Failure failure) {
+    if (failure.kind() == Failure.Kind.FINAL) {
+      return false;
+    }
+    boolean isRefused = failure.kind() == Failure.Kind.ELSEWHERE;
+    if (only == null) {
+      if (!isRefused) {
+        transport.avoid(node());
+      }
+      node = transport.after(node());
+    }
+    failures++;
+    return !isRefused || ++refusals < choices();
+  }
+
+  /** In nanoseconds. It doubles with each round of all nodes. */
+  public long pause(Failure failure) {
+    int rounds = failures / choices();
+    long most = Math.min(FIRST_PAUSE << Math.min(rounds, 10), LONGEST_PAUSE);
+    long least = failures % choices() == 0 ? failure.pause() : 0;
+    return least + ThreadLocalRandom.current().nextLong(most / 2, most);
+  }
+
+  public void reset() {
+    failures = 0;
+    refusals = 0;
+  }
+
+  int choices() {
+    return only == null ? transport.nodes().size() : 1;
+  }
+}

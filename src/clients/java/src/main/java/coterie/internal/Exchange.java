@@ -1,0 +1,224 @@
+package coterie.internal;
+
+import java.io.EOFException;
+import java.io.IOException;
+import java.net.SocketAddress;
+import java.nio.ByteBuffer;
+import java.util.concurrent.TimeUnit;
+
+/** One request to one node, and its answer or stream. It lives on the loop. */
+public final class Exchange implements Link.User {
+  /** A stream that says nothing for so long is dead. */
+  public static final long SILENCE = TimeUnit.SECONDS.toNanos(15);
+  /** For an answer to begin, where another node could be asked: a node waits 5 s for a majority. */
+  public static final long PATIENCE = TimeUnit.SECONDS.toNanos(7);
+
+  private final Transport transport;
+  private final Address node;
+  private final Request request;
+  private final Receiver receiver;
+  private final ResponseParser parser;
+  private final Loop.Timer timer;
+  private Link link;
+  private Json endLine;
+  private long due;
+  private long base;
+  private long baseAt;
+  private boolean reused;
+  private boolean heard;
+  private boolean paused;
+  private boolean kept;
+  private boolean over;
+
+  /** Gets lines, and then one of the others, unless the exchange is closed before. */
+  public interface Receiver {
+    default void onLine(Json line, int length) { }
+
+    /** The answer, or the end of a stream without an error. */
+    void onAnswer(Response answer);
+
+    void onFailure(Failure failure);
+  }
+
+  /** The answer has to begin within so many nanoseconds. */
+  Exchange(Transport transport, Address node, Request request, boolean streams, long patience,
+      Receiver receiver) {
+    this.transport = transport;
+    this.node = node;
+    this.request = request;
+    this.receiver = receiver;
+    parser = new ResponseParser(streams ? this::onLine : null);
+    timer = transport.loop().timer(this::onTime);
+    due = System.nanoTime() + patience;
+    timer.setAt(due);
+    transport.loop().post(this::begin);
+  }
+
+  public Address node() {
+    return node;
+  }
+
+  /** From now on a cut leaves the socket open until close(), for closing frees what is held. */
+  public void keep() {
+    kept = true;
+  }
+
+  public void pause(boolean is) {
+    if (!over && link != null && paused != is) {
+      paused = is;
+      due = System.nanoTime() + SILENCE;
+      link.pause(is);
+    }
+  }
+
+  /** The receiver hears no more, and the socket stays open until close(). */
+  public void ignore() {
+    over = true;
+    timer.cancel();
+  }
+
+  public void close() {
+    ignore();
+    if (link != null) {
+      link.close();
+      link = null;
+    }
+  }
+
+  /**
+   * Until when the line that has just come is sure, on the clock of System.nanoTime(). The base is
+   * the latest time at which the node can have read the request; clocks may drift by a thousandth.
+   */
+  public long sureUntil(Json line) {
+    long now = System.nanoTime();
+    long at = TimeUnit.MILLISECONDS.toNanos(line.number("at_ms"));
+    base = Math.min(base + (now - link.sentAt() - baseAt) / 1000, now - link.sentAt() - at);
+    baseAt = now - link.sentAt();
+    return link.sentAt() + base + at + TimeUnit.MILLISECONDS.toNanos(line.number("valid_ms"));
+  }
+
+  private void begin() {
+    if (over) {
+      return;
+    }
+    link = transport.pool().take(node);
+    reused = link != null;
+    if (reused) {
+      send();
+      return;
+    }
+    transport.threads().execute(() -> {
+      try {
+        var to = node.resolve();
+        transport.loop().post(() -> connect(to));
+      } catch (IOException e) {
+        transport.loop().post(() -> onBroken(e));
+      }
+    });
+  }
+
+  private void connect(SocketAddress to) {
+    try {
+      if (!over) {
+        link = new Link(transport, node, to);
+        send();
+      }
+    } catch (IOException e) {
+      onBroken(e);
+    }
+  }
+
+  private void send() {
+    link.giveTo(this);
+    link.send(request.encode(node, transport.token()));
+  }
+
+  private void onTime() {
+    if (paused) {
+      timer.setIn(SILENCE);
+    } else if (due - System.nanoTime() > 0) {
+      timer.setAt(due);
+    } else {
+      reused = false;
+      var why = new IOException("it is silent");
+      if (link != null) {
+        link.fail(why);
+      } else {
+        onBroken(why);
+      }
+    }
+  }
+
+  @Override
+  public void onBytes(ByteBuffer bytes) throws IOException {
+    heard = true;
+    if (parser.take(bytes)) {
+      finish(parser.keepsAlive() && !bytes.hasRemaining());
+    } else if (parser.isStream()) {
+      due = System.nanoTime() + SILENCE;
+    }
+  }
+
+  private void onLine(byte[] bytes) {
+    if (over || endLine != null) {
+      return;
+    }
+    var line = Json.parse(bytes);
+    if (!line.text("type").equals("end")) {
+      receiver.onLine(line, bytes.length);
+      return;
+    }
+    endLine = line;
+    pause(false);
+    // A hold's loss does not wait for the last chunk.
+    if (line.has("error") && kept) {
+      finish(false);
+    }
+  }
+
+  private void finish(boolean reusable) {
+    if (over) {
+      return;
+    }
+    var answer = parser.response();
+    Failure failure = null;
+    if (parser.isStream() && endLine == null) {
+      failure = Failure.ofCut(node, new EOFException("its stream was cut"), true);
+    } else if (parser.isStream() && endLine.has("error")) {
+      failure = Failure.ofProblem(endLine.object("error"), 0);
+    } else if (answer.status() >= 300) {
+      failure = Failure.ofAnswer(node, answer);
+    }
+    if (reusable && link.hasSentAll() && link.isUsable()) {
+      transport.pool().put(node, link);
+      link = null;
+    }
+    close();
+    if (failure == null) {
+      receiver.onAnswer(answer);
+    } else {
+      receiver.onFailure(failure);
+    }
+  }
+
+  @Override
+  public void onBroken(IOException why) {
+    if (over) {
+      return;
+    }
+    boolean hasLeft = link != null && link.hasSentAll();
+    if (endLine != null || why instanceof EOFException && parser.endsWithClose()) {
+      finish(false);
+    } else if (reused && !heard && !hasLeft) {
+      link.close();
+      link = null;
+      transport.loop().post(this::begin);
+    } else {
+      ignore();
+      if (!kept) {
+        close();
+      }
+      receiver.onFailure(Failure.ofCut(node, why, hasLeft));
+    }
+  }
+}

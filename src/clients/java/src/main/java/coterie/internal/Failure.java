@@ -1,0 +1,76 @@
+package coterie.internal;
+
+import coterie.CoterieException;
+import coterie.IndeterminateException;
+import coterie.LockLostException;
+import coterie.OtherRevisionException;
+import java.io.IOException;
+import java.util.concurrent.TimeUnit;
+import javax.net.ssl.SSLException;
+
+/** Why one attempt has failed, what may follow, and after how many nanoseconds at least. */
+public record Failure(CoterieException error, Kind kind, long pause) {
+  /** What is known of the attempt. */
+  public enum Kind {
+    /** Nothing was done, and it may work later. */
+    SAFE,
+    /** It may have been done. */
+    UNSURE,
+    /** Nothing was done. This node would refuse it again, but another may not. */
+    ELSEWHERE,
+    /** It would fail again. */
+    FINAL
+  }
+
+  public static CoterieException error(String code, String message) {
+    return new CoterieException(code, message, null);
+  }
+
+  public static CoterieException closed() {
+    return error("client_closed", "the client was closed");
+  }
+
+  static Failure ofCut(Address node, IOException why, boolean hasLeft) {
+    if (!hasLeft && why instanceof SSLException) {
+      var error = new CoterieException("tls", "no TLS with " + node + ": " + why.getMessage(), why);
+      return new Failure(error, Kind.ELSEWHERE, 0);
+    }
+    var error = new CoterieException("unreachable", "no answer of " + node + ": " + why, why);
+    return new Failure(error, hasLeft ? Kind.UNSURE : Kind.SAFE, 0);
+  }
+
+  static Failure ofAnswer(Address node, Response answer) {
+    if (answer.headers().getOrDefault("content-type", "").startsWith("application/problem+json")) {
+      var after = answer.headers().get("retry-after");
+      return ofProblem(Json.parse(answer.body()),
+          after == null ? 0 : after.matches("[1-9]\\d{0,3}") ? Long.parseLong(after) : 1);
+    }
+    // A proxy's error does not say what the node behind it has done.
+    var error = error("bad_answer", node + " has answered with status " + answer.status()
+        + ", and not as a coterie node does");
+    return new Failure(error, answer.status() >= 500 ? Kind.UNSURE : Kind.FINAL, 0);
+  }
+
+  static Failure ofProblem(Json problem, long afterSeconds) {
+    var code = problem.text("code");
+    var message = problem.optionalText("detail").orElse(problem.text("title"))
+        + problem.optionalText("remedy").map(remedy -> ". " + remedy).orElse("");
+    var repeat = problem.text("repeat");
+    if (repeat.equals("same_key")) {
+      return new Failure(new IndeterminateException(message, null), Kind.UNSURE, 0);
+    }
+    var error = switch (code) {
+      case "lock_lost" -> new LockLostException(message, null);
+      case "other_revision" ->
+          new OtherRevisionException(message, problem.text("key"), problem.number("revision"));
+      default -> error(code, message);
+    };
+    boolean passes = repeat.equals("safe") && (!code.equals("limit") || afterSeconds > 0);
+    return new Failure(error, passes ? Kind.SAFE : Kind.FINAL,
+        TimeUnit.SECONDS.toNanos(afterSeconds));
+  }
+
+  public boolean is(String code) {
+    return error.code().equals(code);
+  }
+}

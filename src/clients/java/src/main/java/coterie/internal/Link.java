@@ -1,0 +1,182 @@
+package coterie.internal;
+
+import java.io.EOFException;
+import java.io.IOException;
+import java.net.SocketAddress;
+import java.net.StandardProtocolFamily;
+import java.net.StandardSocketOptions;
+import java.nio.ByteBuffer;
+import java.nio.channels.SelectionKey;
+import java.nio.channels.SocketChannel;
+import javax.net.ssl.SSLException;
+
+/** One connection: bytes in and out, on the loop. It is closed only by close(). */
+final class Link {
+  private static final int READS_AT_A_TIME = 16;
+  private static final int MOST_AT_ONCE = 256 << 10;
+
+  private final Loop loop;
+  private final SocketChannel channel;
+  private SelectionKey key;
+  private Tls tls;
+  private User user;
+  private ByteBuffer out = ByteBuffer.allocate(0);
+  private long sentAt;
+  private boolean sentAll;
+  private boolean paused;
+  private boolean writeFailed;
+  private boolean broken;
+
+  /** Who has the link now: an exchange, or the pool. */
+  interface User {
+    void onBytes(ByteBuffer bytes) throws IOException;
+
+    void onBroken(IOException why);
+  }
+
+  Link(Transport transport, Address address, SocketAddress to) throws IOException {
+    loop = transport.loop();
+    boolean isUnix = address.path() != null;
+    channel = isUnix ? SocketChannel.open(StandardProtocolFamily.UNIX) : SocketChannel.open();
+    try {
+      channel.configureBlocking(false);
+      if (!isUnix) {
+        channel.setOption(StandardSocketOptions.TCP_NODELAY, true);
+      }
+      channel.connect(to);
+      if (address.tls()) {
+        tls = new Tls(transport.ssl(), address, channel, task -> transport.threads().execute(() -> {
+          task.run();
+          loop.post(this::pump);
+        }));
+      }
+      key = loop.register(channel, this);
+    } catch (IOException | RuntimeException e) {
+      channel.close();
+      throw new IOException(e.getMessage(), e);
+    }
+  }
+
+  void giveTo(User next) {
+    user = next;
+    pause(false);
+  }
+
+  void send(ByteBuffer bytes) {
+    out = bytes;
+    sentAll = false;
+    pump();
+  }
+
+  /** Not later than the first byte left. */
+  long sentAt() {
+    return sentAt;
+  }
+
+  /** A node does nothing for a request that it has not got whole. */
+  boolean hasSentAll() {
+    return sentAll;
+  }
+
+  boolean isUsable() {
+    return !broken && !writeFailed;
+  }
+
+  void pause(boolean is) {
+    if (paused && !is) {
+      loop.post(this::pump);
+    }
+    paused = is;
+  }
+
+  /** Writes and reads what is possible without waiting. */
+  void pump() {
+    try {
+      if (broken) {
+        return;
+      }
+      if (!channel.finishConnect()) {
+        key.interestOps(SelectionKey.OP_CONNECT);
+        return;
+      }
+      int rounds = 0;
+      while (!broken && step()) {
+        if (++rounds == READS_AT_A_TIME) {
+          loop.post(this::pump);
+          break;
+        }
+      }
+      if (!broken) {
+        boolean writes = !writeFailed && (tls == null ? out.hasRemaining() : tls.hasUnsent());
+        boolean reads = !paused && (tls == null || !tls.isBusy());
+        key.interestOps((writes ? SelectionKey.OP_WRITE : 0) | (reads ? SelectionKey.OP_READ : 0));
+      }
+    } catch (IOException e) {
+      fail(e);
+    } catch (RuntimeException | OutOfMemoryError e) {
+      fail(new IOException("the answer can't be read: " + e, e));
+    }
+  }
+
+  /** True when there may be more to do. */
+  private boolean step() throws IOException {
+    long steps = tls == null ? 0 : tls.steps();
+    write();
+    if (paused) {
+      return false;
+    }
+    var bytes = loop.buffer();
+    int count = tls == null ? channel.read(bytes) : tls.read(bytes);
+    if (count < 0 || count == 0 && writeFailed) {
+      throw new EOFException("the connection has ended");
+    }
+    if (count > 0) {
+      user.onBytes(bytes.flip());
+    }
+    return count > 0 || tls != null && tls.steps() != steps;
+  }
+
+  // A node that refuses a long body closes early, and its answer is still to be read.
+  private void write() throws SSLException {
+    if (out.position() == 0 && out.hasRemaining()) {
+      sentAt = System.nanoTime();
+    }
+    try {
+      if (tls != null) {
+        tls.write(out);
+      } else if (out.hasRemaining()) {
+        // The channel copies all that it is offered, each time.
+        var some = out.slice(out.position(), Math.min(out.remaining(), MOST_AT_ONCE));
+        out.position(out.position() + channel.write(some));
+      }
+      if (!sentAll && !out.hasRemaining() && (tls == null || !tls.hasUnsent())) {
+        sentAll = true;
+        out = ByteBuffer.allocate(0);
+      }
+    } catch (SSLException e) {
+      throw e;
+    } catch (IOException e) {
+      writeFailed = true;
+    }
+  }
+
+  /** Nothing more is read or written. */
+  void fail(IOException why) {
+    if (!broken) {
+      broken = true;
+      key.interestOps(0);
+      user.onBroken(why);
+    }
+  }
+
+  void close() {
+    broken = true;
+    try (channel) {
+      if (tls != null && channel.isConnected()) {
+        tls.close();
+      }
+    } catch (IOException e) {
+      return;
+    }
+  }
+}

@@ -1,0 +1,185 @@
+package coterie.internal;
+
+import coterie.Guard;
+import java.nio.ByteBuffer;
+import java.nio.CharBuffer;
+import java.nio.charset.CharacterCodingException;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.HexFormat;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Objects;
+import java.util.function.BooleanSupplier;
+
+/** What is asked of a node, and when it may be asked again. */
+public final class Request {
+  private final String method;
+  private final String route;
+  private final Map<String, String> query = new LinkedHashMap<>();
+  private final StringBuilder headers = new StringBuilder();
+  private byte[] body = new byte[0];
+  private boolean repeatable;
+  private Address node;
+  private Duration timeout;
+  private Duration takes = Duration.ZERO;
+  private BooleanSupplier wanted = () -> true;
+
+  public Request(String method, String route) {
+    this.method = method;
+    this.route = route;
+    repeatable = onlyReads();
+  }
+
+  /** The name stands in the query, where no proxy tidies dots and slashes. */
+  public Request(String method, String route, String name) {
+    this(method, route + "/");
+    option("name", Objects.requireNonNull(name, "name"));
+  }
+
+  public static Request get(String route) {
+    return new Request("GET", route);
+  }
+
+  public static Request get(String route, String name) {
+    return new Request("GET", route, name);
+  }
+
+  /** Unlike getBytes, this does not make a question mark of half a character. */
+  public static byte[] utf8(String text) {
+    try {
+      var encoded = StandardCharsets.UTF_8.newEncoder().encode(CharBuffer.wrap(text));
+      var bytes = new byte[encoded.remaining()];
+      encoded.get(bytes);
+      return bytes;
+    } catch (CharacterCodingException e) {
+      throw new IllegalArgumentException("a text has half of a surrogate pair", e);
+    }
+  }
+
+  /** Null leaves it out. */
+  public Request option(String name, Object value) {
+    if (value != null) {
+      var text = value instanceof Duration span ? Long.toString(span.toMillis()) : value.toString();
+      var out = new StringBuilder();
+      for (byte b : utf8(text)) {
+        if (b > 0 && Character.isLetterOrDigit(b) || "-._/".indexOf(b) >= 0) {
+          out.append((char) b);
+        } else {
+          out.append('%').append(HexFormat.of().toHexDigits(b));
+        }
+      }
+      query.put(name, out.toString());
+    }
+    return this;
+  }
+
+  public Request guard(Guard guard) {
+    return guard == null ? this
+        : option("lock", guard.lock()).option("fence", Long.toUnsignedString(guard.fence()));
+  }
+
+  public Request header(String name, String value) {
+    if (value.isEmpty() || !value.equals(value.strip())
+        || value.chars().anyMatch(Character::isISOControl)) {
+      throw new IllegalArgumentException(name + " has to be printable, without space at its ends");
+    }
+    headers.append(name).append(": ").append(value).append("\r\n");
+    return this;
+  }
+
+  public Request body(byte[] bytes) {
+    body = bytes.clone();
+    return this;
+  }
+
+  public Request json(Object value) {
+    body = utf8(Json.write(value));
+    return header("Content-Type", "application/json");
+  }
+
+  public Request key(String key) {
+    return header("Idempotency-Key", key).repeatable();
+  }
+
+  /** Twice does no more than once. */
+  public Request repeatable() {
+    repeatable = true;
+    return this;
+  }
+
+  /** No other node is asked. */
+  public Request at(Address address) {
+    node = address;
+    return this;
+  }
+
+  /** In place of the client's timeout. */
+  public Request within(Duration span) {
+    timeout = span;
+    return this;
+  }
+
+  /** The node may need so long when all is well. */
+  public Request taking(Duration span) {
+    takes = span;
+    return this;
+  }
+
+  /** It is tried again only while this is true. The loop asks. */
+  public Request repeatedWhile(BooleanSupplier condition) {
+    wanted = condition;
+    return this;
+  }
+
+  public Request once() {
+    return repeatedWhile(() -> false);
+  }
+
+  boolean onlyReads() {
+    return method.equals("GET");
+  }
+
+  boolean isRepeatable() {
+    return repeatable;
+  }
+
+  boolean isWanted() {
+    return wanted.getAsBoolean();
+  }
+
+  Address node() {
+    return node;
+  }
+
+  long nanosInAll(Duration usual) {
+    return Threads.nanos(timeout == null ? usual : timeout) + nanosTaken();
+  }
+
+  long nanosTaken() {
+    return Threads.nanos(takes);
+  }
+
+  ByteBuffer encode(Address to, String token) {
+    var head = new StringBuilder(method).append(" /v1/").append(route);
+    char between = '?';
+    for (var option : query.entrySet()) {
+      head.append(between).append(option.getKey()).append('=').append(option.getValue());
+      between = '&';
+    }
+    head.append(" HTTP/1.1\r\nHost: ").append(to.authority()).append("\r\n").append(headers);
+    if (token != null && to.path() == null) {
+      head.append("Authorization: Bearer ").append(token).append("\r\n");
+    }
+    if (!onlyReads()) {
+      head.append("Content-Length: ").append(body.length).append("\r\n");
+    }
+    var bytes = head.append("\r\n").toString().getBytes(StandardCharsets.UTF_8);
+    return ByteBuffer.allocate(bytes.length + body.length).put(bytes).put(body).flip();
+  }
+
+  @Override
+  public String toString() {
+    return method + " " + route + query.getOrDefault("name", "");
+  }
+}

@@ -1,0 +1,145 @@
+package coterie.internal;
+
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.util.HashMap;
+import java.util.Locale;
+import java.util.Map;
+import java.util.function.Consumer;
+
+/** Reads one answer of HTTP/1.1 as its bytes come. The body of a stream is given in lines. */
+final class ResponseParser {
+  private static final int MOST_HEAD = 64 << 10;
+  /** Of a body or a line: a journal's batch of 8 MiB fits, with each character escaped. */
+  private static final int MOST_BYTES = 64 << 20;
+
+  private enum Stage { STATUS, HEADERS, BODY, SIZE, CHUNK, CHUNK_END, TRAILERS, UNTIL_CLOSE, DONE }
+
+  private final Consumer<byte[]> lines;
+  private final Map<String, String> headers = new HashMap<>();
+  private final StringBuilder text = new StringBuilder();
+  private ByteArrayOutputStream body = new ByteArrayOutputStream();
+  private Stage stage = Stage.STATUS;
+  private int status;
+  private int framing;
+  private long left;
+  private boolean keepsAlive;
+  private boolean isStream;
+
+  /** Without a consumer no answer is a stream. */
+  ResponseParser(Consumer<byte[]> lines) {
+    this.lines = lines;
+  }
+
+  /** True when the answer is whole. */
+  boolean take(ByteBuffer bytes) throws IOException {
+    while (bytes.hasRemaining() && stage != Stage.DONE) {
+      if (stage == Stage.BODY || stage == Stage.CHUNK || stage == Stage.UNTIL_CLOSE) {
+        takeBody(bytes);
+      } else {
+        char c = (char) (bytes.get() & 0xff);
+        require(++framing <= MOST_HEAD, "its head is too long");
+        if (c == '\n') {
+          takeLine(text.toString().strip());
+          text.setLength(0);
+        } else {
+          text.append(c);
+        }
+      }
+    }
+    return stage == Stage.DONE;
+  }
+
+  boolean endsWithClose() {
+    return stage == Stage.UNTIL_CLOSE;
+  }
+
+  boolean keepsAlive() {
+    return keepsAlive;
+  }
+
+  boolean isStream() {
+    return isStream;
+  }
+
+  Response response() {
+    return new Response(status, headers, body.toByteArray());
+  }
+
+  private void takeLine(String line) throws IOException {
+    if (stage == Stage.STATUS) {
+      require(line.startsWith("HTTP/1.") && line.length() >= 12, "it is not HTTP");
+      status = Integer.parseInt(line, 9, 12, 10);
+      keepsAlive = line.startsWith("HTTP/1.1");
+      stage = Stage.HEADERS;
+    } else if (stage == Stage.HEADERS && line.isEmpty()) {
+      beginBody();
+    } else if (stage == Stage.HEADERS) {
+      var parts = line.split(":", 2);
+      require(parts.length == 2, "a header has no colon");
+      headers.put(parts[0].toLowerCase(Locale.ROOT), parts[1].strip());
+    } else if (stage == Stage.SIZE) {
+      left = Long.parseLong(line.split(";", 2)[0].strip(), 16);
+      require(left >= 0, "a chunk has no size");
+      framing = 0;
+      stage = left == 0 ? Stage.TRAILERS : Stage.CHUNK;
+    } else if (stage == Stage.CHUNK_END) {
+      require(line.isEmpty(), "a chunk is longer than it says");
+      stage = Stage.SIZE;
+    } else if (line.isEmpty()) {
+      stage = Stage.DONE;
+    }
+  }
+
+  private void beginBody() throws IOException {
+    keepsAlive &= !"close".equalsIgnoreCase(headers.get("connection"));
+    isStream = lines != null && status == 200;
+    if (status < 200) {
+      headers.clear();
+      stage = Stage.STATUS;
+    } else if (status == 204) {
+      stage = Stage.DONE;
+    } else if ("chunked".equalsIgnoreCase(headers.get("transfer-encoding"))) {
+      stage = Stage.SIZE;
+    } else if (headers.containsKey("content-length")) {
+      left = Long.parseLong(headers.get("content-length"));
+      require(left >= 0, "it has no length");
+      stage = left == 0 ? Stage.DONE : Stage.BODY;
+    } else {
+      left = Long.MAX_VALUE;
+      keepsAlive = false;
+      stage = Stage.UNTIL_CLOSE;
+    }
+  }
+
+  private void takeBody(ByteBuffer bytes) throws IOException {
+    int begin = bytes.position();
+    int limit = begin + (int) Math.min(left, bytes.remaining());
+    int end = isStream ? begin : limit;
+    while (end < limit && bytes.get(end) != '\n') {
+      end++;
+    }
+    require(body.size() + end - begin <= MOST_BYTES, "it is longer than 64 MiB");
+    body.write(bytes.array(), begin, end - begin);
+    bytes.position(Math.min(end + 1, limit));
+    left -= bytes.position() - begin;
+    if (left == 0) {
+      stage = stage == Stage.CHUNK ? Stage.CHUNK_END : Stage.DONE;
+    }
+    if (end < limit) {
+      var line = body.toByteArray();
+      body = new ByteArrayOutputStream();
+      if (line.length > 1 || !new String(line, StandardCharsets.ISO_8859_1).isBlank()) {
+        lines.accept(line);
+      }
+    }
+  }
+
+  private static void require(boolean good, String otherwise) throws IOException {
+    if (!good) {
+      throw new IOException("the answer can't be read: " + otherwise);
+    }
+  }
+}

@@ -1,0 +1,103 @@
+package coterie.internal;
+
+import java.time.Duration;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
+
+/**
+ * Threads for whatever may block: callbacks, name resolution, certificates. They are made when
+ * needed, and whoever gives them work limits how much at a time.
+ */
+public final class Threads implements Executor {
+  private static final Duration LONGEST = Duration.ofDays(3650);
+
+  private final Set<Thread> made = ConcurrentHashMap.newKeySet();
+  private final ClassLoader context = Thread.currentThread().getContextClassLoader();
+  private final ThreadPoolExecutor pool = new ThreadPoolExecutor(
+      0, Integer.MAX_VALUE, 10, TimeUnit.SECONDS, new SynchronousQueue<>(), this::make);
+
+  /** A wait of at most so many nanoseconds. */
+  public interface Wait {
+    void run(long nanos) throws InterruptedException;
+  }
+
+  /** In nanoseconds, small enough to be added to the clock. */
+  public static long nanos(Duration span) {
+    return span.isNegative() ? 0 : (span.compareTo(LONGEST) < 0 ? span : LONGEST).toNanos();
+  }
+
+  /** Waits for the condition until that time. An interrupt is kept for later. */
+  public static boolean waitUntil(long deadline, BooleanSupplier condition, Wait wait) {
+    boolean interrupted = false;
+    while (!condition.getAsBoolean() && deadline - System.nanoTime() > 0) {
+      try {
+        wait.run(deadline - System.nanoTime());
+      } catch (InterruptedException e) {
+        interrupted = true;
+      }
+    }
+    if (interrupted) {
+      Thread.currentThread().interrupt();
+    }
+    return condition.getAsBoolean();
+  }
+
+  static boolean join(Thread thread, long deadline) {
+    return waitUntil(deadline, () -> !thread.isAlive(),
+        nanos -> TimeUnit.NANOSECONDS.timedJoin(thread, nanos));
+  }
+
+  private Thread make(Runnable task) {
+    made.removeIf(old -> old.getState() == Thread.State.TERMINATED);
+    var thread = new Thread(null, task, "coterie-callback", 0, false);
+    thread.setDaemon(true);
+    thread.setContextClassLoader(context);
+    made.add(thread);
+    return thread;
+  }
+
+  /** After close the task is dropped. */
+  @Override
+  public void execute(Runnable task) {
+    try {
+      pool.execute(() -> {
+        try {
+          task.run();
+        } catch (RuntimeException e) {
+          Log.warn("a callback has failed", e);
+        }
+      });
+    } catch (RejectedExecutionException e) {
+      return;
+    }
+  }
+
+  /** A logger is the host's code, and may block. */
+  public void warn(String what, Throwable why) {
+    execute(() -> Log.warn(what, why));
+  }
+
+  /** Gives the threads so long to end, interrupts them, and gives them as long again. */
+  void close(Duration patience) {
+    pool.shutdown();
+    made.remove(Thread.currentThread());
+    if (!joinAll(patience)) {
+      made.forEach(Thread::interrupt);
+      if (!joinAll(patience)) {
+        Log.warn("a callback ignores its interrupt: its thread outlives close()", null);
+      }
+    }
+  }
+
+  private boolean joinAll(Duration patience) {
+    long deadline = System.nanoTime() + nanos(patience);
+    made.removeIf(thread -> join(thread, deadline));
+    return made.isEmpty();
+  }
+}

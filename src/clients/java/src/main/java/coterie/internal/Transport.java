@@ -1,0 +1,155 @@
+package coterie.internal;
+
+import coterie.CoterieException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+import javax.net.ssl.SSLContext;
+
+/** What all services of one client share: its nodes, threads and connections. */
+public final class Transport {
+  private final Threads threads = new Threads();
+  private final Loop loop = new Loop(threads);
+  private final Pool pool = new Pool(loop);
+  private final Map<CompletableFuture<?>, Supplier<CoterieException>> promises =
+      new ConcurrentHashMap<>();
+  private final String token;
+  private final SSLContext ssl;
+  private final Duration timeout;
+  private volatile List<Address> nodes = List.of();
+  private volatile Address preferred;
+  private volatile boolean closed;
+
+  public Transport(String token, SSLContext ssl, Duration timeout) {
+    this.token = token;
+    this.ssl = ssl;
+    this.timeout = timeout;
+  }
+
+  /** Waits for a future of the loop. An interrupt is kept for later. */
+  public static <T> T await(CompletableFuture<T> future) {
+    try {
+      return future.join();
+    } catch (CompletionException e) {
+      throw rethrown(e);
+    }
+  }
+
+  /** The cause, with the stack of the thread that has waited for it. */
+  public static RuntimeException rethrown(Exception wrapper) {
+    var cause = (RuntimeException) wrapper.getCause();
+    cause.fillInStackTrace();
+    return cause;
+  }
+
+  public void use(List<Address> addresses) {
+    nodes = addresses.stream().distinct().toList();
+    preferred = nodes.get(0);
+  }
+
+  public List<Address> nodes() {
+    return nodes;
+  }
+
+  /** Later calls begin at another node. */
+  public void avoid(Address node) {
+    if (node.equals(preferred)) {
+      preferred = after(node);
+    }
+  }
+
+  public Loop loop() {
+    return loop;
+  }
+
+  public Threads threads() {
+    return threads;
+  }
+
+  public Duration timeout() {
+    return timeout;
+  }
+
+  /** The future is completed on the loop: users must not get it. */
+  public CompletableFuture<Response> send(Request request) {
+    return new Call(this, request).start();
+  }
+
+  public Response call(Request request) {
+    return await(send(request));
+  }
+
+  public Json json(Request request) {
+    return call(request).json();
+  }
+
+  /** Null when the node refuses with that code. */
+  public Response callUnless(String code, Request request) {
+    try {
+      return call(request);
+    } catch (CoterieException e) {
+      if (e.code().equals(code)) {
+        return null;
+      }
+      throw e;
+    }
+  }
+
+  /** All items of a list. Each page is read when the one before is used up. */
+  public <T> Stream<T> items(Request request, Function<Json, T> convert) {
+    return Stream.iterate(json(request), Objects::nonNull,
+            page -> page.has("next") ? json(request.option("after", page.text("next"))) : null)
+        .flatMap(page -> page.objects("items", convert).stream());
+  }
+
+  /** On the loop. */
+  public Exchange stream(Address node, Request request, Exchange.Receiver receiver) {
+    return new Exchange(this, node, request, true,
+        nodes.size() > 1 ? Exchange.PATIENCE : Exchange.SILENCE, receiver);
+  }
+
+  /** A future that fails with that error when the client is closed. */
+  public <T> CompletableFuture<T> promise(Supplier<CoterieException> atClose) {
+    var future = new CompletableFuture<T>();
+    promises.put(future, atClose);
+    future.whenComplete((value, error) -> promises.remove(future));
+    if (closed) {
+      future.completeExceptionally(atClose.get());
+    }
+    return future;
+  }
+
+  public void close(Duration patience) {
+    closed = true;
+    loop.close();
+    promises.forEach((future, error) -> future.completeExceptionally(error.get()));
+    threads.close(patience);
+  }
+
+  Address preferred() {
+    return preferred;
+  }
+
+  Address after(Address node) {
+    return nodes.get((nodes.indexOf(node) + 1) % nodes.size());
+  }
+
+  Pool pool() {
+    return pool;
+  }
+
+  String token() {
+    return token;
+  }
+
+  SSLContext ssl() {
+    return ssl;
+  }
+}

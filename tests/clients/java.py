@@ -1,0 +1,160 @@
+#!/usr/bin/env python3
+"""The client for Java: its jar is built and linted, and runs its README's examples and the tests in java/.
+
+usage: COTERIE=path/to/coterie java.py [GROUP...]
+The groups are those of java/Main.java; with any, nothing else runs. The tests print `ok WHAT` or `failed WHAT`, and
+`do ORDER NODE` for what is to happen to a node, which is answered with a line.
+"""
+
+import concurrent.futures
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import zipfile
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(HERE.parent / "integration"))
+
+from nodes import check, cluster, eventually, finish  # noqa: E402
+from ports import free_ports  # noqa: E402
+
+SOURCE = HERE.parent.parent / "src/clients/java"
+FELIX = pathlib.Path("/usr/share/java/org.apache.felix.framework.jar")
+QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
+JAVAC = ["javac", *("-J" + word for word in QUICK), "-encoding", "UTF-8", "-proc:none"]
+PATIENCE = 280
+FRAME = """import coterie.*;
+import java.time.*;
+import java.util.*;
+import java.util.concurrent.*;
+
+public class Examples {{
+  public static void main(String[] arguments) throws Exception {{
+{}
+  }}
+}}
+"""
+
+
+def run(*words: object, **environment: str) -> tuple[bool, str]:
+    done = subprocess.run([str(w) for w in words], env=os.environ | environment, stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE)
+    return done.returncode == 0, done.stdout
+
+
+def need_tools() -> None:
+    missing = [tool for tool in ("java", "javac", "jar", "checkstyle", "openssl") if not shutil.which(tool)]
+    missing += [] if FELIX.exists() else ["libfelix-framework-java"]
+    if not missing:
+        version = re.search(r"javac (\d+)", run("javac", "-version")[1])
+        missing += [] if version and int(version[1]) >= 17 else ["javac 17"]
+    if missing:
+        print("not installed: " + ", ".join(missing))
+        sys.exit(77)
+
+
+def build(folder: pathlib.Path) -> pathlib.Path:
+    jar = folder / "coterie-client-0.3.0.jar"
+    if not check("the jar is built without a warning", *run(SOURCE / "build.sh", folder)):
+        finish()
+    with zipfile.ZipFile(jar) as made:
+        check("it has the licence, and the pom its version", "META-INF/LICENSE" in made.namelist()
+              and "<version>0.3.0</version>" in (SOURCE / "pom.xml").read_text(), made.namelist())
+    whole, *parts = re.findall(r"```java\n(.*?)```", (SOURCE / "README.md").read_text(), re.S)
+    (folder / "Hello.java").write_text(whole)
+    (folder / "Examples.java").write_text(FRAME.format("".join(f"try (var cluster = Coterie.connect()) {{\n{p}}}\n" for p in parts)))
+    sources = [*folder.glob("*.java"), *(HERE / "java").glob("*.java")]
+    if not check("examples and tests compile against it",
+                 *run(*JAVAC, "-Xlint:all,-try,-path", "-Werror", "-cp", f"{jar}:{FELIX}", "-d", folder / "classes", *sources)):
+        finish()
+    return jar
+
+
+class tested(cluster):
+    """Of three; b has a port with TLS, and c a plain one."""
+
+    def __init__(self, folder: pathlib.Path) -> None:
+        super().__init__(folder)
+        tls, plain = eventually(lambda: (two := free_ports(2)) and not set(two) & set(self.ports.values()) and two)
+        self.doors = {"TLS": f"https://localhost:{tls}", "PLAIN": f"http://127.0.0.1:{plain}"}
+        self.more = {"a": [], "c": ["--api", f"127.0.0.1:{plain}"],
+                     "b": ["--api", f"127.0.0.1:{tls}", "--api-certificate", str(folder / "api.pem"), "--api-certificate-key", str(folder / "api.key")]}
+        for name in ("api", "other"):
+            run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=localhost",
+                "-addext", "subjectAltName=DNS:localhost", "-keyout", folder / f"{name}.key", "-out", folder / f"{name}.pem")
+
+    def obey(self, order: str, name: str) -> str:
+        if order == "start":
+            self.start(name, "--gate-delay", "0s", *self.more[name])
+        elif order == "kill":
+            self.kill(name)
+        elif order == "token":
+            return eventually(lambda: self.run("b", "token", "add", name, "--role", "write")[1].strip(), 60)
+        elif order == "revoke":
+            self.run("b", "token", "remove", name)
+        else:
+            self.signal(name, {"freeze": signal.SIGSTOP, "thaw": signal.SIGCONT, "stop": signal.SIGTERM}[order])
+        return "done"
+
+
+def run_tests(nodes: tested, jar: pathlib.Path, groups: list[str]) -> None:
+    folder = nodes.folder
+    words = ["java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}:{FELIX}", "coterie.Main", *groups]
+    with open(folder / "java.log", "w+") as log, subprocess.Popen(
+            words, env=os.environ | nodes.doors | {"FOLDER": str(folder), "JAR": str(jar)}, stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, stderr=log, text=True) as tests:
+        assert tests.stdin and tests.stdout
+        watchdog = threading.Timer(PATIENCE, tests.kill)
+        watchdog.start()
+        try:
+            for line in tests.stdout:
+                kind, _, rest = line.strip().partition(" ")
+                if kind == "do":
+                    print(nodes.obey(*rest.split()), file=tests.stdin, flush=True)
+                else:
+                    what, _, seen = rest.partition("\t")
+                    check(what, kind == "ok", seen)
+            status = tests.wait()
+        finally:
+            watchdog.cancel()
+            tests.kill()
+        log.seek(0)
+        check("the tests have run to their end", status == 0, log.read()[-3000:])
+
+
+def main() -> None:
+    need_tools()
+    groups = sys.argv[1:]
+    for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA"):
+        os.environ.pop(name, None)
+    with tempfile.TemporaryDirectory(prefix="coterie-java-") as name, concurrent.futures.ThreadPoolExecutor() as beside:
+        folder = pathlib.Path(name)
+        nodes = tested(folder)
+        try:
+            lint = None if groups else beside.submit(run, "checkstyle", "-c", SOURCE / "checkstyle.xml", SOURCE / "src", HERE / "java",
+                                                     JAVA_ARGS=" ".join(QUICK))
+            for node in "abc":
+                nodes.obey("start", node)
+            jar = build(folder)
+            if not check("three nodes", eventually(lambda: nodes.wait(3) == [0, 0, 0] and nodes.leader(), 90), (folder / "a.log").read_text()):
+                finish()
+            if lint:
+                check("checkstyle finds nothing", *lint.result())
+                for example, says in (("Hello", "hello under fence"), ("Examples", "leads 3 members")):
+                    good, out = run("java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}", example,
+                                    COTERIE_API=",".join(str(folder / node) for node in "abc"))
+                    check(f"the README's {example} runs", good and says in out and "WARNING" not in out, out)
+            run_tests(nodes, jar, groups)
+        finally:
+            nodes.end()
+    finish()
+
+
+main()

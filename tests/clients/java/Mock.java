@@ -1,0 +1,105 @@
+package coterie;
+
+import java.io.IOException;
+import java.net.StandardProtocolFamily;
+import java.net.UnixDomainSocketAddress;
+import java.nio.ByteBuffer;
+import java.nio.channels.ServerSocketChannel;
+import java.nio.channels.SocketChannel;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.regex.Pattern;
+
+/** A node that does what the test says. In its JSON an apostrophe stands for a quote. */
+final class Mock implements AutoCloseable {
+  private static int count;
+
+  final Path path = Kit.FOLDER.resolve("mock" + ++count);
+  final BlockingQueue<Asked> asked = new LinkedBlockingQueue<>();
+  private final ServerSocketChannel door = ServerSocketChannel.open(StandardProtocolFamily.UNIX);
+  private final List<SocketChannel> channels = new CopyOnWriteArrayList<>();
+
+  record Asked(String head, String body, SocketChannel channel) {
+    void raw(String text) throws IOException {
+      channel.write(ByteBuffer.wrap(text.replace('\'', '"').getBytes(StandardCharsets.UTF_8)));
+    }
+
+    void answer(String json) throws IOException {
+      raw("HTTP/1.1 200 OK\r\nContent-Length: " + json.length() + "\r\n\r\n" + json);
+    }
+
+    void refuse(int status, String code, String repeat, String more) throws IOException {
+      var json = "{'code':'" + code + "','repeat':'" + repeat + "'}";
+      raw("HTTP/1.1 " + status + " Failed\r\nContent-Type: application/problem+json\r\n" + more
+          + "Content-Length: " + json.length() + "\r\n\r\n" + json);
+    }
+
+    Asked stream(String... lines) throws IOException {
+      raw("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n");
+      return say(lines);
+    }
+
+    /** Each line in two chunks, as a proxy may pass it on. */
+    Asked say(String... lines) throws IOException {
+      for (var line : lines) {
+        raw("1\r\n{\r\n" + Integer.toHexString(line.length() + 2) + "\r\n" + line + "}\n\r\n");
+      }
+      return this;
+    }
+
+    void cut() throws IOException {
+      channel.close();
+    }
+
+    String key() {
+      return head.lines().filter(line -> line.startsWith("Idempotency-Key")).findAny().get();
+    }
+  }
+
+  Mock() throws IOException {
+    door.bind(UnixDomainSocketAddress.of(path));
+    Kit.beside(() -> {
+      while (true) {
+        var channel = door.accept();
+        channels.add(channel);
+        Kit.beside(() -> serve(channel));
+      }
+    });
+  }
+
+  Coterie connect() {
+    return Coterie.connect(path.toString());
+  }
+
+  Asked next() throws InterruptedException {
+    return Kit.next(asked);
+  }
+
+  @Override
+  public void close() throws IOException {
+    door.close();
+    for (var channel : channels) {
+      channel.close();
+    }
+  }
+
+  private Void serve(SocketChannel channel) throws IOException {
+    var text = new StringBuilder();
+    var bytes = ByteBuffer.allocate(4096);
+    while (channel.read(bytes.clear()) > 0) {
+      text.append(StandardCharsets.ISO_8859_1.decode(bytes.flip()));
+      int end = text.indexOf("\r\n\r\n") + 4;
+      var length = Pattern.compile("Content-Length: (\\d+)").matcher(text);
+      if (end > 3 && text.length() >= end + (length.find() ? Long.parseLong(length.group(1)) : 0)) {
+        asked.add(new Asked(text.substring(0, end), text.substring(end), channel));
+        text.setLength(0);
+      }
+    }
+    channel.close();
+    return null;
+  }
+}
