@@ -169,7 +169,8 @@ std::optional<milliseconds> arguments::span(const char* name) const {
 std::optional<wall_time> arguments::time(const char* name) const {
   if (!has(name)) return std::nullopt;
   const auto t = http::parse_rfc3339(text(name));
-  if (!t) is_not(name, "a time as 2026-11-21T02:30:00Z");
+  constexpr std::chrono::sys_days last(std::chrono::year(2200) / 1 / 1);
+  if (!t || *t < wall_time() || *t >= last) is_not(name, "a time as 2026-11-21T02:30:00Z, of 1970 to 2199");
   return t;
 }
 

@@ -96,7 +96,7 @@ void connection::on_late() {
 void connection::advance() {
   if (std::exchange(advancing_, true)) return;
   // A client that takes no answers is not read, either.
-  const auto reads_head = [&] { return stage_ == stage::head && link_.unsent() <= most_unsent; };
+  const auto reads_head = [&] { return stage_ == stage::head && !is_slow(); };
   const auto reads_body = [&] { return stage_ == stage::body || (stage_ == stage::answer && parser_ && !is_slow()); };
   while ((reads_head() && read_head()) || (reads_body() && read_more_body())) continue;
   const bool lasts = exchange_ && exchange_->lasts();
@@ -167,8 +167,7 @@ bool connection::read_more_body() {
   }
   if (body_.size() > most_body_)
     return give_up({"limit", fmt::format("at most {} bytes are taken here at once", most_body_)}), false;
-  if (!body_.empty() && !has_all && hub_.is_full())
-    return give_up({"limit", "this node holds too much for its clients", nullptr, true}), false;
+  if (!body_.empty() && !has_all && hub_.is_full()) return give_up(too_much_held()), false;
   if (has_all && !as_it_comes_) {
     stage_ = stage::answer;
     late_.set(never);
@@ -227,6 +226,8 @@ void connection::end_stream() {
 
 bool connection::is_slow() const { return link_.unsent() > (hub_.is_full() ? 0 : most_unsent); }
 
+// The next request is read when this answer has gone out. Here it might end another client's stream, whose next request
+// ends a third one, and so on, all on one stack.
 void connection::on_answered() {
   exchange_.reset();
   std::string().swap(body_);
@@ -237,7 +238,7 @@ void connection::on_answered() {
   } else {
     close();
   }
-  advance();
+  count_buffers();
 }
 
 }  // namespace coterie::gateway

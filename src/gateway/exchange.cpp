@@ -16,6 +16,7 @@ namespace {
 constexpr duration beat_period = 4s;  // a quiet stream is found after two of these at most
 constexpr std::string_view version_1 = "/v1/";
 constexpr std::size_t most_unwanted_body = 1'024;
+constexpr std::size_t small_answer = 16u << 10;  // it is given also while the hub is full
 }  // namespace
 
 void activity::on_gone(bool) { x.finish(); }
@@ -51,7 +52,6 @@ void exchange::admit() {
   guard_run([this] {
     const auto& door = client_->entrance();
     if (door.is_surplus) throw problem{"limit", "this node takes no more connections", nullptr, true};
-    if (all.is_full() && client_->is_slow()) throw problem{"limit", "take your answers first", nullptr, true};
     check_site(asked, door, all.options.names);
     if (asked.path() == "/" && (asked.method == "GET" || asked.method == "HEAD")) return serve_page(*this);
     find_route();
@@ -83,6 +83,7 @@ void exchange::look_up_token() {
   const auto take = [this](const machine::token_record* known) {
     if (!is_valid(who, known, all.node.now().wall)) throw problem{"no_token", "the token is not known, or has ended"};
     who = *known;
+    token_lists_ = all.token_lists();
     let_in();
   };
   if (const auto* known = all.token(who.id); known != nullptr && known->hash == who.hash) return take(known);
@@ -107,6 +108,7 @@ void exchange::let_in() {
       if (option == lowered(option)) allowed.append(" ").append(option);
     query = arguments::of_query(rest.substr(1), allowed);
   }
+  timeout_ = query.span("timeout_ms");
   if (route_->has_name()) {
     name = decoded(path.substr(std::min(version_1.size() + route_->path.size(), path.size())));
     if (!name.empty() && query.has("name")) refuse(errc::bad_argument, "the name stands in the path and in the query");
@@ -114,7 +116,9 @@ void exchange::let_in() {
     if (name.empty()) refuse(errc::bad_name, "the name is empty: it stands at the end of the path");
   }
   // A condition or a key that is passed over would make a change that was not meant.
-  for (const auto& [header, said] : {std::pair("If-Match", &asked.if_match), {"If-None-Match", &asked.if_none_match}})
+  for (const auto& [header, said] : {std::pair("If-Match", &asked.if_match),
+                                     {"If-None-Match", &asked.if_none_match},
+                                     {"Idempotency-Key", &asked.idempotency_key}})
     if (*said && route_->method != "GET" && route_->options.find(header) == path.npos)
       refuse(errc::bad_argument, fmt::format("{} does not count here", header));
   if (route_->needs && (route_->has_name() || route_->sees_all)) check_reach(name);
@@ -125,6 +129,7 @@ void exchange::let_in() {
 void exchange::serve(std::string whole_body) {
   asked.body = std::move(whole_body);
   guard_run([this] {
+    need_token();  // the body may have taken its time
     // curl -d wait_ms=0 must not wait for ever.
     if (route_->body.empty() && asked.body.find_first_not_of("{} \r\n") != std::string::npos)
       refuse(errc::bad_argument, "this route takes no body: options stand in the query");
@@ -134,11 +139,23 @@ void exchange::serve(std::string whole_body) {
   asked.authorization.reset();
 }
 
-void exchange::check_token() {
-  if (who.id.empty() || !is_in_ || client_ == nullptr) return;
+// One that this node has not heard of yet was looked up a moment ago.
+void exchange::need_token() {
+  if (who.id.empty()) return;
   const auto* known = all.token(who.id);
-  const bool stays = is_valid(who, known, all.node.now().wall) && known->may >= who.may && known->names == who.names;
-  if (!stays && lasts()) guard_run([] { throw problem{"no_token", "the token was removed or changed, or has ended"}; });
+  if (known == nullptr && all.token_lists() == token_lists_) return;
+  if (!is_valid(who, known, all.node.now().wall) || known->may < who.may || known->names != who.names)
+    throw problem{"no_token", "the token was removed or changed, or has ended"};
+  who.ends = known->ends;
+}
+
+void exchange::check_token() {
+  if (is_in_ && client_ != nullptr && lasts()) guard_run([this] { need_token(); });
+}
+
+bool exchange::has_caller_of(const exchange& other) const {
+  return who.id == other.who.id &&
+         (who.id.empty() ? peer_ == other.peer_ && who.may == other.who.may : who.hash == other.who.hash);
 }
 
 void exchange::check_reach(std::string_view what) const {
@@ -169,7 +186,7 @@ std::uint32_t exchange::limit() const {
 
 call_number exchange::call(wire::request r, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of f) {
   if (is_finished_) return 0;
-  if (const auto said = query.span("timeout_ms")) timeout = said;
+  if (timeout_) timeout = timeout_;
   const auto own = std::make_shared<call_number>();
   *own = all.call(std::move(r), timeout, [this, own, f = std::move(f)](const wire::response& a, bool last) {
     if (last) std::erase_if(calls_, [&](const auto& c) { return c.first == *own; });
@@ -220,6 +237,7 @@ void exchange::reply(const json& j) {
 }
 
 void exchange::reply(std::string_view type, std::string_view content, std::string_view headers) {
+  if (content.size() > small_answer && all.is_full() && asked.method == "GET") return fail(too_much_held());
   const auto alive = shared_from_this();
   const auto status = route_ != nullptr ? route_->status : 200;
   log(status, "");
@@ -273,6 +291,7 @@ void exchange::begin() {
 }
 
 void exchange::say_text(std::string_view line) {
+  if (all.is_overfull() && asked.method == "GET" && client_ != nullptr && client_->is_slow()) throw too_much_held();
   begin();
   has_spoken_ = true;
   if (client_ != nullptr) client_->write_line(line);
@@ -292,6 +311,10 @@ void exchange::on_beat() {
 void exchange::on_lines(std::string_view lines) {
   for (const auto line : parts_of(lines, '\n'))
     if (line != "\r" && activity_ && client_ != nullptr) guard_run([&] { activity_->on_line(line); });
+}
+
+void exchange::on_passive() {
+  if (activity_) guard_run([this] { activity_->on_passive(); });
 }
 
 void exchange::on_drained() {

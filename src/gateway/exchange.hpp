@@ -35,6 +35,8 @@ class activity {
   virtual void on_gone(bool in_order);
   /// The client has taken all that it was sent.
   virtual void on_drained() {}
+  /// The node puts its work down.
+  virtual void on_passive() {}
   /// Of a body that goes on.
   virtual void on_line(std::string_view) {}
   /// Nothing was said for some seconds.
@@ -58,6 +60,8 @@ class exchange : public std::enable_shared_from_this<exchange> {
   arguments body(std::string_view shape) const { return arguments::of_json(asked.body, shape); }
   /// Refuses a name that the caller's token does not reach; an empty one is a prefix of all.
   void check_reach(std::string_view) const;
+  /// The same token; or the same user at the same kind of socket.
+  bool has_caller_of(const exchange&) const;
   std::optional<wire::staleness> staleness() const;
   std::optional<machine::lock_guard> guard() const;
   std::uint32_t limit() const;
@@ -123,6 +127,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   void on_lines(std::string_view);
   void on_drained();
   void on_gone(bool in_order);
+  void on_passive();
   void check_token();
   /// It goes on until the client closes.
   bool lasts() const { return activity_ != nullptr; }
@@ -134,6 +139,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   void find_route();
   void look_up_token();
   void let_in();
+  void need_token();
   void write_end(const problem*);
   void log(unsigned status, std::string_view more);
   void on_beat();
@@ -142,6 +148,8 @@ class exchange : public std::enable_shared_from_this<exchange> {
   std::string peer_;
   const route* route_ = nullptr;
   const instant began_;
+  std::optional<milliseconds> timeout_;
+  std::uint64_t token_lists_ = 0;                    // as the hub counted them when the token was taken
   std::vector<std::pair<call_number, bool>> calls_;  // with whether each is a stream
   std::string named_, other_methods_;
   alarm beat_;

@@ -51,6 +51,11 @@ void hub::on_answer(call_number number, const wire::response& what, bool last) {
   (*f)(what, last);
 }
 
+void hub::on_passive(bool is) {
+  if (std::exchange(passive_, is) || !is) return;
+  for (const auto& [at, x] : std::map(exchanges)) x->on_passive();
+}
+
 void hub::tick() {
   for (const auto until = now(); next_wake() <= until;) {
     auto& due = *alarms_.begin()->second;
@@ -69,6 +74,7 @@ void hub::follow_tokens() {
     const auto* list = std::get_if<wire::token_list>(&r);
     if (list == nullptr) return;
     tokens_.clear();
+    ++token_lists_;
     for (const auto& t : list->tokens) tokens_.emplace(t.id, t);
     for (const auto& [at, x] : std::map(exchanges)) x->check_token();
   });

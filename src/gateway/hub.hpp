@@ -84,6 +84,7 @@ class hub {
   void on_answer(call_number, const wire::response&, bool last);
   /// Calls that fail from now on may have been carried out.
   void on_halted() { halted_ = true; }
+  void on_passive(bool is);
   void tick();
   instant next_wake() const { return alarms_.empty() ? never : alarms_.begin()->first; }
 
@@ -92,6 +93,7 @@ class hub {
   const hub_options options;
   instant now() const { return node.now().steady; }
   bool has_halted() const { return halted_; }
+  bool is_passive() const { return passive_; }
 
   call_number call(wire::request, std::optional<std::chrono::milliseconds> timeout, on_answer_of);
   /// Nobody waits for the answer.
@@ -102,6 +104,8 @@ class hub {
 
   /// As this node has them; null when it knows none of that id.
   const machine::token_record* token(std::string_view id) const;
+  /// How often they have changed.
+  std::uint64_t token_lists() const { return token_lists_; }
   /// So long before the node's lease ends a client is told that it is over, so that it knows before anybody else owns
   /// what it had.
   duration grace() const { return std::min<duration>(1s, options.session_ttl / 5); }
@@ -116,6 +120,8 @@ class hub {
   /// Bytes of requests that are being read, and of answers that clients have not taken.
   std::size_t buffered = 0;
   bool is_full() const { return buffered > most_buffered; }
+  /// Then streams that only tell are ended, unless their clients keep up.
+  bool is_overfull() const { return buffered > most_buffered + most_buffered / 4; }
 
  private:
   friend alarm;
@@ -132,7 +138,8 @@ class hub {
   std::map<std::string, machine::token_record, std::less<>> tokens_;
   alarm ask_again_{*this, [this] { follow_tokens(); }};
   instant logged_{};
-  bool halted_ = false;
+  std::uint64_t token_lists_ = 0;
+  bool halted_ = false, passive_ = false;
 };
 
 }  // namespace coterie::gateway

@@ -55,6 +55,8 @@ problem problem_of(const failure& f) {
   return p;
 }
 
+problem too_much_held() { return {"limit", "this node holds too much for its clients", nullptr, true}; }
+
 void refuse(errc code, std::string detail) { throw problem{to_string(code), std::move(detail)}; }
 
 json document_of(const problem_kind& k) {

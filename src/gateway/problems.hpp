@@ -31,6 +31,7 @@ struct problem {
   const problem_kind& kind() const;
 };
 problem problem_of(const failure&);
+problem too_much_held();
 [[noreturn]] void refuse(errc, std::string detail);
 
 json document_of(const problem_kind&);

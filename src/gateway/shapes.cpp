@@ -95,7 +95,7 @@ constexpr auto all_shapes = std::to_array<shape>({
      "on_misfire?:(fire_once|skip|fire_all) catch_up_ms?:integer on_overlap?:(skip|allow|queue_one|cancel_running) "
      "rerun_if_lost?:boolean jitter_ms?:integer retries?:integer retry_pause_ms?:integer keep_ms?:integer "
      "tags?:object on_failure?:string"},
-    {"job_added", "changed is false when the job was there like that.",
+    {"job_added", "changed is false when the job was there like that, or was kept for If-None-Match.",
      "id:string version:integer changed:boolean next:time?"},
     {"job_patch", "Pauses or resumes.", "paused:boolean"},
     {"job", "A job. Only one that is asked for by its id has params.",
@@ -185,7 +185,7 @@ constexpr auto all_options = std::to_array<option>({
     {"watch", "boolean", "the answer is a stream"},
     {"Idempotency-Key", "string", "a repetition with the same key adds nothing, and gets the same ids"},
     {"If-Match", "string", "only while the key has this revision, as the ETag gave it"},
-    {"If-None-Match", "(*)", "only when it is not there"},
+    {"If-None-Match", "(*)", "only when it is not there; a job that is there is kept without an error"},
 });
 
 }  // namespace

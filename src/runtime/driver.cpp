@@ -502,6 +502,7 @@ void driver::impl::perform(std::vector<engine::action>& todo) {
       [this](engine::lease& a) { set_lease(a); },
       [this](engine::phase_changed& a) {
         phase = a;
+        api->on_passive(a.now == wire::node_phase::passive || a.now == wire::node_phase::passivating);
         if (a.now != wire::node_phase::forming) settle(false);
         if (phase_moved) phase_moved(a);
       },

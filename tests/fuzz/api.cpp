@@ -22,6 +22,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       while (const auto call = s.calls.empty() ? decltype(s.calls)::node_type() : s.calls.extract(s.calls.begin()))
         if (!std::holds_alternative<wire::work_queue>(call.mapped()))  // its body goes on
           s.hub->on_answer(call.key(), failure{errc::no_quorum, "no"}, true);
+      c.talk->on_drained();
     }
     if (!c.got.empty() && !c.got.starts_with("HTTP/1.1 ")) std::abort();
   }

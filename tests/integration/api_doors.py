@@ -85,7 +85,8 @@ def tokens(nodes, tls, plain, trust):
     same("the list", [[t["id"], t["role"]] for t in nodes.json("b", "token", "list")], [["brief", "write"], ["given", "write"], ["look", "read"]])
     log = (nodes.folder / "b.log").read_text()
     check("the audit has who did what, and neither value nor token",
-          "token shop at 127.0.0.1" in log and "PUT /v1/values/shop.x: 200" in log and f"fence {fence}" in log and "the value" not in log and secret not in log, log)
+          "token shop at 127.0.0.1" in log and "PUT /v1/values/shop.x: 200" in log and f"fence {fence}" in log
+          and "the value" not in log and secret not in log, log)
     return given
 
 
@@ -109,8 +110,10 @@ def bad_requests(at):
     same("limits", [at("PUT", "values/x", b"x" * ((1 << 20) + 1)).code, at("PUT", "values/x", iter([b"x" * 70_000] * 16)).code,
                     at("GET", "status", None, {"X": "x" * 17_000}).code, at("POST", "transactions", "[" * 100_000).code], ["limit"] * 4)
     same("a body of 1 MiB is taken, in chunks too", [at("PUT", "values/x", iter([b"x" * 65_536] * 16)).status, len(at("GET", "values/x").body)], [200, 1 << 20])
-    said = at.raw(b"PUT /v1/values/p HTTP/1.1\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\nhi\r\nHEAD /v1/values/p HTTP/1.1\r\n\r\nGET /v1/values/p HTTP/1.0\r\n\r\n")
-    check("requests may follow each other at once", said.count(b"HTTP/1.1 200") == 3 and said.count(b"\r\n\r\nhi") == 1 and said.startswith(b"HTTP/1.1 100"), said)
+    said = at.raw(b"PUT /v1/values/p HTTP/1.1\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\nhi\r\n"
+                  b"HEAD /v1/values/p HTTP/1.1\r\n\r\nGET /v1/values/p HTTP/1.0\r\n\r\n")
+    check("requests may follow each other at once",
+          said.count(b"HTTP/1.1 200") == 3 and said.count(b"\r\n\r\nhi") == 1 and said.startswith(b"HTTP/1.1 100"), said)
 
 
 def too_many(nodes, plain, secret):
@@ -171,7 +174,8 @@ def page(nodes, plain):
         press("Activate")
         check("and activates it", shows("takes work again"))
         same("the token is kept nowhere", b.run("document.cookie + localStorage.length + sessionStorage.length + location.search + location.hash"), "00")
-        same("no other script runs", b.run("{ const s = document.createElement('script'); s.text = 'window.ran = 1'; document.body.append(s); !window.ran }"), True)
+        same("no other script runs",
+             b.run("{ const s = document.createElement('script'); s.text = 'window.ran = 1'; document.body.append(s); !window.ran }"), True)
 
 
 def main():

@@ -6,15 +6,12 @@ import asyncio
 import json
 import random
 import resource
-import shutil
 import signal
-import subprocess
 import tempfile
 import time
 
 from api import door
 from nodes import check, cluster, eventually, finish
-from ports import free_ports
 
 CLIENTS, LOCKS = 1000, 500
 TTL = ("--session-ttl", "3s")
@@ -27,7 +24,7 @@ class crowd:
         self.nodes, self.chance = nodes, random.Random(38)
         self.believed, self.fences = {}, {}  # by lock: until when its last owner believes in it, and its fence
         self.holders, self.grants, self.endings, self.wrong = {}, 0, 0, []
-        self.changes, self.resets = [], 0
+        self.changes = []  # the values that the watch saw; None is a reset
 
     async def ask(self, node, line):
         """HTTP/1.0 has no chunks."""
@@ -129,35 +126,6 @@ class crowd:
         check("all clients went on", ended == [], ended)
 
 
-def behind_proxies(nodes, port):
-    token = nodes.run("a", "token", "add", "far")[1].strip()
-    for program, at in zip(("nginx", "haproxy"), free_ports(2)):
-        path, file = shutil.which(program, path="/usr/sbin:/usr/bin"), nodes.folder / f"{program}.conf"
-        if not path:
-            continue
-        if program == "nginx":
-            places = "".join(f"{kind}_temp_path {nodes.folder}/t;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-            file.write_text(f"daemon off; master_process off; pid {nodes.folder}/pid; events {{}} http {{ access_log off; {places}"
-                            f"server {{ listen 127.0.0.1:{at}; location / {{ proxy_pass http://127.0.0.1:{port}; }} }} }}")
-        else:
-            file.write_text(f"listen api\n mode http\n option abortonclose\n timeout connect 5s\n timeout client 30s\n timeout server 30s\n"
-                            f" bind 127.0.0.1:{at}\n server a 127.0.0.1:{port}\n")
-        proxy = subprocess.Popen([path, "-e", "stderr", "-c", file] if program == "nginx" else [path, "-db", "-f", file])
-        try:
-            def hold(at=at, program=program):
-                try:
-                    return door(at, token)("POST", f"locks/{program}")
-                except ConnectionRefusedError:
-                    return None
-            held = eventually(hold, 30)
-            check(f"lines pass {program} as they come", held.line()["type"] == "held" and held.line(beats=True)["type"] == "beat")
-            held.close()
-            check(f"and closing does, by {program}", door(port, token)("POST", f"locks/{program}", wait_ms=30_000).status == 200)
-        finally:
-            proxy.kill()
-            proxy.wait()
-
-
 def main():
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     with tempfile.TemporaryDirectory() as folder:
@@ -170,16 +138,13 @@ def main():
             asyncio.run(c.run())
             check(f"never two owners, and fences rise, in {c.grants} grants", c.wrong == [], c.wrong[:5])
             jumps = [(x, y) for x, y in zip(c.changes, c.changes[1:]) if x and y and y != x + 1]
-            check(f"the watch saw each of {len(c.changes)} changes once, or one of {c.changes.count(None)} resets", len(c.changes) > 50 and not jumps, jumps[:5])
+            check(f"the watch saw each of {len(c.changes)} changes once, or one of {c.changes.count(None)} resets",
+                  len(c.changes) > 50 and not jumps, jumps[:5])
             a = door(nodes.folder / "a/api.sock")
 
             def left():
                 return [x for x in a("GET", "locks", limit=1000).body.get("items", [{"idle": False}]) if not x["idle"]]
             check("no lock is left", eventually(lambda: not left(), 60), left()[:3])
-            port = free_ports(1)[0]
-            nodes.start("c", "--api", f"127.0.0.1:{port}")
-            nodes.wait(3, "c", "60s")
-            behind_proxies(nodes, port)
         finally:
             nodes.end()
     finish()

@@ -231,7 +231,8 @@ def jobs(a, b):
     def last():
         return some(a("GET", "runs/leap", limit=1).body["items"][0], "outcome", "message")
     same("a run has its parameters, and its result is kept", [run({"what": "done", "message": "3 pages"}), last()], [order["params"], ["success", "3 pages"]])
-    run({"what": "failed", "message": "asked to"}, lambda: same("a cancelled run is told", [a("DELETE", "runs/leap").body["count"], work.line()["type"]], [1, "stop"]))
+    run({"what": "failed", "message": "asked to"},
+        lambda: same("a cancelled run is told", [a("DELETE", "runs/leap").body["count"], work.line()["type"]], [1, "stop"]))
     same("and is aborted", last()[0], "aborted")
     run(None)
     same("one whose runner goes is lost", last(), ["lost", "the runner went away"])
@@ -247,11 +248,12 @@ def the_cluster(nodes, a, b):
     check("a token is shown once", made.pop("token").startswith("cot_web_") and a("GET", "tokens").body["items"] == [made], made)
     check("events come", any(x["event"]["kind"] == "token.added" for x in iter(events.line, None)))
     same("it is removed", [a("DELETE", "tokens/web").status for _ in range(2)], [204, 404])
-    held = b("POST", "locks/busy")
-    held.line()
+    held, worker = b("POST", "locks/busy"), b("POST", "work/queues/idle")
+    held.line(), worker.line()
     threading.Thread(target=lambda: (same("a hold hears that its node becomes passive", held.line()["type"], "ending"), held.close())).start()
     same("a node is passivated", b("PATCH", "node", {"active": False, "drain_ms": 0, "tags": {"zone": "x"}}).body["state"], "passive")
     same("it takes no locks, which is safe to repeat", some(b("POST", "locks/busy").body, "code", "repeat"), ["passive", "safe"])
+    same("its workers are sent elsewhere", [worker.line()["error"]["code"], b("POST", "work/jobs/r").code], ["passive"] * 2)
     same("and is activated", b("PATCH", "node", {"active": True}).body["state"], "active")
     check("the lead is moved", eventually(lambda: a("PATCH", "cluster", {"leader": "b"}).status == 200, 30) and eventually(lambda: nodes.leader() == "b"))
     nodes.stop("c")
@@ -262,7 +264,8 @@ def the_cluster(nodes, a, b):
 def described(a):
     document = a("GET", "openapi.json").body
     same("each route was called", door.described.uncalled(), [])
-    same("each shape was seen, but that of a node which is cut off", set(document["components"]["schemas"]) - door.described.shapes_seen - {"verified_line"}, set())
+    same("each shape was seen, but that of a node which is cut off",
+         set(document["components"]["schemas"]) - door.described.shapes_seen - {"verified_line"}, set())
     made = subprocess.run([sys.executable, ROOT / "tools/api_reference"], input=json.dumps(document), capture_output=True, text=True, check=True).stdout
     check("the reference is made from it", made == (ROOT / "docs/api_reference.md").read_text(), "see tools/api_reference")
 

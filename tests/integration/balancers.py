@@ -8,7 +8,6 @@ installed are unpacked into the test's own folder.
 
 import collections
 import csv
-import glob
 import http.client
 import os
 import pathlib
@@ -23,10 +22,10 @@ import threading
 import time
 
 from nodes import COTERIE, check, eventually, finish
+from proxies import find_balancers
 
 EXAMPLES = pathlib.Path(__file__).resolve().parents[2] / "docs/examples"
 WEB_HOST = os.environ["WEB_HOST"]
-PACKAGES = ["haproxy", "nginx", "liblua5.3-0", "libopentracing-c-wrapper0", "libopentracing1"]
 NET = f"127.{random.randint(1, 250)}.{random.randint(1, 250)}."  # all of 127.0.0.0/8 is this machine
 HOSTS = {"a": NET + "1", "b": NET + "2", "c": NET + "3"}
 BALANCERS = {"haproxy": NET + "10", "nginx": NET + "11"}
@@ -34,29 +33,6 @@ PORT = 8000
 PATIENCE = 20  # of a user, in seconds
 
 request = collections.namedtuple("request", "balancer method keyed start end error at_home")
-
-
-def skip(reason):
-    print(f"no balancers: {reason}")
-    sys.exit(77)
-
-
-def find_balancers(folder):
-    """Path of each, and the environment to run them in."""
-    path = os.environ.get("PATH", "") + ":/usr/sbin"
-    found = {name: shutil.which(name, path=path) for name in BALANCERS}
-    if all(found.values()):
-        return found, None
-    if not shutil.which("apt-get") or not shutil.which("dpkg"):
-        skip("please install haproxy and nginx")
-    try:
-        subprocess.run(["apt-get", "download", *PACKAGES], cwd=folder, capture_output=True, text=True, timeout=60, check=True)
-    except subprocess.SubprocessError as e:
-        skip(f"please install haproxy and nginx; they can't be downloaded: {' '.join(str(e.stderr or e).split())[-300:]}")
-    for package in glob.glob(f"{folder}/*.deb"):
-        subprocess.run(["dpkg", "-x", package, folder], check=True)
-    libraries = ":".join(glob.glob(f"{folder}/usr/lib/*-linux-*"))
-    return {name: f"{folder}/usr/sbin/{name}" for name in BALANCERS}, {**os.environ, "LD_LIBRARY_PATH": libraries}
 
 
 def filled_in(example, replacements):

@@ -42,7 +42,10 @@ void carry_out(exchange& x, std::vector<node_order> orders) {
 }  // namespace
 
 void serve::show_status(exchange& x) {
-  x.ask<wire::status_info>(wire::get_status{}, [&x](const wire::status_info& s) { x.reply(http::to_json(s)); });
+  x.ask<wire::status_info>(wire::get_status{}, [&x](wire::status_info s) {
+    if (!x.who.names.empty()) s.warnings.clear();  // they name jobs and queues
+    x.reply(http::to_json(s));
+  });
 }
 
 void serve::list_members(exchange& x) {

@@ -175,7 +175,7 @@ void serve::free_lock(exchange& x) {
   const auto done = [&x](const wire::done&) { x.reply(); };
   const auto found = x.all.named.find(name_of_hold(x.name, fence));
   const auto other = found == x.all.named.end() ? nullptr : found->second->shared_from_this();
-  const bool is_own = other && other->who.id == x.who.id;
+  const bool is_own = other && x.has_caller_of(*other);
   if (!is_own && x.who.may < role::operate)
     refuse(other ? errc::not_owner : errc::lock_lost,
            fmt::format("this caller has no hold of {} by fence {} at this node", x.name, fence));

@@ -36,8 +36,22 @@ class value_watch final : public activity {
   }
 
   void list_from(std::string last) {
-    x.ask<wire::kv_list>(wire::page_kv{key_, view_, {std::move(last), keys_at_once}},
-                         [this](const wire::kv_list& l) { on_values(l); });
+    is_paging_ = true;
+    x.ask_any(wire::page_kv{key_, view_, {std::move(last), keys_at_once}}, [this](const wire::response& r, bool) {
+      is_paging_ = false;
+      const auto* page = std::get_if<wire::kv_list>(&r);
+      view_ = page != nullptr && page->more ? page->view : 0;
+      if (!x.has_client()) return x.finish();
+      if (page != nullptr) return on_values(*page);
+      const auto& why = std::get<failure>(r);
+      if (why.code == errc::retention_gap) return list();
+      x.fail(problem{to_string(why.code), why.message, nullptr, why.code == errc::limit});
+    });
+  }
+
+  // A page that is under way may bring a view, which has to be closed.
+  void on_gone(bool) override {
+    if (!is_paging_) x.finish();
   }
 
   void on_values(const wire::kv_list& l) {
@@ -46,7 +60,6 @@ class value_watch final : public activity {
       http::put_bytes(line, "value", v.value);
       x.say(line);
     }
-    view_ = l.more ? l.view : 0;
     if (l.more) return when_taken([this, last = l.values.back().key] { list_from(last); });
     after_ = l.revision;
     x.say({{"type", "listed"}, {"after", l.revision}});
@@ -92,6 +105,7 @@ class value_watch final : public activity {
   const bool is_prefix_;
   std::optional<std::uint64_t> after_;  // the client has all changes up to there; nothing while it is listed
   std::uint64_t view_ = 0;
+  bool is_paging_ = false;
   call_number call_ = 0;
   std::function<void()> next_;
 };

@@ -22,17 +22,21 @@ std::pair<std::string_view, std::uint64_t> parts_of_ticket(std::string_view tick
   return {ticket.substr(0, dot), n};
 }
 
+problem node_is_passive() { return {"passive", "this node is passive, and has no such work to give"}; }
+
 [[noreturn]] void is_not_out() {
   refuse(errc::lock_lost, "this node has no such work out: it has ended, or its stream has, or another node gave it");
 }
 
 }  // namespace
 
-work::work(exchange& of)
+work::work(exchange& of, bool needs_activity)
     : activity(of),
       tickets_begin_(fmt::format("w{:x}-{}", x.all.options.nonce, ++x.all.last_worker)),
+      needs_activity_(needs_activity),
       renewal_(x.all, x.guarded([this] { beat(); })) {
   if (!x.asked.body.empty()) refuse(errc::bad_argument, "results in the body need Transfer-Encoding: chunked");
+  if (needs_activity_ && x.all.is_passive()) throw node_is_passive();
   x.be_named(tickets_begin_);
 }
 
@@ -42,6 +46,7 @@ void work::say_ready() { x.say({{"type", "ready"}, {"ticket", ticket(0)}}); }
 
 void work::give(std::uint64_t number, piece p, const char* kind, json what, session_epoch under) {
   p.began = x.all.node.now().wall;
+  p.has_lease = bool(under);
   out_.emplace(number, std::move(p));
   if (under) epoch_ = under;
   json line{{"type", "work"}, {"ticket", ticket(number)}};
@@ -69,12 +74,15 @@ void work::add_validity(json& line) {
 void work::beat() {
   if (!x.has_client()) return;
   json line{{"type", "beat"}};
-  const bool runs = epoch_ && std::ranges::any_of(out_, [](const auto& p) { return !p.second.is_stopped; });
+  const auto needs_lease = [](const auto& p) { return p.second.has_lease && !p.second.is_stopped; };
+  const bool runs = std::ranges::any_of(out_, needs_lease);
   // A client whose time ran out has stopped by itself, whatever the lease does afterwards.
-  if (runs && told_ <= x.all.now())
-    for (const auto& [number, p] : out_) say_stop(number);
-  else if (runs)
+  if (runs && told_ > x.all.now()) {
     add_validity(line);
+  } else {
+    for (const auto& p : out_)
+      if (needs_lease(p)) say_stop(p.first);
+  }
   if (!x.is_slow()) x.say(line);
 }
 
@@ -100,7 +108,13 @@ void work::no_more_comes() {
 }
 
 void work::end_if_over() {
-  if (!more_comes_ && out_.empty()) x.end();
+  if (!out_.empty()) return;
+  if (needs_activity_ && x.all.is_passive() && !std::exchange(has_enough_, true)) {
+    is_sent_away_ = true;
+    on_enough();
+  }
+  if (has_enough_) on_idle();
+  if (!more_comes_ && results_under_way_ == 0) is_sent_away_ ? x.fail(node_is_passive()) : x.end();
 }
 
 void work::on_line(std::string_view line) {
@@ -112,10 +126,14 @@ void work::on_line(std::string_view line) {
   try {
     const auto [stream, number] = parts_of_ticket(said);
     if (stream != tickets_begin_) is_not_out();
-    if (auto word = settle(number, a))
-      x.ask_any(std::move(*word), [tell](const wire::response& r, bool) {
+    if (auto word = settle(number, a)) {
+      ++results_under_way_;
+      x.ask_any(std::move(*word), [this, tell](const wire::response& r, bool) {
+        --results_under_way_;
         if (const auto* f = std::get_if<failure>(&r)) tell(problem_of(*f));
+        end_if_over();
       });
+    }
   } catch (const problem& p) {
     tell(p);
   }
@@ -130,8 +148,7 @@ void serve::take_result(exchange& x) {
   const auto found = x.all.named.find(stream);
   if (found == x.all.named.end()) is_not_out();
   const auto giver = found->second->shared_from_this();
-  if (giver->who.id != x.who.id || giver->who.hash != x.who.hash)
-    refuse(errc::not_owner, "that work was given to another token");
+  if (!x.has_caller_of(*giver)) refuse(errc::not_owner, "that work was given to another caller");
   auto& w = *static_cast<work*>(giver->doing());
   if (auto word = w.settle(number, a))
     x.ask<wire::done>(std::move(*word), [&x](const wire::done&) { x.reply(); });

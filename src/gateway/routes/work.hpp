@@ -22,7 +22,8 @@ struct work_result {
 
 class work : public activity {
  public:
-  explicit work(exchange&);
+  /// `needs_activity`: a passive node gives no such work, and so sends its workers elsewhere.
+  work(exchange&, bool needs_activity);
   /// Takes a result of the shape `result`; gives what the node has to be told, if anything.
   std::optional<wire::request> settle(std::uint64_t number, const arguments&);
   /// Ends the stream when no more work comes and none is out.
@@ -34,12 +35,15 @@ class work : public activity {
     std::string of{};      ///< its job
     std::uint64_t upto{};  ///< the last id of its batch
     wall_time began{};
-    bool is_stopped = false;
+    bool has_lease = false, is_stopped = false;
   };
 
   virtual wire::request on_result(std::uint64_t number, const piece&, const work_result&) = 0;
   /// The client wants no more work. The kind calls no_more_comes(), now or later.
   virtual void on_enough() = 0;
+  /// After that, when none is out any more.
+  virtual void on_idle() {}
+  bool has_enough() const { return has_enough_; }
 
   void say_ready();
   /// `under`: the lease that it ends with; zero = none.
@@ -54,13 +58,16 @@ class work : public activity {
  private:
   void on_line(std::string_view) override;
   void beat() override;
+  void on_passive() override { end_if_over(); }
   void add_validity(json& line);
   std::string ticket(std::uint64_t number) const;
 
   const std::string tickets_begin_;
   session_epoch epoch_;  // of the newest piece
   instant told_{};
-  bool has_enough_ = false, more_comes_ = true;
+  std::size_t results_under_way_ = 0;  // of the request's own body
+  const bool needs_activity_;
+  bool has_enough_ = false, is_sent_away_ = false, more_comes_ = true;
   alarm renewal_;
 };
 

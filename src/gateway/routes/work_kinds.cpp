@@ -14,7 +14,7 @@ using result_kind = work_result::kind;
 
 class queue_worker final : public work {
  public:
-  explicit queue_worker(exchange& of) : work(of) {
+  explicit queue_worker(exchange& of) : work(of, true) {
     x.follow(wire::work_queue{x.name, x.query.number<std::uint32_t>("at_a_time", 1)},
              [this](const wire::response& r, bool) { on_answer(r); });
   }
@@ -26,6 +26,7 @@ class queue_worker final : public work {
     if (std::holds_alternative<wire::done>(r)) return no_more_comes();
     if (const auto* w = std::get_if<wire::working>(&r)) {
       worker_ = w->worker;
+      if (has_enough()) on_enough();
       return say_ready();
     }
     const auto* given = std::get_if<wire::entry_given>(&r);
@@ -61,7 +62,7 @@ class queue_worker final : public work {
 
 class job_runner final : public work {
  public:
-  explicit job_runner(exchange& of) : work(of), given_up_(x.all, x.guarded([this] { give_up(); })) {
+  explicit job_runner(exchange& of) : work(of, true), given_up_(x.all, x.guarded([this] { give_up(); })) {
     call_ = x.follow(wire::add_runner{x.name}, [this](const wire::response& r, bool last) { on_answer(r, last); });
   }
 
@@ -72,7 +73,7 @@ class job_runner final : public work {
     const auto* due = std::get_if<wire::run_job>(&r);
     if (due == nullptr) return last ? no_more_comes() : say_ready();
     const auto& run = due->run;
-    if (!x.has_client())
+    if (!x.has_client() || has_enough())
       return x.all.tell(on_result(run.fence, {.of = run.job, .began = x.all.node.now().wall},
                                   {result_kind::back, "the runner went away"}));
     give(run.fence, {.of = run.job}, "run",
@@ -93,13 +94,15 @@ class job_runner final : public work {
     return wire::finish_job{{p.of, fence, what, r.message, p.began, std::max(x.all.node.now().wall - p.began, 0ms)}};
   }
 
-  void on_enough() override {
+  // Only by its call does the node ask a run to stop. So that stays while runs are out, and new ones are handed back.
+  void on_enough() override {}
+  void on_idle() override {
     if (!std::exchange(is_ended_, true)) x.all.end_runner(call_);
   }
 
   // A run stands in the way of the next one for as long as a client that was cut off may go on with it.
   void on_gone(bool in_order) override {
-    on_enough();
+    on_idle();
     in_order || out_.empty() ? give_up() : given_up_.set(believes_until());
   }
 
@@ -118,7 +121,7 @@ class job_runner final : public work {
 
 class answerer final : public work {
  public:
-  explicit answerer(exchange& of) : work(of) {
+  explicit answerer(exchange& of) : work(of, false) {
     x.follow(wire::take_questions{x.name}, [this](const wire::response& r, bool) {
       if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
       const auto* q = std::get_if<wire::question_out>(&r);
@@ -153,7 +156,10 @@ class answerer final : public work {
 class journal_consumer final : public work {
  public:
   explicit journal_consumer(exchange& of)
-      : work(of), consumer_(x.query.text("consumer")), most_(x.limit()), pause_(x.all, x.guarded([this] { begin(); })) {
+      : work(of, false),
+        consumer_(x.query.text("consumer")),
+        most_(x.limit()),
+        pause_(x.all, x.guarded([this] { begin(); })) {
     x.query.need({"consumer"});
     if (consumer_.empty()) refuse(errc::bad_name, "the consumer's name is empty");
     x.follow(wire::watch_journal{x.name, consumer_}, [this](const wire::response& r, bool) {

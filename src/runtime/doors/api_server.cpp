@@ -67,6 +67,9 @@ class api_server::impl final : gateway::surroundings {
   void listen(int own) {
     asio::post(io_, [this, own] { take(doors_.front(), own); });
   }
+  void on_passive(bool is) {
+    asio::post(io_, [this, is] { hub_->on_passive(is); });
+  }
   void look_at_certificate();
   void on_answer(std::uint64_t call, const wire::response& what, bool last, bool& is_over) {
     if (mail_.add(call, what, last, is_over)) asio::post(io_, [this] { read_mail(); });
@@ -287,6 +290,7 @@ api_server::api_server(std::unique_ptr<impl> i) : impl_(std::move(i)) {}
 api_server::~api_server() = default;
 void api_server::listen(int own) { impl_->listen(own); }
 void api_server::look_at_certificate() { impl_->look_at_certificate(); }
+void api_server::on_passive(bool is) { impl_->on_passive(is); }
 const address& api_server::port() const { return impl_->port; }
 
 void api_server::on_halted() {

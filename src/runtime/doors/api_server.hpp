@@ -42,6 +42,7 @@ class api_server {
   void look_at_certificate();
   /// Before the calls under way are failed.
   void on_halted();
+  void on_passive(bool is);
   /// With the real port; empty when there is none.
   const address& port() const;
 

@@ -475,3 +475,31 @@ TEST_CASE("a state that takes longer than the log is kept is followed by what ch
   w.restart(w.behind);
   CHECK(w.run_until([&] { return w.active(w.behind) && w.same(); }));
 }
+
+TEST_CASE("tokens come with a state, outlast a restart, and who follows them is told") {
+  transfer_world w;
+  const auto ids = [](const wire::response& r) {
+    std::string all;
+    for (const auto& t : std::get<wire::token_list>(r).tokens) all += t.id;
+    return all;
+  };
+  const auto add = [&](const char* id, char digit) {
+    return w.ask(w.leader, wire::add_token{{id, std::string(64, digit)}});
+  };
+  const auto follows = w.call(w.behind, wire::follow_tokens{});
+  REQUIRE((is<wire::done>(add("a", '1')) && is<wire::done>(add("b", '2')) && is<wire::done>(add("a", '1'))));
+  CHECK(expect<failure>(add("a", '3')).code == errc::exists);
+  CHECK(expect<failure>(add("a_b", '3')).code == errc::bad_name);
+  w.append(60);
+  w.cut(w.behind, false);
+  REQUIRE(w.run_until([&] { return w.met(); }));
+  CHECK(ids(w.answers(follows).list.back()) == "ab");
+  REQUIRE(is<wire::done>(w.ask(w.behind, wire::remove_token{"a"})));
+  CHECK(ids(w.answers(follows).list.back()) == "b");
+  w.run(5s);
+  w.kill(w.behind);
+  w.restart(w.behind);
+  REQUIRE(w.run_until_active());
+  CHECK(ids(*w.ask(w.behind, wire::list_tokens{})) == "b");
+  CHECK(w.same_state());
+}

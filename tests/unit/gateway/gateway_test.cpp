@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "catch.hpp"
+#include "secure/tokens.hpp"
 #include "unit/gateway/stage.hpp"
 
 using namespace coterie;
@@ -19,6 +20,18 @@ wire::lock_renewed in_5_s(const stage& s) { return {(s.age + 5s).count(), (s.age
 void grant(stage& s) {
   const auto [raw, boot] = in_5_s(s);
   s.answer<wire::acquire_lock>(wire::lock_granted{7, session_epoch(1), raw, boot});
+}
+
+void give_run(stage& s, std::uint64_t fence) {
+  wire::run_job run;
+  run.run.fence = fence;
+  run.run.session = session_epoch(1);
+  s.answer<wire::add_runner>(run);
+}
+
+std::string result_for(int piece, std::string_view query = {}) {
+  return asking(fmt::format("POST /v1/results{}", query),
+                fmt::format(R"({{"ticket":"w0-1.{}","what":"done"}})", piece));
 }
 
 }  // namespace
@@ -159,10 +172,7 @@ TEST_CASE("api: a slow cache forgets everything, and again when it has caught up
 TEST_CASE("api: a run is stopped when the lease is not renewed") {
   stage s;
   player c(s, asking("POST /v1/work/jobs/r"));
-  wire::run_job run;
-  run.run.fence = 9;
-  run.run.session = session_epoch(1);
-  s.answer<wire::add_runner>(run);
+  give_run(s, 9);
   s.pass(1min);
   CHECK(!c.has("stop"));
   s.lease = 1s;
@@ -173,10 +183,7 @@ TEST_CASE("api: a run is stopped when the lease is not renewed") {
 TEST_CASE("api: a run is not given up while a client that was cut off may go on with it") {
   stage s;
   player c(s, "POST /v1/work/jobs/r HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n");
-  wire::run_job run;
-  run.run.fence = 9;
-  run.run.session = session_epoch(1);
-  s.answer<wire::add_runner>(run);
+  give_run(s, 9);
   c.talk->on_bytes("no chunk\r\n");
   CHECK(s.runners_ended.size() == 1);
   s.answer<wire::add_runner>(wire::done{}, true);
@@ -185,4 +192,70 @@ TEST_CASE("api: a run is not given up while a client that was cut off may go on 
   s.pass(1ms);
   CHECK(s.asked<wire::finish_job>().run.what == machine::outcome::aborted);
   CHECK(s.hub->exchanges.empty());
+}
+
+TEST_CASE("api: a runner that wants no more still hears that its run is to stop") {
+  stage s;
+  const player c(s, asking("POST /v1/work/jobs/r"));
+  give_run(s, 9);
+  const player enough(s, result_for(0));
+  CHECK(s.runners_ended.empty());
+  give_run(s, 10);
+  CHECK(s.asked<wire::finish_job>().run.what == machine::outcome::unavailable);
+  const player wrong(s, result_for(9, "?timeout_ms=5s")), right(s, result_for(9));
+  CHECK(wrong.has("bad_argument"));
+  CHECK(s.asked<wire::finish_job>().run.fence == 9);
+  CHECK(s.runners_ended.size() == 1);
+}
+
+TEST_CASE("api: a request that ends another's hold does not serve that one's next request") {
+  stage s;
+  player holder(s, asking("POST /v1/locks/a") + asking("GET /v1/status"));
+  grant(s);
+  const player other_user(s, asking("DELETE /v1/locks/a?fence=7"), {"uid 5", machine::role::write});
+  CHECK(other_user.has("not_owner"));
+  const player same_user(s, asking("DELETE /v1/locks/a?fence=7"));
+  CHECK(holder.has(R"("error":null)"));
+  CHECK(s.last<wire::get_status>() == 0);
+  holder.talk->on_drained();
+  CHECK(s.last<wire::get_status>() > s.last<wire::release_lock>());
+}
+
+TEST_CASE("api: a token that is removed while a body comes begins nothing") {
+  stage s({.has_port = true});
+  const auto token = secure::new_token("web");
+  s.answer<wire::follow_tokens>(wire::token_list{{{"web", secure::hash_of_token(token), machine::role::write}}});
+  player c(s, "POST /v1/elections/a HTTP/1.1\r\nContent-Length: 1\r\nAuthorization: Bearer " + token + "\r\n\r\n",
+           {"far", {}});
+  CHECK(c.got.empty());
+  s.answer<wire::follow_tokens>(wire::token_list{});
+  c.talk->on_bytes("x");
+  CHECK(c.has("no_token"));
+  CHECK(s.last<wire::acquire_lock>() == 0);
+}
+
+TEST_CASE("api: while clients leave too much unread, only small answers are given") {
+  stage s;
+  player hoarder(s);
+  hoarder.behind = 400u << 20;
+  hoarder.talk->on_bytes("G");
+  const auto size = GENERATE(10u, 100'000u);
+  const player c(s, asking("GET /v1/values/a"));
+  wire::kv_list one;
+  one.values.emplace_back().value.resize(size);
+  s.answer<wire::get_kv>(one, true);
+  CHECK(c.has(size == 10 ? "200 OK" : "Retry-After"));
+}
+
+TEST_CASE("api: the view of a list is closed though its client went before the first page") {
+  stage s;
+  player c(s, asking("GET /v1/values?watch=true"));
+  wire::kv_list page;
+  page.values.emplace_back();
+  page.more = true;
+  s.answer<wire::get_kv>(page, true);
+  c.talk->on_last_byte();
+  page.view = 5;
+  s.answer<wire::page_kv>(page, true);
+  CHECK(s.asked<wire::close_pages>().view == 5);
 }

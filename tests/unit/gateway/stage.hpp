@@ -19,7 +19,7 @@ struct stage final : gateway::surroundings {
   duration age{0}, lease = 5s;
   std::optional<gateway::hub> hub;
 
-  stage() { hub.emplace(*this, gateway::hub_options{}); }
+  explicit stage(gateway::hub_options o = {}) { hub.emplace(*this, std::move(o)); }
   ~stage() { hub.reset(); }
   stage(const stage&) = delete;
   stage& operator=(const stage&) = delete;
@@ -62,15 +62,14 @@ struct stage final : gateway::surroundings {
   }
 };
 
-/// It comes by a door with the role to operate.
 struct player final : gateway::link {
   std::string got;
   std::size_t behind = 0;
   bool closed = false, paused = false;
   std::optional<gateway::connection> talk;
 
-  explicit player(stage& s, std::string_view first = {}) {
-    talk.emplace(*s.hub, *this, gateway::door{"uid 0", machine::role::operate});
+  explicit player(stage& s, std::string_view first = {}, gateway::door by = {"uid 0", machine::role::operate}) {
+    talk.emplace(*s.hub, *this, std::move(by));
     talk->on_bytes(first);
   }
   ~player() { talk.reset(); }
