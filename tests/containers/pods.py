@@ -23,7 +23,6 @@ from stand_in import stateful_set
 
 NAMESPACES = ["setpriv", "--pdeathsig=KILL", "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 PATIENCE = 180
-NO_MAJORITY = 4  # the command's exit status
 RESCHEDULING = 2  # seconds until the pod of a dead machine runs on another one
 
 
@@ -129,19 +128,13 @@ def kill_the_leader(pods):
 
 
 def lose_a_volume(pods, name):
-    lost = voters(pods, name)[name]
     pods.lose(name, volumes=True)
     check(f"{name} is lost with its volume: the budget lets no other pod go", not pods.may_evict())
     need("with an empty volume at a new address it becomes ready", eventually(pods.reconcile, PATIENCE))
-    # Until then only two vote, and with two `--wait` does not wait.
-    need("and gets a vote, as a new node", eventually(lambda: voters(pods, name).get(name) not in (None, lost), PATIENCE))
 
 
 def replace(pods, name):
     def before_signal(hook):
-        if hook[0] == NO_MAJORITY:  # on a machine that stalls for seconds
-            print(f"preStop of {name} is not judged: {hook[2].strip()}")
-            return
         with pods.changing:
             there = sorted(pods.pods)
         votes = voters(pods, name)

@@ -156,14 +156,25 @@ wire::replaceable_info replaceable(const common& c) {
   return {spare > 0, spare, spare > 0 ? "" : fmt::format("{} of {} voters live", s.quorum_alive, s.quorum_size)};
 }
 
-/// Each of one or two voters is needed, however long anybody waits.
+/// Each of one or two voters is needed, however long anybody waits. But of three members two vote for some seconds
+/// after a disk was replaced.
+bool stays_needed(const common& c) {
+  auto node = c.connect();
+  const auto voters = node.ask<wire::status_info>(wire::get_status{}, c.patience()).quorum_size;
+  if (voters != 2) return voters < 2;
+  const auto all = node.ask<wire::member_list>(wire::get_members{}, c.patience()).members;
+  return std::ranges::count_if(all, [](const auto& m) { return m.state != wire::member_standing::left; }) < 3;
+}
+
 wire::replaceable_info replaceable_within(const common& c, ms wait) {
   const auto until = std::chrono::steady_clock::now() + wait;
+  const auto gives_up = [&] { return std::chrono::steady_clock::now() >= until || stays_needed(c); };
   for (;; std::this_thread::sleep_for(ms(250))) {
-    auto gate = replaceable(c);
-    if (gate.is || std::chrono::steady_clock::now() >= until ||
-        c.connect().ask<wire::status_info>(wire::get_status{}, c.patience()).quorum_size < 3)
-      return gate;
+    try {
+      if (auto gate = replaceable(c); gate.is || gives_up()) return gate;
+    } catch (const command_error& e) {
+      if (e.exit_status() != no_quorum || gives_up()) throw;  // an election may be under way
+    }
   }
 }
 }  // namespace
