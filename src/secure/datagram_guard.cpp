@@ -208,7 +208,7 @@ datagram_guard::opened datagram_guard::open(const address& from, byte_view in) {
     begin();  // all are asked for a word with the new salt, this one when it sends the next
     return {.what = verdict::stale};
   }
-  auto& who = fresh ? senders_.try_emplace({h->key, h->from}, std::move(*fresh)).first->second : known->second;
+  auto& who = fresh ? senders_.try_emplace({h->key, h->from}, sender{std::move(*fresh)}).first->second : known->second;
   if (!who.first_time(h->number)) return {.what = verdict::replayed};
   return h->what == kind::told ? told(from, *h, plain_) : accept(from, *h, plain_);
 }

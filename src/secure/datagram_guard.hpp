@@ -93,7 +93,7 @@ class datagram_guard {
   struct sender {
     numbered_cipher cipher;
     std::uint64_t newest = 0;
-    std::bitset<256> seen;  // one bit for each number up to `newest`, that one first
+    std::bitset<256> seen{};  // one bit for each number up to `newest`, that one first
     bool first_time(std::uint64_t number);
   };
   struct sent {

@@ -221,11 +221,12 @@ def as_service(root):
     sample = root.path / "etc/coterie/coterie.toml"
     before = sample.read_text()
     sample.write_text(re.sub(r"^#(?! )", "", before, flags=re.M))
-    secrets = [root.path / "var/lib/coterie/cluster.key", *(root.path / "etc/coterie" / n for n in ("node.pem", "node.key", "authority.pem"))]
+    files = ("node.pem", "node.key", "authority.pem", "api.pem", "api.key")
+    secrets = [root.path / "var/lib/coterie/cluster.key", *(root.path / "etc/coterie" / n for n in files)]
     run(COTERIE, "key", "generate", secrets[0])
     ours = authority(root.path / "home/user/authority")
     ours.give("a")
-    for made, file in zip(("a.crt", "a.key", "authority.pem"), secrets[1:]):
+    for made, file in zip(("a.crt", "a.key", "authority.pem", "a.crt", "a.key"), secrets[1:]):
         shutil.copy(ours.folder / made, file)
     for file in secrets:
         file.chmod(0o600)
