@@ -23,11 +23,11 @@ std::optional<std::size_t> time_checker::place_of(node_id id) const {
   return world_.node_of(id);
 }
 
-bool time_checker::outvoted(const raft::core& leader) const {
+bool time_checker::outvoted(const raft::core& leader, bool by_those_up) const {
   const auto& voters = leader.conf().voters;
   const auto right = std::ranges::count_if(voters, [&](node_id id) {
     const auto i = place_of(id);
-    return !i || world_.wall_is_right(*i);
+    return by_those_up ? i && world_.up(*i) && world_.wall_is_right(*i) : !i || world_.wall_is_right(*i);
   });
   return voters.size() < 3 || static_cast<std::size_t>(right) * 2 <= voters.size();
 }
@@ -39,7 +39,8 @@ void time_checker::after_step(std::size_t i) {
   if (log_.state().globals().level < 2 || (leads && outvoted(*r))) right_ = false;
   if (!leads) return;
   if (world_.now() - std::exchange(last_led_, world_.now()) > long_alone) trusted_from_ = world_.now() + way_back;
-  if (!right_ && (led_in_ < r->current_term() || log_.state().globals().level < 2 || outvoted(*r)))
+  // A time that is wrong already is set back only by clocks that the leader hears.
+  if (!right_ && (led_in_ < r->current_term() || log_.state().globals().level < 2 || outvoted(*r, true)))
     trusted_from_ = world_.now() + way_back;
   led_in_ = std::max(led_in_, r->current_term());
   const auto stamp = log_.state().globals().last_stamp;

@@ -21,7 +21,8 @@ class time_checker {
 
  private:
   std::optional<std::size_t> place_of(node_id) const;
-  bool outvoted(const raft::core& leader) const;
+  /// `by_those_up`: a right clock counts only while its node runs.
+  bool outvoted(const raft::core& leader, bool by_those_up = false) const;
   world& world_;
   const committed_log& log_;
   wall_time told_;
