@@ -47,33 +47,6 @@ void line_file::write(const json& j) const {
     throw std::system_error(errno, std::generic_category(), "a line of the history");
 }
 
-std::string name_of(errc e) {
-  switch (e) {
-    case errc::no_quorum:
-      return "no_quorum";
-    case errc::timeout:
-      return "timeout";
-    case errc::lock_lost:
-      return "lock_lost";
-    case errc::limit:
-      return "limit";
-    case errc::closed:
-      return "closed";
-    case errc::indeterminate:
-      return "indeterminate";
-    case errc::held:
-      return "held";
-    case errc::unavailable:
-      return "unavailable";
-    case errc::retention_gap:
-      return "retention_gap";
-    case errc::passive:
-      return "passive";
-    default:
-      return fmt::format("code {}", static_cast<int>(e));
-  }
-}
-
 bool without_effect(errc e) {
   return e == errc::no_quorum || e == errc::timeout || e == errc::limit || e == errc::held || e == errc::unavailable ||
          e == errc::passive;
@@ -142,7 +115,7 @@ void session::record(const char* op, const std::string& key, json input, json ou
 
 void session::record_failed(const char* op, const std::string& key, json input, const outcome& o) {
   if (const auto* f = o.refused(); f != nullptr && without_effect(f->code))
-    record(op, key, std::move(input), {{"error", name_of(f->code)}, {"effect", "none"}}, o.call, o.returned);
+    record(op, key, std::move(input), {{"error", to_string(f->code)}, {"effect", "none"}}, o.call, o.returned);
   else
     record(op, key, std::move(input), nullptr, o.call, std::nullopt);
 }

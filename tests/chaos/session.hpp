@@ -52,8 +52,6 @@ struct outcome {
   }
 };
 
-/// The code as people write it.
-std::string name_of(errc);
 /// Whether this refusal says for certain that nothing was changed. The others, `closed` among them, leave it open.
 bool without_effect(errc);
 
