@@ -4,6 +4,7 @@
 import json
 import os
 import pathlib
+import select
 import socket
 import subprocess
 import tarfile
@@ -181,8 +182,12 @@ def doors(folder):
         status, _, err = ask(control, "lock", "exec", "l", "--", "true", key="key")
         check("locks are held where the node is", status == 102 and "on this machine" in err, (status, err))
         with subprocess.Popen([nodes.COTERIE, "--node", control, "--cluster-key", str(home / "key"), "events"],
-                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as watcher:
-            connected = eventually(lambda: "control.closed" in (c.json("a", "status") or {"counters": {}})["counters"])
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as watcher:
+            def tells_an_event():
+                c.run("a", "journal", "append", "j", "t", "m")
+                return select.select([watcher.stdout], [], [], 0.1)[0] and watcher.poll() is None
+
+            connected = eventually(tells_an_event)  # it has read the key file, and got in
             new = (home / "other").read_text()
             (home / "key2").write_text((home / "key").read_text())
             (home / "key").write_text(new)
