@@ -51,8 +51,10 @@ bool gate::pursue(wait& w) {
   }
   if (!contact || now < w.again) return false;
   const auto leader = replica_->leader();
+  if (std::exchange(w.asked, leader) != leader) w.asked_since = now;
   // One of a released version does not know the question.
-  if (leader != ctx_.self && now - w.begun >= voter_answers_within && !follows_votes(leader, members_)) {
+  if (leader != ctx_.self && now - w.asked_since >= time_of_voters() + gate_repeats &&
+      !follows_votes(leader, members_)) {
     ctx_.reply(w.call, by_gossip());
     return true;
   }
@@ -62,6 +64,10 @@ bool gate::pursue(wait& w) {
   else
     links_.send(leader, wire::gate_question{w.id});
   return false;
+}
+
+duration gate::time_of_voters() const {
+  return std::max<duration>(voter_answers_within, 2 * replica_->core().longest_election_timeout());
 }
 
 void gate::on_report(const wire::gate_report& r) {
@@ -75,7 +81,7 @@ wire::replaceable_info gate::by_gossip() const {
   const auto& conf = replica_->core().conf();
   const auto spare = may_fail(conf, [this](node_id id) {
     const auto* m = members_.find(id);
-    return id == ctx_.self || (m != nullptr && is_living(m->state));
+    return id == ctx_.self || (m != nullptr && m->state == swim::member_state::alive);  // a suspect may be dead
   });
   auto why = obstacle();
   if (why.empty() && spare == 0)
@@ -101,7 +107,7 @@ void gate::on_question(node_id from, const wire::gate_question& q) {
   const auto same = [&](const question& x) { return x.from == from && x.id == q.id; };
   if (std::ranges::any_of(questions_, same)) return;
   auto& core = replica_->core();
-  const auto until = ctx_.now.steady + std::max<duration>(voter_answers_within, 2 * core.longest_election_timeout());
+  const auto until = ctx_.now.steady + time_of_voters();
   questions_.push_back({from, q.id, core.ask_voters(ctx_.now.steady), until});
 }
 

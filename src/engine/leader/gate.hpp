@@ -33,6 +33,8 @@ class gate {
     call_id call;
     std::uint64_t id = 0;
     instant begun, deadline, again = instant::min();
+    node_id asked{};  // the leader that has had the question since then
+    instant asked_since{};
   };
   /// A question that this node has to answer as the leader.
   struct question {
@@ -43,6 +45,8 @@ class gate {
   bool pursue(wait&);
   bool settle(const question&);
   wire::replaceable_info judge(const question&) const;
+  /// So long a leader waits for their answers.
+  duration time_of_voters() const;
   wire::replaceable_info by_gossip() const;
   std::string obstacle() const;
   void reply(const question&, wire::replaceable_info);

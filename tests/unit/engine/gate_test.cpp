@@ -36,6 +36,26 @@ TEST_CASE("the gate is open while any one voter may fail, and closed as soon as 
   REQUIRE(w.run_until([&] { return w.gate(other).is; }));
 }
 
+TEST_CASE("a leader that comes after a long election is asked, though gossip has not told its version") {
+  engine::options o;
+  o.level = first_level;
+  gate_world w(3, o);
+  const auto silent = *w.leader(), asks = (silent + 1) % 3;
+  bool anybody_wins = false;
+  w.way = [](std::size_t, std::size_t) { return 1h; };
+  w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
+    const auto* r = std::get_if<raft::message>(&m);
+    if (r == nullptr) return std::holds_alternative<swim::push_pull>(m);
+    return from == silent || (std::holds_alternative<raft::vote_request>(r->body) && (from == asks || !anybody_wins));
+  };
+  w.run(1s);
+  const auto gate = w.call(asks, wire::get_replaceable{}, 20s);
+  w.run(1'500ms);
+  anybody_wins = true;
+  REQUIRE(w.run_until([&] { return w.answers(gate).over; }));
+  CHECK_THAT(expect<wire::replaceable_info>(w.take_answer(gate)).why, Contains(w.name(silent) + " does not answer"));
+}
+
 TEST_CASE("one or two machines can't do without each of them") {
   for (const std::size_t n : {1, 2}) {
     gate_world w(n);
