@@ -157,6 +157,22 @@ TEST_CASE("a lost invalidation is found by gossip, asked for and had") {
   REQUIRE(w.info(1).gaps_repaired == 0);
 }
 
+TEST_CASE("who waits for an invalidation that was lost is answered when it is made up for, and not before") {
+  engine::options o;
+  o.invalidation_ring = GENERATE(1, 100);
+  bus_world w(2, o);
+  const auto cache = w.cache(1);
+  w.drop(0, "1");
+  w.lose = invalidations_lost;
+  const auto lost = w.call(0, wire::invalidate_cache{"c", "2", true}, 60'000ms);
+  w.lose = nullptr;
+  w.call(0, wire::invalidate_cache{"c", "3", GENERATE(false, true)});
+  REQUIRE(w.answers(lost).list.empty());
+  REQUIRE(w.run_until([&] { return w.answers(lost).over; }, 4s));
+  REQUIRE(is<wire::done>(w.answers(lost).list.front()));
+  REQUIRE(std::ranges::count(w.told(cache), o.invalidation_ring == 1 ? "a:*" : "a:2") == 1);
+}
+
 TEST_CASE("one that was overtaken is had again, and nothing is left out") {
   bus_world w(2);
   const auto id = w.cache(1);

@@ -146,11 +146,11 @@ void bus::apply(node_id from, boot_epoch boot, const wire::invalidation& v) {
     deliver(v.cache, v.key, from, 0, v.copy, v.mark);  // removing once more than needed does no harm
     if (v.seq == p.applied + 1) p.applied = v.seq;
   }
-  if (p.applied < p.known)
-    fall_behind({from, v.cache}, p);
-  else if (std::exchange(p.behind_since, never) != never)
-    behind_.erase({from, v.cache}), trust_.hurry();
-  if (v.want_ack) links_.send(from, wire::invalidation_ack{boot, v.cache, v.seq});
+  const bool repaired = p.applied >= p.known && std::exchange(p.behind_since, never) != never;
+  if (p.applied < p.known) fall_behind({from, v.cache}, p);
+  if (repaired) behind_.erase({from, v.cache}), trust_.hurry();
+  // Never beyond a gap: somebody may wait for what is missing.
+  if (v.want_ack || repaired) links_.send(from, wire::invalidation_ack{boot, v.cache, p.applied});
 }
 
 void bus::fall_behind(const origin_key& key, progress& p) {
@@ -192,7 +192,7 @@ void bus::on_pull(node_id from, const wire::invalidation_pull& p) {
   }
   wire::invalidations out{ctx_.boot, {}};
   for (const auto& v : it->second.ring)
-    if (v.seq > p.after) out.list.push_back({v.cache, v.seq, v.key, false, v.copy, v.mark});
+    if (v.seq > p.after) out.list.push_back({v.cache, v.seq, v.key, v.want_ack, v.copy, v.mark});
   if (!out.list.empty()) links_.send(from, std::move(out));
 }
 
@@ -271,6 +271,7 @@ void bus::give_up(node_id origin, const std::string& cache, progress& p) {
   behind_.erase({origin, cache});
   trust_.hurry();
   forget(origin, cache);
+  if (links_.up(origin)) links_.send(origin, wire::invalidation_ack{p.boot, cache, p.applied});
 }
 
 void bus::forget(node_id origin, const std::string& cache) {
