@@ -72,6 +72,8 @@ inline constexpr feature_level state_passes = 4;
 inline constexpr feature_level job_outcomes = 4;
 /// Tokens of the HTTP API.
 inline constexpr feature_level tokens = 4;
+/// Voters tell their leader how far the others are, and an operator may name the zone that leads.
+inline constexpr feature_level lead_by_distance = 4;
 }  // namespace level_with
 
 }  // namespace coterie

@@ -33,6 +33,8 @@ struct context {
   std::uint64_t last_read = 0, last_ticket = 0, last_round = 0;  ///< handed out
 
   std::shared_ptr<const calendar::zone_set> zones;  ///< null before they are read
+  duration
+      way_to_log{};  ///< a command from here is committed and heard of in about this time, disks aside (log/pace.hpp)
 
   std::string held_back;  ///< why it takes no work unless an operator wants it to; empty = no such reason
 

@@ -1,5 +1,6 @@
 sources = files(
   'engine.cpp',
+  'distances.cpp',
   'links.cpp',
   'leader/clock_watch.cpp',
   'leader/electorate.cpp',
@@ -7,6 +8,8 @@ sources = files(
   'leader/handovers.cpp',
   'leader/job_watch.cpp',
   'leader/joining.cpp',
+  'leader/lead_placement.cpp',
+  'leader/lead_rules.cpp',
   'leader/leadership.cpp',
   'leader/views.cpp',
   'leader/vote_report.cpp',

@@ -128,7 +128,8 @@ constexpr auto all_shapes = std::to_array<shape>({
      "leader:string? term:integer commit_index:integer applied_index:integer quorum:boolean read_lease_ms:integer "
      "warnings:[string] voters:integer voters_in_contact:integer may_fail:integer? role:string parent:string? "
      "depth:integer children:integer boot:integer version:string passive:[string] counters:object level:integer "
-     "level_supported:integer level_waits_for:[string] other_clusters:[object]"},
+     "level_supported:integer level_waits_for:[string] other_clusters:[object] leader_reason:string? "
+     "lead_zone:string?"},
     {"member", "A member, as this node sees it.",
      "name:string id:string address:string state:string role:string since:time? rtt_ms:number? tags:object "
      "version:string leader:boolean self:boolean passive:boolean log:integer parent:string? depth:integer"},

@@ -138,6 +138,8 @@ json to_json(const wire::status_info& s) {
            {"ready", s.ready},
            {"view_id", s.view},
            {"leader", or_null(s.leader)},
+           {"leader_reason", or_null(s.leader_reason)},
+           {"lead_zone", or_null(s.lead_zone)},
            {"term", s.term},
            {"commit_index", s.commit},
            {"applied_index", s.applied},

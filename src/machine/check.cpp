@@ -188,6 +188,9 @@ struct checker {
                                                   max.read_lease_min.count(), max.read_lease_max.count()));
     return {};
   }
+  result<void> operator()(const set_lead_zone& c) const {
+    return c.zone.empty() ? result<void>{} : check_name("zone", c.zone);
+  }
   result<void> operator()(const raise_level& c) const {
     if (c.level < first_level) return fail(errc::bad_argument, "there is no such level");
     return {};

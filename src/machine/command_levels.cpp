@@ -46,6 +46,7 @@ struct needed_level {
   }
   feature_level operator()(const step_kv&) const { return level_with::kv_steps; }
   feature_level operator()(const end_kv&) const { return level_with::kv_steps; }
+  feature_level operator()(const set_lead_zone&) const { return level_with::lead_by_distance; }
   feature_level operator()(const token_add&) const { return level_with::tokens; }
   feature_level operator()(const token_remove&) const { return level_with::tokens; }
   template <one_of<queue_set, queue_drop, queue_add, queue_work, queue_end, queue_load, queue_order, queue_forget_keys>

@@ -76,6 +76,7 @@ void digest_builder::add(const global_record& r) {
   for (const auto& ids : r.other_ids) fields(ids.first, ids.last);
   if (r.grants_ahead != 0) field(r.grants_ahead);  // earlier versions know none
   if (r.last_entry_id != 0) fields('e', r.last_entry_id);
+  if (!r.lead_zone.empty()) fields('z', std::string_view(r.lead_zone));
 }
 
 void digest_builder::add(const member_record& r, bool with_level) {

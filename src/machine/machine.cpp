@@ -221,6 +221,10 @@ answer machine::execute(turn& t, command_body&& body) {
                        globals_changed_ |= std::exchange(globals_.read_lease, c.lease) != c.lease;
                        return done();
                      },
+                     [&](const set_lead_zone& c) {
+                       globals_changed_ |= std::exchange(globals_.lead_zone, c.zone) != c.zone;
+                       return done();
+                     },
                      [&](const raise_level& c) { return raise(t, c); },
                      [&](const set_time& c) { return set(c); },
                      [&](const correct_jobs& c) {

@@ -67,6 +67,11 @@ struct set_read_lease {
   milliseconds lease{0};
 };
 
+/// Leaders come from this zone while a voter there is fit (docs/sites.md); empty = from any. From level 4 on.
+struct set_lead_zone {
+  std::string zone;
+};
+
 /// All members support it: from here on the state goes by the rules of that level (docs/upgrading.md). Its entry is one
 /// that older versions can't read, so none of them goes past it.
 struct raise_level {
@@ -317,7 +322,8 @@ using command_body =
                  schedule_job, unschedule_job, assign_job, fire_job, finish_run, journal_append, journal_trim,
                  journal_retention, raise_level, set_time, correct_jobs, retime_jobs, order_job, lock_end, change_kv,
                  journal_message_limit, set_places, forget_jobs, queue_set, queue_drop, queue_add, queue_work,
-                 queue_end, queue_load, queue_order, queue_forget_keys, step_kv, end_kv, token_add, token_remove>;
+                 queue_end, queue_load, queue_order, queue_forget_keys, step_kv, end_kv, token_add, token_remove,
+                 set_lead_zone>;
 
 /// From which level on a command may stand in the log.
 feature_level level_of(const command_body&);
@@ -364,6 +370,7 @@ struct global_record {
   std::vector<id_range> other_ids{};
   std::uint64_t grants_ahead = 0;   ///< so much larger is a grant's number than the index of its entry; from level 4 on
   std::uint64_t last_entry_id = 0;  ///< of all queues
+  std::string lead_zone{};
 };
 
 struct member_record {

@@ -123,6 +123,8 @@ class core {
   /// measures it. Election time-outs are at least five times as long, and at most ten times as long as the options say
   /// (docs/consensus.md 1.5). Safety does not depend on it.
   void set_pace(duration);
+  /// The round trip to the leader, which the driver measures, too. Only read_patience() depends on it.
+  void set_way_to_leader(duration d) { way_to_leader_ = std::max(d, duration::zero()); }
 
   // ---- input: each is total; unusable input is dropped and counted ----
   /// Read leases use both clocks, and followers tell what their wall clock shows. Everything else uses the instants of
@@ -177,8 +179,8 @@ class core {
   /// log start.
   snapshot_meta compact(log_index upto);
   /// Hands leadership to `to` (must be a voter); proposals are refused until it succeeded or one election time-out
-  /// passed.
-  result<void> transfer_leadership(node_id to, instant now);
+  /// passed. The successor learns the motive.
+  result<void> transfer_leadership(node_id to, instant now, std::uint8_t motive = 0);
   /// Does not lead, and does not campaign before `until`: another process with this identity is alive.
   void stand_back(instant until, instant now);
 
@@ -197,6 +199,8 @@ class core {
   bool leader_commits() const;   ///< leader() has committed an entry of its own term, as far as this node knows
   bool leader_ready() const;     ///< leader and an entry of its own term is committed and applied (rp#5025)
   instant leader_since() const;  ///< when this node became leader; meaningless otherwise
+  /// Leader only: that of the transfer by which this node leads; zero after an election.
+  std::uint8_t motive() const { return campaign_on_order_ ? motive_ : 0; }
   /// Follower: last message from the leader, or what was relayed of it; leader: last quorum contact.
   instant last_leader_contact() const;
   instant last_fed() const;  ///< last message from a leader itself
@@ -204,6 +208,7 @@ class core {
   /// twice that time if the news came through relays.
   bool has_quorum_contact(instant now) const;
   duration longest_election_timeout() const;  ///< at the present pace
+  duration read_patience() const;             ///< so long a follower waits for its leader to confirm a read
   log_index commit() const;
   log_index applied() const;
   log_index first_index() const;  ///< first entry still in memory
@@ -233,6 +238,7 @@ class core {
     std::uint64_t round = 0;
     log_index index;
     std::vector<read> reads;
+    std::vector<read> of_voters{};  ///< other ones: each has confirmed the term by asking
   };
   /// Reads forwarded to the leader in one request; its id is random, so that no answer to an earlier life fits
   /// (etcd#20418).
@@ -244,6 +250,7 @@ class core {
   struct transfer {
     node_id to;
     instant deadline;
+    std::uint8_t motive = 0;
   };
   /// What only a leader has.
   struct office {
@@ -310,7 +317,7 @@ class core {
   void tick_leader();
   bool stalled() const;
   bool hand_over_stalled();
-  void start_transfer(node_id to);
+  void start_transfer(node_id to, std::uint8_t motive);
   void push_transfer();
   void abort_transfer();
   log_index unleased() const;
@@ -359,6 +366,7 @@ class core {
   void renew_read_lease();
   void start_read_round();
   void confirm_reads();
+  std::uint64_t confirmed_round(node_id asker) const;
   void fail_reads();
   void forward_reads();
   void expire_reads();
@@ -390,8 +398,9 @@ class core {
   instant last_leader_contact_;
   instant last_fed_;
   instant election_deadline_;
-  instant heartbeat_deadline_;     ///< leader: next heartbeat; candidates: next repetition of the request
-  duration pace_{};                ///< as the driver measured it
+  instant heartbeat_deadline_;  ///< leader: next heartbeat; candidates: next repetition of the request
+  duration pace_{};             ///< as the driver measured it
+  duration way_to_leader_{};
   unsigned failed_campaigns_ = 0;  ///< in a row, without an outcome in time
   std::map<node_id, bool> votes_;
   struct early_prevote {
@@ -402,6 +411,7 @@ class core {
   /// to be gone.
   std::map<node_id, early_prevote> early_prevotes_;
   bool campaign_on_order_ = false;
+  std::uint8_t motive_ = 0;  ///< of the last order
   std::optional<std::pair<term_number, log_index>>
       unleased_;  ///< term and index of a timeout_now: up to there no leader has a read lease
 

@@ -287,7 +287,7 @@ bool core::hand_over_stalled() {
     lead_->stall_handover = true;
     stats_.add("raft_stalled");
     if (best) {
-      start_transfer(best->first);
+      start_transfer(best->first, 0);
       return true;
     }
   }
@@ -297,14 +297,14 @@ bool core::hand_over_stalled() {
 
 // ---- transfer -------------------------------------------------------------------------------------------------------
 
-result<void> core::transfer_leadership(node_id to, instant now) {
+result<void> core::transfer_leadership(node_id to, instant now, std::uint8_t motive) {
   observe(now);
   if (role_ != role::leader) return fail(errc::unavailable, "this node is not the leader: ask the leader");
   if (to == self_) return {};
   if (!log_.conf().is_voter(to)) return fail(errc::bad_argument, "leadership can only be handed to a voter");
   if (lead_->handover && lead_->handover->to == to) return {};
   if (lead_->handover) return fail(errc::unavailable, "leadership is being handed to another node already");
-  start_transfer(to);
+  start_transfer(to, motive);
   return {};
 }
 
@@ -314,9 +314,9 @@ void core::stand_back(instant until, instant now) {
   election_deadline_ = std::max(election_deadline_, until);
 }
 
-void core::start_transfer(node_id to) {
+void core::start_transfer(node_id to, std::uint8_t motive) {
   lead_->handover =
-      transfer{to, now_ + (lead_->stall_handover ? options_.election_timeout_max : longest_election_timeout())};
+      transfer{to, now_ + (lead_->stall_handover ? options_.election_timeout_max : longest_election_timeout()), motive};
   stats_.add("raft_transfers_started");
   push_transfer();
 }
@@ -328,7 +328,7 @@ void core::push_transfer() {
   const auto it = lead_->followers.find(lead_->handover->to);
   if (it == lead_->followers.end() || it->second.match != log_.last()) return;
   lease_.give_up();
-  send_now(lead_->handover->to, timeout_now{unleased()});
+  send_now(lead_->handover->to, timeout_now{unleased(), lead_->handover->motive});
 }
 
 void core::abort_transfer() {
@@ -341,6 +341,7 @@ void core::on_timeout_now(const message& m, const timeout_now& order) {
   if (role_ == role::leader || (leader_ && leader_ != m.from)) return drop("raft_timeout_now_not_from_leader");
   if (role_ == role::candidate) return;
   if (order.unleased) unleased_ = {m.term, order.unleased};
+  motive_ = order.motive;
   start_election(true);
 }
 

@@ -2,6 +2,7 @@
 // quorum confirmed, after that, that this is still the leader, or at once under a read lease (docs/consensus.md 1.8).
 // Knows nothing of what is read.
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "raft/core.hpp"
@@ -93,19 +94,35 @@ void core::renew_read_lease() {
 /// to earlier messages carry an earlier round.
 void core::start_read_round() {
   if (waiting_reads_.empty() || !committed_in_own_term() || lead_->rounds.size() >= options_.max_read_rounds) return;
-  lead_->rounds.push_back({++round_, commit_, std::exchange(waiting_reads_, {})});
+  read_round next{++round_, commit_, std::exchange(waiting_reads_, {})};
+  const auto of_voter = [this](const read& r) { return r.from != self_ && log_.conf().is_voter(r.from); };
+  std::ranges::copy_if(next.reads, std::back_inserter(next.of_voters), of_voter);
+  std::erase_if(next.reads, of_voter);
+  lead_->rounds.push_back(std::move(next));
   stats_.add("raft_read_rounds");
   confirm_reads();
 }
 
-void core::confirm_reads() {
-  if (lead_->rounds.empty()) return;
-  auto confirmed = quorum_value(log_.conf(), [this](node_id id) {
-    if (id == self_) return round_;
+/// The newest round that a quorum has answered. A voter that asks for a read was in this term after that began, and so
+/// counts for it without an answer: a far one need not wait for the leader's whole majority as well.
+std::uint64_t core::confirmed_round(node_id asker) const {
+  if (options_.bug == planted_bug::skip_read_confirmation) return round_;
+  return quorum_value(log_.conf(), [&](node_id id) {
+    if (id == self_ || id == asker) return round_;
     const auto it = lead_->followers.find(id);
     return it == lead_->followers.end() ? 0 : it->second.round;
   });
-  if (options_.bug == planted_bug::skip_read_confirmation) confirmed = round_;
+}
+
+void core::confirm_reads() {
+  for (auto& open : lead_->rounds)
+    pending_reads_ -= std::erase_if(open.of_voters, [&](const read& r) {
+      if (open.round > confirmed_round(r.from)) return false;
+      answer_read(r, true, open.index);
+      return true;
+    });
+  if (lead_->rounds.empty()) return;
+  const auto confirmed = confirmed_round(self_);
   while (!lead_->rounds.empty() && lead_->rounds.front().round <= confirmed) {
     const auto done = std::move(lead_->rounds.front());
     lead_->rounds.pop_front();
@@ -116,10 +133,15 @@ void core::confirm_reads() {
 
 // ---- follower -------------------------------------------------------------------------------------------------------
 
+/// The leader's way to its quorum is not known here. It is at most the way to this node and on to this node's quorum.
+duration core::read_patience() const {
+  return std::max({options_.election_timeout_max, 3 * pace_, 2 * (2 * way_to_leader_ + pace_)});
+}
+
 /// Reads are merged only into a request that starts after they came (docs/consensus.md 1.8).
 void core::forward_reads() {
   if (waiting_reads_.empty() || attempts_.size() >= options_.max_read_rounds) return;
-  read_attempt a{rng_.next(), now_ + std::max(options_.election_timeout_max, 3 * pace_), {}};
+  read_attempt a{rng_.next(), now_ + read_patience(), {}};
   a.reads.reserve(waiting_reads_.size());
   for (const auto& r : waiting_reads_) a.reads.push_back(r.id);
   waiting_reads_.clear();
@@ -152,8 +174,10 @@ void core::expire_reads() {
 void core::fail_reads() {
   for (const auto& r : waiting_reads_) answer_read(r, false, {});
   if (lead_) {
-    for (const auto& round : std::exchange(lead_->rounds, {}))
+    for (const auto& round : std::exchange(lead_->rounds, {})) {
       for (const auto& r : round.reads) answer_read(r, false, {});
+      for (const auto& r : round.of_voters) answer_read(r, false, {});
+    }
   }
   for (const auto& a : attempts_) {
     for (const auto id : a.reads) reads_.push_back({id, false, {}});

@@ -120,6 +120,7 @@ struct timeout_now {
   /// No leader has a read lease by an entry up to here, neither the sender nor a predecessor. Zero = the sender does
   /// not say.
   log_index unleased;
+  std::uint8_t motive = 0;  ///< opaque to raft: the successor learns why it leads
 };
 /// A follower asks its leader for a read index on behalf of a local read.
 struct read_request {

@@ -88,12 +88,19 @@ struct send_stream_ack {
 };
 using action = std::variant<send_datagram, send_push_pull, send_stream_ping, send_stream_ack>;
 
+/// The answer to membership::sound().
+struct echo {
+  node_id from;
+  instant asked;
+};
+
 struct output {
   std::vector<action> actions;
   std::vector<event> events;
   std::vector<user_datum> user;     ///< newly learnt or newer user data of other nodes
   std::vector<node_id> forgotten;   ///< removed or replaced: what they had still to say is not told any more
   std::vector<node_id> unanswered;  ///< who did not answer the first ping of a probe in time, whatever came of it
+  std::vector<echo> echoes;
   std::vector<log_line> log;
   bool superseded = false;  ///< a later start of this node has spoken: it runs on an older copy of its disk
 };
@@ -118,6 +125,8 @@ class membership {
   void on_refused(node_id, const times& now);
   /// The kernel dropped that many datagrams for this process. Answers may have been among them.
   void on_dropped(std::uint64_t datagrams, const times& now);
+  /// One ping that only measures: its answer is an echo, and nothing follows from silence.
+  void sound(node_id, const times& now);
   void tick(const times& now);
   instant next_wake() const;
 
@@ -312,6 +321,7 @@ class membership {
   timer_queue<member_timer> timers_;
   std::map<std::uint64_t, relay> relays_;
   timer_queue<std::uint64_t> relay_timers_;
+  std::map<std::uint64_t, echo> soundings_;  // without an answer yet, by the number of the ping
   std::map<node_id, rival> rivals_;
   std::map<node_id, tombstone> forgotten_;
   std::map<node_id, instant> asked_;            // push-pulls that wait for an answer

@@ -268,6 +268,12 @@ void membership::answer_ack(node_id from, std::uint64_t probe, const times& now)
     succeed(*r, now);
     return;
   }
+  if (const auto s = soundings_.find(probe); r != nullptr && s != soundings_.end() && s->second.from == from) {
+    measure(*r, now.steady - s->second.asked);
+    out_.echoes.push_back(s->second);
+    soundings_.erase(s);
+    return;
+  }
   const auto it = relays_.find(base);
   if (it == relays_.end() || it->second.target != from) {
     counters_.add("unmatched_acks");

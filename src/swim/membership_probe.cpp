@@ -230,6 +230,18 @@ void membership::on_refused(node_id id, const times& now) {
   settle(now);
 }
 
+void membership::sound(node_id id, const times& now) {
+  constexpr std::size_t most_soundings = 128;
+  observe(now);
+  const record* r = roster_.find(id);
+  if (r == nullptr || id == self_ || !active() || !is_living(r->m.state)) return;
+  if (soundings_.size() >= most_soundings) soundings_.erase(soundings_.begin());
+  soundings_[next_probe_] = {id, now.steady};
+  send(r->m.info.at, id, ping{next_probe_, id});
+  next_probe_ += probe_round::ids;
+  settle(now);
+}
+
 void membership::on_stream_ping(node_id from, const stream_ping& p, const times& now) {
   observe(now);
   if (p.target == self_ && from) out_.actions.push_back(send_stream_ack{from, {p.probe, self_}});

@@ -249,6 +249,7 @@ struct put_command {
   void operator()(const machine::end_kv&) { b.setEndValues(); }
   void operator()(const machine::token_add& v) { put(b.initAddToken(), v.token); }
   void operator()(const machine::token_remove& v) { b.setRemoveToken(text(v.id)); }
+  void operator()(const machine::set_lead_zone& v) { b.setSetLeadZone(text(v.zone)); }
 };
 
 machine::close_session get_close(Command::CloseSession::Reader r) {
@@ -386,6 +387,8 @@ machine::command_body get_command_body(Command::Reader r) {
       return machine::end_kv{};
     case Command::ADD_TOKEN:
       return machine::token_add{get(r.getAddToken())};
+    case Command::SET_LEAD_ZONE:
+      return machine::set_lead_zone{get_text(r.getSetLeadZone())};
     case Command::REMOVE_TOKEN:
       return machine::token_remove{get_name(r.getRemoveToken())};
   }

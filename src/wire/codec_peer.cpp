@@ -132,6 +132,7 @@ struct put_peer {
     m.setNext(v.next.value);
     put_id(m.initChain(), v.chain);
     m.setDepth(v.depth);
+    m.setAhead(v.ahead);
   }
   void operator()(const fetched& v) {
     auto m = b.initFetched();
@@ -244,6 +245,15 @@ struct put_peer {
     m.setMayFail(v.what.may_fail);
     m.setWhy(text(v.what.why));
   }
+  void operator()(const site_report& v) {
+    auto m = b.initSiteReport();
+    put_list(m.initWays(count(v.ways)), v.ways, [](Way::Builder w, const way& one) {
+      put_id(w.initTo(), one.to);
+      w.setTakesUs(one.takes_us);
+    });
+    m.setUsualSyncUs(v.usual_sync_us);
+    m.setSlowSyncUs(v.slow_sync_us);
+  }
   void operator()(const user_answer& v) {
     auto m = b.initUserAnswer();
     m.setId(v.id);
@@ -335,7 +345,7 @@ peer_message get_message(Peer::Reader r) {
       })};
     case Peer::FETCH: {
       const auto m = r.getFetch();
-      return fetch{m.getId(), log_index(m.getNext()), get_id<hash128_value>(m.getChain()), m.getDepth()};
+      return fetch{m.getId(), log_index(m.getNext()), get_id<hash128_value>(m.getChain()), m.getDepth(), m.getAhead()};
     }
     case Peer::LOCK_QUESTION: {
       const auto m = r.getLockQuestion();
@@ -409,6 +419,11 @@ peer_message get_message(Peer::Reader r) {
     case Peer::USER_ANSWER: {
       const auto m = r.getUserAnswer();
       return user_answer{m.getId(), get_enum(m.getKind(), answer_kind::busy), get_string(m.getBody())};
+    }
+    case Peer::SITE_REPORT: {
+      const auto m = r.getSiteReport();
+      const auto get_way = [](Way::Reader w) { return way{get_id<node_id>(w.getTo()), w.getTakesUs()}; };
+      return site_report{get_list(m.getWays(), get_way), m.getUsualSyncUs(), m.getSlowSyncUs()};
     }
     case Peer::GATE_QUESTION:
       return gate_question{r.getGateQuestion()};

@@ -59,6 +59,7 @@ struct put_raft {
   }
   void operator()(const raft::snapshot_request& v) { put(b.initSnapshotRequest().initMeta(), v.meta); }
   void operator()(const raft::timeout_now& v) {
+    b.setMotive(v.motive);
     if (v.unleased)
       b.initTimeoutNowUnleased().setUpto(v.unleased.value);
     else
@@ -89,9 +90,9 @@ raft::append_request get_append(RaftMessage::AppendRequest::Reader r) {
 decltype(raft::message::body) get_raft_body(RaftMessage::Reader r) {
   switch (r.which()) {
     case RaftMessage::TIMEOUT_NOW:
-      return raft::timeout_now{};
+      return raft::timeout_now{{}, r.getMotive()};
     case RaftMessage::TIMEOUT_NOW_UNLEASED:
-      return raft::timeout_now{log_index(r.getTimeoutNowUnleased().getUpto())};
+      return raft::timeout_now{log_index(r.getTimeoutNowUnleased().getUpto()), r.getMotive()};
     case RaftMessage::VOTE_REQUEST: {
       const auto m = r.getVoteRequest();
       return raft::vote_request{m.getPre(), m.getTransfer(), log_index(m.getLastIndex()), term_number(m.getLastTerm())};

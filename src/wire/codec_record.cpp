@@ -25,6 +25,7 @@ void put(GlobalRecord::Builder b, const machine::global_record& v) {
   if (!v.other_ids.empty()) put_list(b.initOtherIds(count(v.other_ids)), v.other_ids);
   b.setGrantsAhead(v.grants_ahead);
   b.setLastEntryId(v.last_entry_id);
+  if (!v.lead_zone.empty()) b.setLeadZone(text(v.lead_zone));
 }
 machine::global_record get(GlobalRecord::Reader r) {
   return {r.getView(),
@@ -37,7 +38,8 @@ machine::global_record get(GlobalRecord::Reader r) {
           r.getRevision(),
           get_list(r.getOtherIds()),
           r.getGrantsAhead(),
-          r.getLastEntryId()};
+          r.getLastEntryId(),
+          get_text(r.getLeadZone())};
 }
 
 void put(MemberRecord::Builder b, const machine::member_record& v) {

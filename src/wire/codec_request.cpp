@@ -34,7 +34,7 @@ struct put_request {
     if (!name.empty()) b.setConsumer(text(name));
   }
   void operator()(const get_status&) { b.setGetStatus(); }
-  void operator()(const get_members&) { b.setGetMembers(); }
+  void operator()(const get_members& v) { v.places ? b.setGetMembers() : b.setGetMembersWithoutPlaces(); }
   void operator()(const wait_members& v) { b.initWaitMembers().setCount(v.count); }
   void operator()(const follow_events& v) {
     auto q = b.initFollowEvents();
@@ -262,6 +262,7 @@ struct put_request {
   }
   void operator()(const add_token& v) { put(b.initAddToken(), v.token); }
   void operator()(const remove_token& v) { b.setRemoveToken(text(v.id)); }
+  void operator()(const set_lead_zone& v) { b.setSetLeadZone(text(v.zone)); }
   void operator()(const list_tokens&) { b.setListTokens(); }
   void operator()(const follow_tokens&) { b.setFollowTokens(); }
   void operator()(const ask_nodes& v) {
@@ -314,6 +315,8 @@ request get_request(Request::Reader r) {
       return get_status{};
     case Request::GET_MEMBERS:
       return get_members{};
+    case Request::GET_MEMBERS_WITHOUT_PLACES:
+      return get_members{false};
     case Request::WAIT_MEMBERS:
       return wait_members{r.getWaitMembers().getCount()};
     case Request::FOLLOW_EVENTS: {
@@ -454,6 +457,8 @@ request get_request(Request::Reader r) {
       return listen{get_name(r.getListen().getChannel()), r.getListen().getOwn()};
     case Request::ADD_TOKEN:
       return add_token{get(r.getAddToken())};
+    case Request::SET_LEAD_ZONE:
+      return set_lead_zone{get_text(r.getSetLeadZone())};
     case Request::REMOVE_TOKEN:
       return remove_token{get_name(r.getRemoveToken())};
     case Request::LIST_TOKENS:

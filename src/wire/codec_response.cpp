@@ -57,6 +57,8 @@ void put_status(Status::Builder b, const status_info& v) {
   b.setDepth(v.place.depth);
   b.setChildren(v.place.children);
   b.setReadLease(v.read_lease_ms);
+  b.setLeaderReason(text(v.leader_reason));
+  b.setLeadZone(text(v.lead_zone));
   b.setLevel(v.level.now);
   b.setSupportedLevel(v.level.supported);
   put_texts(b.initLevelWaitsFor(count(v.level.waits_for)), v.level.waits_for);
@@ -99,6 +101,8 @@ status_info get_status_info(Status::Reader r) {
   v.place.depth = r.getDepth();
   v.place.children = r.getChildren();
   v.read_lease_ms = r.getReadLease();
+  v.leader_reason = get_text(r.getLeaderReason());
+  v.lead_zone = get_text(r.getLeadZone());
   v.level = {r.getLevel(), r.getSupportedLevel(), get_list(r.getLevelWaitsFor(), get_text)};
   v.may_fail = get_optional(r.getMayFail(), [](std::uint32_t n) { return n; });
   v.clocks = {r.getRawNs(), r.getBootNs()};

@@ -98,6 +98,9 @@ struct fetch {
   log_index next;           ///< the first entry wanted
   hash128_value chain;      ///< running hash of the log before it
   std::uint32_t depth = 0;  ///< the asker's depth in the relay tree: the answering node must be nearer to the voters
+  /// The asker is far. After its answer the parent goes on sending, with the same id, while the next question is on its
+  /// way; and answers that one with what it has not sent yet.
+  bool ahead = false;
 };
 
 enum class fetch_verdict : std::uint8_t {
@@ -254,13 +257,25 @@ struct gate_report {
   replaceable_info what;
 };
 
+/// The round trip to another voter or standby.
+struct way {
+  node_id to;
+  std::uint32_t takes_us = 0;
+};
+
+/// What a voter or standby tells its leader each second (docs/sites.md; from level 4 on).
+struct site_report {
+  std::vector<way> ways;  ///< who is missing does not answer
+  std::uint32_t usual_sync_us = 0, slow_sync_us = 0;
+};
+
 using peer_message =
     std::variant<swim::hello, swim::genesis_message, swim::push_pull, swim::stream_ping, swim::stream_ack,
                  raft::message, join_request, join_answer, forward, forward_refused, keepalives, keepalive_acks,
                  snapshot_chunk, snapshot_ack, invalidations, invalidation_ack, invalidation_pull, invalidation_gone,
                  user_message, hand_over, fetch, fetched, lock_question, lock_reply, services_question, services_report,
                  plugins_question, plugins_report, key_order, key_report, user_question, user_answer, gate_question,
-                 gate_report>;
+                 gate_report, site_report>;
 
 /// Every frame between peers names the cluster it is meant for; zero before genesis.
 struct envelope {

@@ -26,7 +26,9 @@ namespace coterie::wire {
 
 // ---- requests ------------------------------------------------------------------------------------------------------
 struct get_status {};
-struct get_members {};
+struct get_members {
+  bool places = true;  ///< in the relay tree, which take long to find in a large cluster
+};
 /// Answer: job_successes, of the state as this node has it.
 struct get_successes {};
 /// Done when formed (id, view, leader) and `count` members are alive in every member's view.
@@ -86,6 +88,11 @@ struct get_replaceable {};
 /// The length of read leases (docs/consensus.md 1.8): 50 ms to 1 s, or 0: none.
 struct set_read_lease {
   std::chrono::milliseconds lease{0};
+};
+
+/// The zone whose nodes lead while one of them is fit (docs/sites.md); empty: none.
+struct set_lead_zone {
+  std::string zone;
 };
 
 /// Whether this node keeps the cluster at its feature level (docs/upgrading.md).
@@ -389,7 +396,7 @@ using request =
                  limit_messages, read_journal, list_consumers, remove_consumer, ask_nodes, take_questions,
                  answer_question, get_replaceable, set_places, set_queue, drop_queue, add_entries, work_queue, end_work,
                  end_entry, tell_progress, list_queues, list_aside, order_entry, step_kv, page_kv, close_pages,
-                 get_successes, add_token, remove_token, list_tokens, follow_tokens>;
+                 get_successes, add_token, remove_token, list_tokens, follow_tokens, set_lead_zone>;
 
 // ---- answers -------------------------------------------------------------------------------------------------------
 struct done {};
@@ -437,6 +444,8 @@ struct status_info {
   clocks_info clocks;                  ///< those that deadlines of locks are for; 0 = an earlier version does not tell
   std::vector<std::string> passive{};  ///< members that are there and take no work, by name
   std::vector<other_cluster> other_clusters{};
+  std::string leader_reason{};  ///< why who leads leads, for people; empty = the leader does not say
+  std::string lead_zone{};      ///< as of set_lead_zone
 };
 
 struct replaceable_info {

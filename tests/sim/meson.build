@@ -34,6 +34,18 @@ world_dep = declare_dependency(
 )
 sim = executable('sim', 'main.cpp', include_directories: tests_include, dependencies: [world_dep, get_variable('jemalloc_dep', [])])
 
+# Nodes at sites that are far apart.
+site_cases = files('sites/far_apart.cpp', 'sites/leading.cpp', 'sites/round_trips.cpp')
+if get_option('merged')
+  site_cases = custom_target(input: site_cases, output: 'site_cases.cpp', command: merge_tests)
+endif
+test('sim_sites',
+  executable('sim_sites', site_cases, dependencies: [world_dep, catch_dep, get_variable('jemalloc_dep', [])],
+    override_options: hardly_run),
+  suite: 'sim',
+  timeout: 300,
+)
+
 # Seeds that failed once, then the same 200 as always; every fifth twice.
 test('sim', sim, args: ['--seed-file', files('seeds.txt'), '--marks', files('marks.txt'), '--repeat-every', '5'],
   suite: 'sim', timeout: 600, priority: 1)

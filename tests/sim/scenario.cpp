@@ -242,6 +242,11 @@ class scenario {
         return world_.set_keys(n, f.x);
       case fault_kind::forgery:
         return world_.forge(n, f.other, f.x);
+      case fault_kind::far:
+        world_.move_away(n, std::chrono::microseconds(f.x));
+        return world_.after(f.lasts, [this, n, f] {
+          if (!healed_) world_.move_away(n, -std::chrono::microseconds(f.x));
+        });
       case fault_kind::replace:
         return replace(n, f);
       case fault_kind::founding:

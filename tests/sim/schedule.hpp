@@ -85,6 +85,7 @@ enum class fault_kind : std::uint8_t {
   keys,      ///< the node's key file becomes version `x`
   forgery,   ///< a member tells `node` something untrue in the name of `other`, as `x` draws
   replace,   ///< once the gate is open the machine goes for good. Another one takes its place: `x` = 1 under its name
+  far,       ///< the node is `x` us further from all others, each way
   // worlds of their own (side_worlds.hpp)
   founding,  ///< three machines are founded carelessly, as `x` draws
   restore,   ///< what `node` has now is kept, and a new cluster is made of it after the heal; `x` = 1: with its tail
@@ -112,6 +113,7 @@ enum class operation_kind : std::uint8_t {
   share,            ///< a lock that several may have, or a semaphore, by `name`; `x` draws how
   value,            ///< read, write, compare or remove a value of the kv store, by `name`; `x` draws which
   queue,            ///< add entries to the queue `name`, give orders for them, or end a worker, as `x` draws
+  lead_from,        ///< the node gets a zone of its own, and an operator wants that to lead; with `x` = 0 any
 };
 
 /// Where a process dies. after_send: what a write allowed has left (frames, answers); after_apply: entries were

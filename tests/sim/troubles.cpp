@@ -187,6 +187,17 @@ void draw_replacements(rng r, schedule& s) {
     s.faults.push_back({t, fault_kind::replace, any_node(r, s.set), 0, draw_time(r, 100ms, 6s), r.below(2)});
 }
 
+/// Nodes lie at sites, so that leadership moves by itself; and operators have their wishes.
+void draw_sites(rng r, schedule& s) {
+  if (!r.chance(0.2)) return;
+  const auto end = std::chrono::milliseconds(s.set.end_ms);
+  for (std::uint32_t i = 0; i < s.set.nodes + s.set.joiners; ++i)
+    if (r.chance(0.5)) s.faults.push_back({0ns, fault_kind::far, i, 0, end, 2'000 + r.below(40'000)});
+  if (r.chance(0.5))
+    for (virtual_time t = draw_time(r, 5s, 15s); t < end; t += draw_time(r, 1s, 12s))
+      s.operations.push_back({t, operation_kind::lead_from, any_node(r, s.set), 0, r.below(4)});
+}
+
 /// Elsewhere machines are founded carelessly.
 void draw_founding(rng r, schedule& s) {
   if (r.chance(0.2)) s.faults.push_back({0ns, fault_kind::founding, 0, 0, 0ns, r.next()});
@@ -216,7 +227,7 @@ void give_to(operation_kind kind, schedule& s, rng& r) {
   std::erase_if(s.faults, [](const fault& f) { return f.what == fault_kind::founding; });
   std::erase_if(s.operations, [](const operation& o) {
     using enum operation_kind;
-    return o.what != passivate && o.what != lead && o.what != read_lease;
+    return o.what != passivate && o.what != lead && o.what != lead_from && o.what != read_lease;
   });
   const auto end = std::chrono::milliseconds(s.set.end_ms);
   for (virtual_time t = draw_time(r, 1s, 6s); t < end; t += draw_time(r, 1ms, r.chance(0.5) ? 20ms : 500ms))
@@ -258,6 +269,7 @@ void draw_troubles(schedule& s) {
   draw_replacements(stream(14), s);
   draw_founding(stream(15), s);
   draw_restore(stream(16), s);
+  draw_sites(stream(19), s);
   draw_outage(stream(3), s);
 }
 

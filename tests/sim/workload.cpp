@@ -175,6 +175,10 @@ void workload::perform(const operation& o) {
     case operation_kind::lead:
       world_.call(o.node, wire::transfer_leadership{world_.name(o.node)});
       return;
+    case operation_kind::lead_from:
+      world_.call(o.node, wire::set_tags{{{"zone", world_.name(o.node)}}, {}});
+      world_.call(o.node, wire::set_lead_zone{o.x == 0 ? "" : world_.name(o.node)});
+      return;
     case operation_kind::remove_job:
       world_.call(o.node, wire::remove_job{fmt::format("job{}", o.name)});
       return;

@@ -133,6 +133,7 @@ class world {
   void mend(std::size_t a, std::size_t b);
   void clog(std::size_t a, std::size_t b, virtual_time until);
   void add_delay(std::size_t a, std::size_t b, duration);
+  void move_away(std::size_t, duration each_way);                   ///< from all others; negative takes back
   void add_weather(double loss, double duplicate, duration delay);  ///< everywhere; negative takes back
   void drop_streams(std::size_t a, std::size_t b);
   void calm();  ///< everything above is over, and the links are quick

@@ -178,6 +178,14 @@ void world::add_delay(std::size_t a, std::size_t b, duration d) {
   links_[a][b].more = std::max<duration>(0ns, links_[a][b].more + d);
 }
 
+void world::move_away(std::size_t i, duration each_way) {
+  for (std::size_t other = 0; other < nodes_.size(); ++other) {
+    if (other == i) continue;
+    add_delay(i, other, each_way);
+    add_delay(other, i, each_way);
+  }
+}
+
 void world::add_weather(double loss, double duplicate, duration delay) {
   loss_ = std::max(0.0, loss_ + loss);
   duplicate_ = std::max(0.0, duplicate_ + duplicate);

@@ -134,6 +134,8 @@ int cluster_transfer(const common&, const std::string& node);
 int cluster_level(const common&, std::optional<bool> hold);
 /// Changes the read lease when told to, and shows it.
 int cluster_read_lease(const common&, std::optional<ms> lease);
+/// Without a zone it shows what is set; an empty one: any.
+int cluster_lead_from(const common&, std::optional<std::string> zone);
 struct cluster_init_options {
   std::vector<std::string> without;  ///< seeds
   std::string discard;               ///< a record

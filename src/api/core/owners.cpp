@@ -22,7 +22,7 @@ void owners::refresh_members() {
       return;
     }
   }
-  calls_.submit(wire::get_members{}, [this](const wire::response& r, bool) {
+  calls_.submit(wire::get_members{.places = false}, [this](const wire::response& r, bool) {
     bool again = false;
     {
       const std::scoped_lock lock(mutex_);

@@ -14,6 +14,13 @@ constexpr duration told_again = 1s;
 constexpr duration datagrams_answer_within = 2s;
 constexpr duration address_answers_within = 5s;  // at an address that was dialled
 constexpr std::size_t most_forgotten = 64, most_tried = 64;
+
+/// What is measured here, else what coordinates say. Who is not placed yet comes last.
+duration way_between(const swim::member& a, const swim::member& b, node_id self) {
+  if (a.info.id == b.info.id) return {};
+  if (a.info.id == self && b.rtt) return *b.rtt;
+  return estimate(a.place, b.place).value_or(1s);
+}
 }  // namespace
 
 bool keeps_up(const raft::progress_view& p, log_index last) {
@@ -54,6 +61,8 @@ std::vector<voter_candidate> electorate::candidates() {
     if (s.active) active.insert(s.node);
     if (s.stopping) stopping.insert(s.node);
   }
+  const auto& lead_zone = replica_->machine().globals().lead_zone;
+  const auto* best = members_.find(placement_.ranking().empty() ? ctx_.self : placement_.ranking().front().id);
   std::vector<voter_candidate> out;
   for (const auto& [id, m] : replica_->machine().members()) {
     if (m.removed) continue;
@@ -63,6 +72,8 @@ std::vector<voter_candidate> electorate::candidates() {
     v.active = active.contains(id);
     if (const auto* seen = members_.find(id)) {
       v.zone = zone_of(seen->info);
+      v.lead_zone = !lead_zone.empty() && v.zone == lead_zone;
+      if (best != nullptr) v.distance = way_between(*best, *seen, ctx_.self);
       v.stopping = seen->state == swim::member_state::stopping;
     }
     v.stopping |= stopping.contains(id) || (m.stopped && !v.follows);

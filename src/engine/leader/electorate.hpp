@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "engine/context.hpp"
+#include "engine/leader/lead_placement.hpp"
 #include "engine/leader/vote_report.hpp"
 #include "engine/leader/voters.hpp"
 #include "engine/links.hpp"
@@ -18,8 +19,9 @@ namespace coterie::engine {
 
 class electorate {
  public:
-  electorate(context& c, links& l, swim::membership& m, std::optional<replica>& r, const names& n)
-      : ctx_(c), links_(l), members_(m), replica_(r), names_(n) {}
+  electorate(context& c, links& l, swim::membership& m, std::optional<replica>& r, const names& n,
+             const lead_placement& p)
+      : ctx_(c), links_(l), members_(m), replica_(r), names_(n), placement_(p) {}
 
   void on_member(const swim::event&);
   void on_forgotten(node_id id) { gone_since_.erase(id); }
@@ -48,6 +50,7 @@ class electorate {
   swim::membership& members_;
   std::optional<replica>& replica_;
   const names& names_;
+  const lead_placement& placement_;
   std::map<node_id, instant> living_since_, gone_since_;  // by gossip
   std::map<node_id, instant> kept_up_;                    // when each voter and standby last kept up
   std::map<node_id, instant> tried_;                      // without an answer at their address, since then

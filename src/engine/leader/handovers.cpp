@@ -11,8 +11,7 @@ namespace coterie::engine {
 
 namespace {
 constexpr duration hand_over_period = 500ms;
-constexpr duration relief_patience = 1s;       // a leader's disk is low for so long before another should lead
-constexpr std::string_view low_disk = "disk";  // gossiped by whoever has no room
+constexpr duration relief_patience = 1s;  // a leader's disk is low for so long before another should lead
 }  // namespace
 
 bool handovers::hand_over() {
@@ -20,23 +19,22 @@ bool handovers::hand_over() {
   auto& c = replica_->core();
   if (c.conf().voters.size() <= 1) return false;
   auto followers = c.progress();
-  std::stable_partition(followers.begin(), followers.end(), [&](const auto& p) { return has_room(p.id); });
+  const auto& ranking = placement_.ranking();
+  std::ranges::stable_sort(followers, {}, [&](const raft::progress_view& p) {
+    return std::pair(!has_room(p.id, members_), std::ranges::find(ranking, p.id, &lead_candidate::id));
+  });
+  constexpr auto why = static_cast<std::uint8_t>(motive::unfit);
   for (const auto& p : followers)
-    if (c.conf().is_voter(p.id) && p.recently_active && c.transfer_leadership(p.id, ctx_.now.steady)) break;
+    if (c.conf().is_voter(p.id) && p.recently_active && c.transfer_leadership(p.id, ctx_.now.steady, why)) break;
   return true;
 }
 
 void handovers::on_disk_space(bool low) {
   if (low == std::exchange(ctx_.low_disk, low)) return;
   next_relief_ = ctx_.now.steady + relief_patience;
-  std::ignore = members_.set_user(std::string(low_disk), low ? to_bytes("low") : bytes(), ctx_.now);
+  std::ignore = members_.set_user(std::string(low_disk_key), low ? to_bytes("low") : bytes(), ctx_.now);
   ctx_.log(low ? log_level::error : log_level::info,
            low ? "the disk is nearly full: data is refused until there is room again" : "there is disk space again");
-}
-
-bool handovers::has_room(node_id id) const {
-  return std::ranges::none_of(members_.user_of(id),
-                              [](const auto& d) { return d.key == low_disk && d.value.size() > 0; });
 }
 
 void handovers::relieve() {
@@ -44,7 +42,9 @@ void handovers::relieve() {
   next_relief_ = ctx_.now.steady + relief_patience;
   if (!replica_ || !replica_->leading()) return;
   const auto& c = replica_->core();
-  const auto fit = [&](const auto& p) { return c.conf().is_voter(p.id) && p.recently_active && has_room(p.id); };
+  const auto fit = [&](const auto& p) {
+    return c.conf().is_voter(p.id) && p.recently_active && has_room(p.id, members_);
+  };
   if (std::ranges::none_of(c.progress(), fit) || !hand_over()) return;
   ctx_.stats.add("disk.handed_over");
   ctx_.log(log_level::warn, "the disk of this leader is nearly full: another voter is asked to lead");
@@ -58,8 +58,24 @@ void handovers::begin(call_id id, const std::string& node, instant deadline) {
   if (!replica_->core().conf().is_voter(to))
     return ctx_.refuse(id, errc::bad_argument,
                        fmt::format("{} has no vote, and only a voter can lead: see coterie cluster voters", node));
+  if (replica_->leader() == to) pass_on(to);  // it is to stay
   wishes_[id] = {to, deadline, ctx_.now.steady};
   retry();
+}
+
+void handovers::pass_on(node_id to) {
+  if (replica_->leader() == ctx_.self)
+    on_wish(to);
+  else if (replica_->leader())
+    links_.send(replica_->leader(), wire::hand_over{to});
+}
+
+void handovers::on_wish(node_id to) {
+  if (!replica_ || replica_->leader() != ctx_.self) return;
+  if (to == ctx_.self)
+    placement_.hold();
+  else if (replica_->leading())
+    std::ignore = replica_->core().transfer_leadership(to, ctx_.now.steady, static_cast<std::uint8_t>(motive::asked));
 }
 
 void handovers::retry() {
@@ -76,10 +92,7 @@ void handovers::retry() {
     } else {
       if (now >= again) {
         again = now + hand_over_period;
-        if (replica_->leading())
-          std::ignore = replica_->core().transfer_leadership(to, now);
-        else if (replica_->leader())
-          links_.send(replica_->leader(), wire::hand_over{to});
+        pass_on(to);
       }
       ++it;
       continue;

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "engine/context.hpp"
+#include "engine/leader/lead_placement.hpp"
 #include "engine/links.hpp"
 #include "engine/log/replica.hpp"
 #include "engine/members/names.hpp"
@@ -14,10 +15,10 @@ namespace coterie::engine {
 
 class handovers {
  public:
-  handovers(context& c, links& l, swim::membership& m, std::optional<replica>& r, const names& n)
-      : ctx_(c), links_(l), members_(m), replica_(r), names_(n) {}
+  handovers(context& c, links& l, swim::membership& m, std::optional<replica>& r, const names& n, lead_placement& p)
+      : ctx_(c), links_(l), members_(m), replica_(r), names_(n), placement_(p) {}
 
-  /// As the leader: asks a voter that answers to take over, first one whose disk has room. True while there are other
+  /// As the leader: asks a voter that answers to take over, the best whose disk has room. True while there are other
   /// voters, so while it may happen yet.
   bool hand_over();
   /// The others hear of it: who has room should lead.
@@ -27,13 +28,15 @@ class handovers {
 
   /// An operator's wish, from whatever node: repeated to whoever leads until it is so.
   void begin(call_id, const std::string& node, instant deadline);
+  /// The same, as the leader hears of it.
+  void on_wish(node_id to);
   void retry();
   void cancel(call_id id) { wishes_.erase(id); }
   bool waits() const { return !wishes_.empty(); }
   void begin_stop();
 
  private:
-  bool has_room(node_id) const;
+  void pass_on(node_id to);
   struct wish {
     node_id to;
     instant deadline, again;
@@ -43,6 +46,7 @@ class handovers {
   swim::membership& members_;
   std::optional<replica>& replica_;
   const names& names_;
+  lead_placement& placement_;
   std::map<call_id, wish> wishes_;
   instant next_relief_ = never;
 };

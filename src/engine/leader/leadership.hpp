@@ -56,6 +56,8 @@ class leadership {
   void on_session_ended(const machine::session_ended&);
   /// There may be a place for what waits.
   void on_run_finished();
+  /// A run may be due now.
+  void on_job_order() { behind_ = behind_ || replica_->leading(); }
   void on_settled();
   /// Tells all nodes whose clocks are wrong.
   void chore();

@@ -10,11 +10,18 @@ namespace coterie::engine {
 
 namespace {
 
+constexpr duration distance_step = 4ms;
+
 class selection {
  public:
   selection(const raft::configuration& now, node_id self, const std::vector<voter_candidate>& members,
             const voter_rules& rules)
-      : before_(now), self_(self), rules_(rules), voters_(now.voters), learners_(now.learners) {
+      : before_(now),
+        self_(self),
+        rules_(rules),
+        voters_(now.voters),
+        learners_(now.learners),
+        all_zoned_(std::ranges::none_of(members, [](const auto& m) { return m.zone.empty(); })) {
     for (const auto& m : members) members_.emplace(m.id, &m);
   }
 
@@ -24,7 +31,8 @@ class selection {
     const auto wanted = std::clamp(wanted_voters(living_members(), rules_), std::min<std::size_t>(3, most), most);
     if (voters_.size() > most)
       take_out(voters_.size() - most);
-    else if (!replace_one() && !grow(wanted) && !drop_dead(wanted) && !make_odd(wanted) && may_spread)
+    else if (!replace_one() && !grow(wanted) && !drop_dead(wanted) && !make_odd(wanted) && may_spread &&
+             !seat_lead_zone())
       spread_zones();
     choose_standbys(wanted);
     // Everybody with a vote is gone from the registry: they keep it until a standby is there to take it.
@@ -70,11 +78,20 @@ class selection {
     return r;
   }
 
+  /// Without zones the nearest might share a building. Less than a step is load rather than distance.
+  duration::rep farness(node_id id) const { return all_zoned_ ? of(id).distance / distance_step : 0; }
+
+  bool any_of_lead_zone(const std::vector<node_id>& list, node_id except = {}) const {
+    return std::ranges::any_of(list, [&](node_id id) { return id != except && of(id).lead_zone; });
+  }
+
   /// The best of the learners, given who votes besides; zero = none is fit.
   node_id best_learner(node_id instead_of = {}) const {
     auto crowd = crowds(instead_of);
+    const bool seated = any_of_lead_zone(voters_, instead_of);
     const auto rank = [&](node_id id) {
-      return std::tuple(!of(id).active, crowd[of(id).zone], -of(id).alive_for.count(), id);
+      const auto& m = of(id);
+      return std::tuple(!m.active, seated || !m.lead_zone, crowd[m.zone], farness(id), -m.alive_for.count(), id);
     };
     for (const bool hurry : {false, true}) {
       node_id best;
@@ -174,6 +191,17 @@ class selection {
     return r;
   }
 
+  /// The zone that is to lead gets a vote, from the zone that has the most.
+  bool seat_lead_zone() {
+    const auto in = best_learner();
+    if (!in || !of(in).lead_zone || !of(in).active || any_of_lead_zone(voters_)) return false;
+    auto crowd = crowds();
+    const auto out = *std::ranges::min_element(voters_, {}, [&](node_id id) {
+      return std::tuple(id == self_, of(id).living, -static_cast<std::ptrdiff_t>(crowd[of(id).zone]), -farness(id), id);
+    });
+    return out != self_ && change({out}, in);
+  }
+
   void spread_zones() {
     for (const auto& zone : crowded_zones())
       for (const auto id : voters_) {
@@ -201,11 +229,16 @@ class selection {
     count += chosen.size();
     const auto crowded = crowded_zones();
     auto crowd = crowds();
+    const auto is_awaited = [&](node_id id) {
+      const auto& m = of(id);
+      return m.lead_zone && m.active && m.living && !any_of_lead_zone(voters_) && !any_of_lead_zone(chosen);
+    };
     const auto rank = [&](node_id id) {
       const auto& m = of(id);
-      return std::tuple(dead(id), crowded.contains(m.zone), !is_now(id), !m.active, crowd[m.zone], -m.alive_for.count(),
-                        id);
+      return std::tuple(dead(id), !is_awaited(id), crowded.contains(m.zone), !is_now(id), !m.active, crowd[m.zone],
+                        farness(id), -m.alive_for.count(), id);
     };
+    if (std::ranges::any_of(candidates, is_awaited)) count = std::max(count, chosen.size() + 1);
     while (chosen.size() < count && !candidates.empty()) {
       const auto best = *std::ranges::min_element(candidates, {}, rank);
       ++crowd[of(best).zone];
@@ -220,6 +253,7 @@ class selection {
   const voter_rules& rules_;
   std::map<node_id, const voter_candidate*> members_;
   std::vector<node_id> voters_, learners_;
+  const bool all_zoned_;
 };
 
 }  // namespace

@@ -25,6 +25,8 @@ struct voter_candidate {
   duration behind_for{};   ///< since it was caught up last
   bool active = true;      ///< takes work
   bool reached = true;     ///< the leader got an answer at its address
+  duration distance{};     ///< from the voter that leads best
+  bool lead_zone = false;  ///< an operator wants its zone to lead
 };
 
 /// The configuration that should follow `now`, or nullopt when that is as it should be. Those that are gone from the
@@ -33,9 +35,11 @@ struct voter_candidate {
 ///
 /// Only a standby gets a vote. First one takes the place of a voter that stops, is dead, or far behind. Then two more
 /// get one, up to the largest odd number of living members; or two voters go of whom one or both are dead, but never
-/// below three; or, with `may_spread`, one that crowds a zone is exchanged. Each is one joint change, so there is no
-/// even number between. A minority can't be made the quorum: every change leaves a living majority in the old and in
-/// the new voters. `now` is committed and not joint; `members` are those of the registry, each once.
+/// below three; or, with `may_spread`, one is exchanged that crowds a zone, or for one of the zone that is to lead,
+/// which has no vote. Distance decides between equals if all have a zone, and never takes a vote away. Each is one
+/// joint change, so there is no even number between. A minority can't be made the quorum: every change leaves a living
+/// majority in the old and in the new voters. `now` is committed and not joint; `members` are those of the registry,
+/// each once.
 std::optional<raft::configuration> choose_voters(const raft::configuration& now, node_id self,
                                                  const std::vector<voter_candidate>& members, bool may_spread,
                                                  const voter_rules&);

@@ -13,6 +13,7 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t kept = 128, ignored = 2;  // a single stall holds up one write, and what came meanwhile
 constexpr duration kept_for = std::chrono::minutes(1);
+constexpr std::size_t fewest_for_median = 16;
 }  // namespace
 
 void sync_times::add(instant done, duration took) {
@@ -20,13 +21,26 @@ void sync_times::add(instant done, duration took) {
   if (samples_.size() > kept) samples_.pop_front();
 }
 
-duration sync_times::usual(instant now) const {
-  std::vector<duration> recent;
+std::vector<duration> sync_times::recent(instant now) const {
+  std::vector<duration> all;
   for (const auto& s : samples_)
-    if (now - s.done <= kept_for) recent.push_back(s.took);
-  if (recent.size() <= ignored) return {};
-  const auto nth = recent.end() - 1 - static_cast<std::ptrdiff_t>(ignored);
-  std::ranges::nth_element(recent, nth);
+    if (now - s.done <= kept_for) all.push_back(s.took);
+  return all;
+}
+
+duration sync_times::slow(instant now) const {
+  auto all = recent(now);
+  if (all.size() <= ignored) return {};
+  const auto nth = all.end() - 1 - static_cast<std::ptrdiff_t>(ignored);
+  std::ranges::nth_element(all, nth);
+  return *nth;
+}
+
+duration sync_times::median(instant now) const {
+  auto all = recent(now);
+  if (all.size() < fewest_for_median) return {};
+  const auto nth = all.begin() + static_cast<std::ptrdiff_t>(all.size() / 2);
+  std::ranges::nth_element(all, nth);
   return *nth;
 }
 
@@ -68,6 +82,13 @@ void election_pace::look(replica& r, const swim::membership& members, duration s
                   "synced writes take up to {:.1f} ms here",
                   ms(longest), ms(round_trip), ms(sync)));
   told_ = longest;
+}
+
+// The leader's way to its quorum is not known here: at most it is the way to this node and on to this node's quorum.
+void election_pace::look_at_leader(replica& r, const swim::membership& members, const distances& ways) {
+  const auto to_leader = ways.to(r.leader()), to_quorum = quorum_round_trip(r.core().conf(), members);
+  r.core().set_way_to_leader(to_leader);
+  ctx_.way_to_log = 2 * to_leader + to_quorum;
 }
 
 }  // namespace coterie::engine

@@ -1,10 +1,12 @@
-// How fast this node and the voters are, as election time-outs need to know it (docs/consensus.md 1.5).
+// How fast this node and the voters are, as time-outs need to know it (docs/consensus.md 1.5).
 #pragma once
 
 #include <deque>
+#include <vector>
 
 #include "base/time.hpp"
 #include "engine/context.hpp"
+#include "engine/distances.hpp"
 #include "raft/types.hpp"
 #include "swim/membership.hpp"
 
@@ -18,9 +20,12 @@ class sync_times {
   void add(instant done, duration took);
   /// The time that all but two of the last 128 samples keep to, about the p99. Samples older than a minute do not
   /// count. Zero when there are no more than two.
-  duration usual(instant now) const;
+  duration slow(instant now) const;
+  /// Of the same samples; zero when they are fewer than 16.
+  duration median(instant now) const;
 
  private:
+  std::vector<duration> recent(instant now) const;
   struct sample {
     instant done;
     duration took;
@@ -38,6 +43,8 @@ class election_pace {
  public:
   explicit election_pace(context& c) : ctx_(c), told_(c.opt->raft.election_timeout_max) {}
   void look(replica&, const swim::membership&, duration sync);
+  /// What waits for the leader waits longer when that is far: the core's reads, and all that goes by ctx.way_to_log.
+  void look_at_leader(replica&, const swim::membership&, const distances&);
 
  private:
   context& ctx_;

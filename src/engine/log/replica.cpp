@@ -299,7 +299,8 @@ bool replica::apply_commands(const raft::entry& e) {
   for (auto& c : *commands) {
     used_ = used_ || !is_routine(c.body);
     const bool raises = std::holds_alternative<machine::raise_level>(c.body);
-    applied_.push_back({c.session, c.seq, machine_.apply(e.index, e.term, std::move(c))});
+    const bool orders_job = std::holds_alternative<machine::order_job>(c.body);
+    applied_.push_back({c.session, c.seq, machine_.apply(e.index, e.term, std::move(c)), false, orders_job});
     if (auto format = raises ? format_of(machine_.globals().level) : std::nullopt)
       disk_.write({std::move(*format)}, true, nobody{});
   }

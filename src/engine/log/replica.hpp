@@ -30,6 +30,7 @@ struct applied_command {
   request_seq seq{};
   machine::applied outcome{};
   bool configuration = false;  ///< then there is no command
+  bool orders_job = false;
 };
 
 class replica {

@@ -2,11 +2,15 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
 namespace coterie::engine {
 
 namespace {
 constexpr duration retry = 500ms;
 constexpr std::size_t max_unconfirmed = 65'536;
+constexpr std::size_t timed_renewals = 5;
+constexpr int renewals_in_a_ttl = 10;
 }  // namespace
 
 // ---- the node's side -----------------------------------------------------------------------------------------------
@@ -136,6 +140,8 @@ bool session::on_ack(session_epoch e, std::uint64_t id, bool ended) {
   }
   const auto it = sent_.find(id);
   if (it == sent_.end()) return false;
+  took_.push_back(ctx_.now.steady - it->second.steady);
+  if (took_.size() > timed_renewals) took_.pop_front();
   const auto sent = ctx_.opt->bug == planted_bug::stale_lease ? ctx_.now : it->second;
   sent_.erase(sent_.begin(), std::next(it));
   const auto span = scaled(ttl(), 1.0 - ctx_.opt->clock_rate_error) - ctx_.opt->lease_margin;
@@ -150,6 +156,18 @@ bool session::on_ack(session_epoch e, std::uint64_t id, bool ended) {
   next_renewal_ = std::max(ctx_.now.steady, sent.steady + ttl() / 3);
   ctx_.emit(validity());
   return true;
+}
+
+// The quickest counts: the others may have met a pause or an election.
+std::string session::warning() const {
+  if (took_.size() < timed_renewals) return {};
+  const auto takes = std::ranges::min(took_);
+  if (renewals_in_a_ttl * takes <= ttl()) return {};
+  return fmt::format(
+      "the leader is far: renewing this node's session takes {} ms, so that it may lapse, and its locks with it; give "
+      "the node --session-ttl {}s or more",
+      std::chrono::duration_cast<std::chrono::milliseconds>(takes).count(),
+      std::chrono::ceil<std::chrono::seconds>(renewals_in_a_ttl * takes).count());
 }
 
 // ---- the leader's side ---------------------------------------------------------------------------------------------

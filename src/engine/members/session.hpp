@@ -3,6 +3,7 @@
 // hold can't come back to life.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -40,6 +41,8 @@ class session {
   bool on_ack(session_epoch, std::uint64_t id, bool ended);
   /// Renew now instead of at the next third of the TTL (a new leader, a waiting grant).
   void hurry() { next_renewal_ = ctx_.now.steady; }
+  /// Nobody took what this node has asked for: it asks again at once.
+  void open_now() { next_open_ = ctx_.now.steady; }
   /// Ends the present epoch: nothing is valid here from now on. `close`: for everybody, at once; else it is left to
   /// expire, because somebody outside this process may still believe in it.
   void abandon(bool close);
@@ -49,6 +52,8 @@ class session {
   duration left() const;                          ///< conservative; zero when not valid
   lease validity() const { return {epoch_, until_steady_, until_boot_}; }
   duration ttl() const { return ctx_.opt->session_ttl; }
+  /// For people, while renewals take more than a tenth of the TTL; empty = they don't.
+  std::string warning() const;
 
  private:
   void lapse();
@@ -66,6 +71,7 @@ class session {
   bool lapsed_ = false;
   bool may_open_ = false;  // at the last tick; what changes it is a turn, and ends with a tick
   session_epoch old_;
+  std::deque<duration> took_;  // the last renewals
 };
 
 /// The leader's side: who renewed when, whose acks wait for a quorum round, who has to be expired.

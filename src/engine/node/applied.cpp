@@ -15,7 +15,11 @@ bool node::settle_log() {
   while (replica->settle()) busy = true;
   if (!replica->beyond().empty()) return ctx.halt(node_end::failed, replica->beyond()), false;
   if (replica->take_installed()) on_installed();
-  if (replica->take_role_changed() && leadership.on_role()) session.hurry();
+  if (replica->take_role_changed()) {
+    if (leadership.on_role()) on_new_leader();
+    placement.on_role();
+    pace.look_at_leader(*replica, members, distances);
+  }
   if (auto applied = replica->take_applied(); !applied.empty()) {
     for (auto& a : applied) on_applied(a);
     leadership.on_settled();
@@ -34,6 +38,12 @@ bool node::settle_log() {
   return reads.ask() || busy;
 }
 
+// A new leader takes no commands yet, and a new cluster raises its level before its nodes are ready.
+void node::on_new_leader() {
+  session.hurry();
+  if (replica->core().leader_commits() && replica->machine().globals().level == opt.level) session.open_now();
+}
+
 void node::on_applied(applied_command& a) {
   if (a.configuration) return tree.on_change();
   // The answer first: it says which request of ours the grant or claim that follows belongs to. That of a duplicate is
@@ -42,6 +52,7 @@ void node::on_applied(applied_command& a) {
     outbox.on_applied(a.session, a.seq, a.outcome.result);
     settle_answers();
   }
+  if (a.orders_job) leadership.on_job_order();
   for (const auto& h : a.outcome.happened) {
     on_happening(h);
     report.on_happening(h);

@@ -75,7 +75,7 @@ void node::on_call(const call& c) {
   std::visit(overloaded{
                  // The node and its cluster
                  [&](const wire::get_status&) { ctx.reply(id, report.status()); },
-                 [&](const wire::get_members&) { ctx.reply(id, report.members()); },
+                 [&](const wire::get_members& x) { ctx.reply(id, report.members(x.places)); },
                  [&](const wire::get_services&) { overview.get(id, replica); },
                  [&](const wire::get_plugins&) { ctx.reply(id, plugins.report()); },
                  [&](const wire::get_replaceable&) { gate.ask(id, deadline); },
@@ -94,6 +94,10 @@ void node::on_call(const call& c) {
                  [&](const wire::stop_node&) { ending.begin(id, end_wanted::stop, timeout); },
                  [&](const wire::transfer_leadership& x) { handovers.begin(id, x.node, deadline); },
                  [&](const wire::set_read_lease& x) { submit(machine::set_read_lease{x.lease}); },
+                 [&](const wire::set_lead_zone& x) {
+                   if (const auto ok = placement.check_zone(x.zone); !ok) return ctx.reply(id, ok.error());
+                   submit_from(level_with::lead_by_distance, machine::set_lead_zone{x.zone});
+                 },
                  [&](const wire::hold_level& x) { levels.hold(id, x.hold); },
                  [&](const wire::activate_node&) {
                    other_clusters.put_up_with_them();

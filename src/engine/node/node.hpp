@@ -43,6 +43,7 @@ struct node : parts {
 
   // ---- applied.cpp: what follows from the log ----
   bool settle_log();
+  void on_new_leader();
   void on_applied(applied_command&);
   void on_happening(const machine::happening&);
   void on_installed();

@@ -6,11 +6,13 @@
 #include <type_traits>
 
 #include "engine/context.hpp"
+#include "engine/distances.hpp"
 #include "engine/event_feed.hpp"
 #include "engine/leader/electorate.hpp"
 #include "engine/leader/gate.hpp"
 #include "engine/leader/handovers.hpp"
 #include "engine/leader/joining.hpp"
+#include "engine/leader/lead_placement.hpp"
 #include "engine/leader/leadership.hpp"
 #include "engine/links.hpp"
 #include "engine/log/disk_queue.hpp"
@@ -78,6 +80,7 @@ struct parts {
   coterie::engine::links links{ctx};
   swim::membership members;
   std::optional<swim::genesis> genesis{};  ///< none: gossip only
+  coterie::engine::distances distances{ctx, members};
 
   // The log.
   disk_queue disk{ctx};
@@ -86,7 +89,7 @@ struct parts {
   std::optional<coterie::engine::replica> replica{};  ///< once the cluster is formed and the data are whole
   std::optional<coterie::engine::healer> healer{};    ///< before there is a replica, of a node whose data is damaged
   coterie::engine::outbox outbox{ctx, links};
-  coterie::engine::relay relay{ctx, links};
+  coterie::engine::relay relay{ctx, links, distances};
   coterie::engine::relay_up relay_up{ctx, links};
   tree_keeper tree{ctx, members, relay};
   coterie::engine::reads reads{ctx, replica, relay, relay_up};
@@ -97,12 +100,13 @@ struct parts {
   coterie::engine::names names{ctx, members, replica};
   coterie::engine::levels levels{ctx, disk, members, replica, initial.level_held};
   event_feed events{ctx};
-  coterie::engine::electorate electorate{ctx, links, members, replica, names};
+  lead_placement placement{ctx, {links, members, distances, disk, replica, names}};
+  coterie::engine::electorate electorate{ctx, links, members, replica, names, placement};
   coterie::engine::leadership leadership{ctx, links, members, replica, names, levels, electorate, events};
   coterie::engine::hellos hellos{ctx, {links, members, genesis, replica, levels, crossing, other_clusters}};
   coterie::engine::joining joining{ctx, links, disk, members, replica, leadership, electorate};
   coterie::engine::session session{ctx};
-  coterie::engine::handovers handovers{ctx, links, members, replica, names};
+  coterie::engine::handovers handovers{ctx, links, members, replica, names, placement};
   coterie::engine::gate gate{ctx, links, members, replica, names};
   coterie::engine::member_waits member_waits{ctx, members, replica};
   zone_watch zones{ctx, members, replica, names, events};
@@ -110,7 +114,7 @@ struct parts {
   // Services.
   coterie::engine::submissions submissions{ctx, outbox, replica};
   early_calls early{ctx, 10'000};  ///< calls that wait for a feature level
-  lock_inquiries inquiries{ctx, links};
+  lock_inquiries inquiries{ctx, links, distances};
   lock_calls locks{ctx, outbox, session, inquiries, replica};
   lock_guards guards{ctx, inquiries, links, replica};
   coterie::engine::lock_lists lock_lists{ctx, inquiries, names};
@@ -144,7 +148,7 @@ struct parts {
   reporter report{ctx,
                   events,
                   {members, genesis, replica, healer, session, joining, relay, tree, levels, names, plugins, activity,
-                   activities, zones, other_clusters}};
+                   activities, zones, other_clusters, reads}};
 };
 
 /// Gossip and genesis are a layer of their own, which the node hands the time.
@@ -173,12 +177,12 @@ void each_part(parts& all, F f) {
   };
   // One list binds the members and is walked: a name too few does not compile.
 #define COTERIE_PARTS                                                                                                 \
-  opt, initial, ctx, links, members, genesis, disk, crossing, other_clusters, replica, healer, outbox, relay,         \
-      relay_up, tree, reads, forwards, pace, names, levels, events, electorate, leadership, hellos, joining, session, \
-      handovers, gate, member_waits, zones, submissions, early, inquiries, locks, guards, lock_lists, intake,         \
-      local_jobs, jobs, job_lists, journals, kv_pace, kv_reads, kv_watches, queues, queue_loader, queue_lists,        \
-      queue_orders, snapshots, tokens, bus, questions, cache_settings, overview, key_changes, plugins, activity,      \
-      activities, ending, report
+  opt, initial, ctx, links, members, genesis, distances, disk, crossing, other_clusters, replica, healer, outbox,     \
+      relay, relay_up, tree, reads, forwards, pace, names, levels, events, placement, electorate, leadership, hellos, \
+      joining, session, handovers, gate, member_waits, zones, submissions, early, inquiries, locks, guards,           \
+      lock_lists, intake, local_jobs, jobs, job_lists, journals, kv_pace, kv_reads, kv_watches, queues, queue_loader, \
+      queue_lists, queue_orders, snapshots, tokens, bus, questions, cache_settings, overview, key_changes, plugins,   \
+      activity, activities, ending, report
   auto& [COTERIE_PARTS] = all;
   [&give](auto&... part) { (give(part), ...); }(COTERIE_PARTS);
 #undef COTERIE_PARTS

@@ -80,9 +80,8 @@ void node::on_peer(node_id from, wire::peer_message what) {
                  },
                  [&](const wire::join_request& m) { joining.on_request(from, m); },
                  [&](const wire::join_answer& m) { joining.on_answer(m); },
-                 [&](const wire::hand_over& m) {
-                   if (log && log->leading()) std::ignore = log->core().transfer_leadership(m.to, ctx.now.steady);
-                 },
+                 [&](const wire::hand_over& m) { handovers.on_wish(m.to); },
+                 [&](const wire::site_report& m) { placement.on_report(from, m); },
                  [&](const wire::gate_question& m) { gate.on_question(from, m); },
                  [&](const wire::gate_report& m) { gate.on_report(m); },
                  // The log
@@ -274,6 +273,7 @@ bool node::settle_members() {
           has || !requires { &Part::on_forgotten; }, "on_forgotten() takes a node_id");
       if constexpr (has) part.on_forgotten(id);
     });
+  for (const auto& e : out.echoes) distances.on_echo(e);
   for (const auto id : out.unanswered)
     if (unanswered.size() < max_unanswered) unanswered.insert(id);
   for (const auto& d : out.user)

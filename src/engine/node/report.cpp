@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/overloaded.hpp"
+#include "engine/leader/lead_placement.hpp"
 #include "engine/leader/vote_report.hpp"
 #include "engine/members/key_names.hpp"
 #include "engine/requests/outbox.hpp"
@@ -19,6 +20,10 @@ namespace {
 constexpr duration tolerated_lag = 1s;
 constexpr std::size_t named_jobs = 3;  // in a warning
 std::string text(wall_time t) { return fmt::format("{:%FT%T}Z", t); }
+
+std::string how_old(std::optional<duration> age) {
+  return age ? fmt::format("{} s old", std::chrono::ceil<std::chrono::seconds>(*age).count()) : "of any age";
+}
 
 const char* counter_of(machine::outcome o) {
   switch (o) {
@@ -98,6 +103,8 @@ wire::status_info reporter::status() const {
   if (all_.replica) {
     const auto& c = all_.replica->core();
     s.leader = c.leader() ? all_.names.of(c.leader()) : "";
+    s.leader_reason = reason_of(c.leader(), all_.members);
+    s.lead_zone = all_.replica->machine().globals().lead_zone;
     s.view = all_.replica->machine().globals().view;
     s.term = c.current_term().value;
     s.commit = c.commit().value;
@@ -125,11 +132,14 @@ wire::status_info reporter::status() const {
     s.ready = s.state == wire::node_phase::active && shown_ == s.state && s.quorum && keeps_up();
     if (!s.quorum)
       s.warnings.push_back(
-          "no contact with a majority of the voters: locks, appends and cluster jobs wait; start or reconnect the "
-          "other voters");
+          fmt::format("no contact with a majority of the voters: locks, appends and cluster jobs wait, and what this "
+                      "node knows may be {}; start or reconnect the "
+                      "other voters",
+                      how_old(all_.reads.age())));
     for (const auto& d : all_.members.user_of(c.leader()))
       if (d.key == clocks_key && d.value.size() > 0) s.warnings.push_back(to_text(d.value.view()));
     if (!all_.zones.warning().empty()) s.warnings.push_back(all_.zones.warning());
+    if (auto far = all_.session.warning(); !far.empty()) s.warnings.push_back(std::move(far));
     const auto is_self = [&](const address& a) { return a == ctx_.opt->advertise; };
     const auto is_other = [&](const auto& m) { return m.first != ctx_.self && !m.second.removed; };
     if (ctx_.opt->bootstrap_single && std::ranges::all_of(ctx_.opt->seeds, is_self) &&
@@ -167,12 +177,12 @@ wire::status_info reporter::status() const {
   return s;
 }
 
-wire::member_list reporter::members() const {
+wire::member_list reporter::members(bool places) const {
   wire::member_list out;
   std::map<node_id, std::uint64_t> matched;
   if (all_.replica)
     for (const auto& p : all_.replica->core().progress()) matched[p.id] = p.match.value;
-  const auto tree = all_.replica ? all_.tree.tree(*all_.replica) : relay_tree({}, ctx_.opt->relay_fan_out);
+  const auto tree = all_.replica && places ? all_.tree.tree(*all_.replica) : relay_tree({}, ctx_.opt->relay_fan_out);
   // What is true of this node; of the others what should be, as far as this one knows.
   const auto place = [&](wire::member_info& i) {
     i.role = all_.names.role_of(i.id);

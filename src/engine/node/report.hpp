@@ -18,6 +18,7 @@
 #include "engine/members/zone_watch.hpp"
 #include "engine/node/activities.hpp"
 #include "engine/node/activity.hpp"
+#include "engine/requests/reads.hpp"
 #include "engine/tree/relay.hpp"
 #include "engine/tree/tree_keeper.hpp"
 #include "swim/genesis.hpp"
@@ -43,11 +44,12 @@ class reporter {
     const coterie::engine::activities& activities;
     const zone_watch& zones;
     const coterie::engine::other_clusters& others;
+    coterie::engine::reads& reads;
   };
   reporter(context& c, event_feed& e, const parts& p) : ctx_(c), events_(e), all_(p) {}
 
   wire::status_info status() const;
-  wire::member_list members() const;
+  wire::member_list members(bool places = true) const;
   result<wire::explanation> explain(const std::string& node) const;
   result<wire::round_trip> round_trip(const wire::get_round_trip&) const;
 

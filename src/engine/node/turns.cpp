@@ -149,7 +149,8 @@ void node::chores() {
   dial_members();
   if (replica) {
     other_clusters.look(replica->machine().members().size() <= 1);
-    pace.look(*replica, members, disk.recent_syncs().usual(ctx.now.steady));
+    pace.look(*replica, members, disk.recent_syncs().slow(ctx.now.steady));
+    pace.look_at_leader(*replica, members, distances);
   }
   each_part(*this, []<class Part>(Part& part) {
     constexpr bool has_chore = requires { part.chore(); };

@@ -40,6 +40,7 @@ constexpr admission admission_of(const wire::leave_cluster&) { return in_the_log
 constexpr admission admission_of(const wire::remove_node&) { return in_the_log_here; }
 constexpr admission admission_of(const wire::transfer_leadership&) { return in_the_log_here; }
 constexpr admission admission_of(const wire::set_read_lease&) { return in_the_log; }
+constexpr admission admission_of(const wire::set_lead_zone&) { return in_the_log; }
 constexpr admission admission_of(const wire::hold_level&) { return in_the_log_here; }
 constexpr admission admission_of(const wire::activate_node&) { return in_the_log; }
 constexpr admission admission_of(const wire::passivate_node&) { return in_the_log; }
@@ -138,16 +139,17 @@ template <one_of<machine::schedule_job, machine::journal_append, machine::queue_
 constexpr bool grows_data(const Command&) {
   return true;
 }
-template <one_of<
-    machine::add_member, machine::remove_member, machine::change_view, machine::set_read_lease, machine::open_session,
-    machine::expire_session, machine::close_session, machine::set_activity, machine::register_runner,
-    machine::unregister_runner, machine::lock_acquire, machine::lock_release, machine::lock_cancel, machine::lock_end,
-    machine::unschedule_job, machine::assign_job, machine::fire_job, machine::finish_run, machine::journal_trim,
-    machine::journal_retention, machine::journal_message_limit, machine::raise_level, machine::set_time,
-    machine::correct_jobs, machine::retime_jobs, machine::order_job, machine::set_places, machine::forget_jobs,
-    machine::queue_set, machine::queue_drop, machine::queue_work, machine::queue_end, machine::queue_load,
-    machine::queue_order, machine::queue_forget_keys, machine::end_kv, machine::token_add, machine::token_remove>
-              Command>
+template <
+    one_of<machine::add_member, machine::remove_member, machine::change_view, machine::set_read_lease,
+           machine::open_session, machine::expire_session, machine::close_session, machine::set_activity,
+           machine::register_runner, machine::unregister_runner, machine::lock_acquire, machine::lock_release,
+           machine::lock_cancel, machine::lock_end, machine::unschedule_job, machine::assign_job, machine::fire_job,
+           machine::finish_run, machine::journal_trim, machine::journal_retention, machine::journal_message_limit,
+           machine::raise_level, machine::set_time, machine::correct_jobs, machine::retime_jobs, machine::order_job,
+           machine::set_places, machine::forget_jobs, machine::queue_set, machine::queue_drop, machine::queue_work,
+           machine::queue_end, machine::queue_load, machine::queue_order, machine::queue_forget_keys, machine::end_kv,
+           machine::token_add, machine::token_remove, machine::set_lead_zone>
+        Command>
 constexpr bool grows_data(const Command&) {
   return false;
 }

@@ -109,7 +109,9 @@ bool outbox::quorum_contact(const replica* r, instant now) {
 }
 
 // What is long takes time, and another copy would delay it.
-duration outbox::patience_of(const item& i) { return resend_after + static_cast<duration::rep>(i.bytes) * 1us; }
+duration outbox::patience_of(const item& i) const {
+  return resend_after + ctx_.way_to_log + static_cast<duration::rep>(i.bytes) * 1us;
+}
 
 machine::command outbox::wrap(const item& i, session_epoch s) const { return {s, i.seq, acked_, {}, i.body}; }
 
@@ -236,7 +238,7 @@ void outbox::repeat(std::map<ticket, item>::iterator it, duration later) {
   i.seq = ++last_seq_;
   by_seq_[i.seq] = it->first;
   acked_ = by_seq_.begin()->first.prev();
-  i.last_sent = later == duration::zero() ? instant::min() : ctx_.now.steady + later - resend_after;
+  i.last_sent = later == duration::zero() ? instant::min() : ctx_.now.steady + later - resend_after - ctx_.way_to_log;
   i.unanswered_sends = 0;
   resend_at_ = std::min(resend_at_, ctx_.now.steady + later);
 }

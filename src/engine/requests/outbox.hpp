@@ -82,7 +82,7 @@ class outbox {
   void settle(std::map<ticket, item>::iterator, const machine::answer&);
   void repeat(std::map<ticket, item>::iterator, duration later);
   void erase(std::map<ticket, item>::iterator);
-  static duration patience_of(const item&);
+  duration patience_of(const item&) const;
   machine::command wrap(const item&, session_epoch) const;
 
   context& ctx_;

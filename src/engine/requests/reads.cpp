@@ -9,6 +9,10 @@
 
 namespace coterie::engine {
 
+namespace {
+constexpr duration second_way = 400ms;  // for the leader itself, when a parent has not answered
+}  // namespace
+
 // ---- linearizable --------------------------------------------------------------------------------------------------
 
 void reads::wait(call_id id, linearizable_read what, instant deadline) {
@@ -24,7 +28,7 @@ bool reads::ask() {
   const auto now = ctx_.now.steady;
   if (!barriers_.anybody_to_ask() || !outbox::quorum_contact(&*replica_, now)) return false;
   const auto id = ctx_.fresh_round();
-  barriers_.ask(id, {ctx_.now, now + 1s, {}});
+  barriers_.ask(id, {ctx_.now, now + replica_->core().read_patience() + second_way, {}});
   if (relay_.parent())
     up_.read(ctx_.self, id);
   else
@@ -60,7 +64,7 @@ void reads::retry() {
 std::optional<wire::as_of> reads::own_state(call_id id, const wire::staleness& wanted) {
   const auto applied = replica_->core().applied();
   wire::as_of now{applied, {}};
-  if (const auto age = age_.age(applied, ctx_.now)) now.age = std::chrono::ceil<std::chrono::milliseconds>(*age);
+  if (const auto old = age()) now.age = std::chrono::ceil<std::chrono::milliseconds>(*old);
   const bool fit = !wanted.max_age || (now.age && *now.age <= *wanted.max_age);
   ctx_.stats.add(fit ? "stale.reads" : "stale.refused");
   if (fit) return now;

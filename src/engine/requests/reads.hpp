@@ -32,6 +32,8 @@ class reads {
 
   /// As of when the state here is. nullopt: the call was refused, for that is older than the caller wants.
   std::optional<wire::as_of> own_state(call_id, const wire::staleness&);
+  /// How old it may be; nullopt: of any age.
+  std::optional<duration> age() { return age_.age(replica_->core().applied(), ctx_.now); }
   /// All that was committed when this node asked stands up to there.
   void on_confirmed(log_index upto, const times& asked) { age_.confirmed(upto, asked); }
 

@@ -7,7 +7,7 @@
 namespace coterie::engine {
 
 namespace {
-constexpr duration dial_patience = 500ms;   // until a stream to a parent is there
+constexpr duration dial_patience = 500ms;   // until a stream to a parent is there, beside its round trips
 constexpr duration state_patience = 5s;     // from one chunk of a received state to the next
 constexpr duration pause = 200ms;           // after everybody was asked in vain
 constexpr std::size_t quick_questions = 8;  // in a row; with many nodes and no leader ...
@@ -17,6 +17,7 @@ constexpr duration child_patience = 3s;     // its place is free after so long w
 constexpr duration gather = 50ms;           // keep-alives of children, into one message
 constexpr duration route_patience = 10s;    // an answer that comes later is of no use
 constexpr std::size_t max_routes = 65'536, max_gathered = 16'384;
+constexpr duration far_parent = 4ms;  // entries that wait for the next question are late by a round trip
 }  // namespace
 
 // ---- child ---------------------------------------------------------------------------------------------------------
@@ -123,7 +124,7 @@ void relay::ask(replica& r) {
   const auto to = list_[at_].id;
   auto as_deep_as = anywhere_ ? relay_nowhere : list_[at_].depth;
   if (to == parent()) as_deep_as = std::max(as_deep_as, std::min(parent_->depth + 1, relay_nowhere));
-  asked_ = question{to, 0, {}, as_deep_as, now + dial_patience};
+  asked_ = question{to, 0, as_deep_as, now + dial_patience + 4 * distances_.to(to)};
   if (links_.up(asked_->to))
     send_question(r);
   else
@@ -135,10 +136,10 @@ void relay::send_question(replica& r) {
   const auto chain = r.chain_at(next.prev());
   if (!chain) return;
   const auto id = ctx_.random.next() | 1;
-  if (!links_.send(asked_->to, wire::fetch{id, next, *chain, asked_->depth})) return;
+  const bool ahead = parent() == asked_->to && !lagging_ && distances_.to(asked_->to) >= far_parent;
+  if (!links_.send(asked_->to, wire::fetch{id, next, *chain, asked_->depth, ahead})) return;
   asked_->id = id;
-  asked_->next = next;
-  asked_->deadline = ctx_.now.steady + 2 * ctx_.opt->raft.election_timeout_max;
+  asked_->deadline = ctx_.now.steady + 2 * ctx_.opt->raft.election_timeout_max + distances_.to(asked_->to);
 }
 
 void relay::turn_to_next(const char* why) {
@@ -151,6 +152,11 @@ void relay::turn_to_next(const char* why) {
 }
 
 void relay::on_fetched(node_id from, const wire::fetched& f, replica& r) {
+  if (from == parent() && f.id == parent_->answered && !f.entries.empty() && !suspicious_) {
+    ctx_.stats.add("relay.entries_ahead");
+    std::ignore = take_entries(f, r);  // a fork shows again in the next answer
+    return;
+  }
   if (!asked_ || asked_->to != from || asked_->id != f.id || waits_for_state_) {
     return ctx_.stats.add("relay.late_answers");
   }
@@ -161,10 +167,7 @@ void relay::on_fetched(node_id from, const wire::fetched& f, replica& r) {
   switch (f.verdict) {
     case wire::fetch_verdict::entries:
       if (f.depth >= asked_->depth) break;
-      {
-        raft::relayed what{asked_->next.prev(), f.entries, f.leader, f.term, f.age};
-        if (!r.on_relayed(what)) return on_fork(from, f, r);
-      }
+      if (!take_entries(f, r)) return on_fork(from, f, r);
       take(f, r);
       return;
     case wire::fetch_verdict::full:
@@ -182,11 +185,20 @@ void relay::on_fetched(node_id from, const wire::fetched& f, replica& r) {
   turn_to_next("relay.parents_behind");
 }
 
+// Entries that were sent ahead may have been lost. Then those behind them are of no use, and this node lags.
+bool relay::take_entries(const wire::fetched& f, replica& r) {
+  const auto have = r.core().commit();
+  const bool fit = !f.entries.empty() && f.entries.front().index <= have.next();
+  if (!fit) return r.on_relayed({have, {}, f.leader, f.term, f.age});
+  if (!r.on_relayed({f.entries.front().index.prev(), f.entries, f.leader, f.term, f.age})) return false;
+  unwritten_.push_back(f.entries.back().index);
+  return true;
+}
+
 void relay::take(const wire::fetched& f, replica& r) {
   const auto now = ctx_.now.steady;
   const auto patience = 2 * ctx_.opt->raft.election_timeout_max;
-  if (!f.entries.empty()) unwritten_.push_back(f.entries.back().index);
-  if (!f.entries.empty() || f.commit <= r.core().commit())
+  if (f.entries.empty() ? f.commit <= r.core().commit() : f.entries.back().index <= r.core().commit())
     lagging_.reset();
   else if (!lagging_)
     lagging_ = now;
@@ -199,7 +211,7 @@ void relay::take(const wire::fetched& f, replica& r) {
     if (parent_) ctx_.stats.add("relay.reparented");
     ctx_.stats.add(f.depth == 0 ? "relay.fed_by_voters" : "relay.fed_by_observers");
   }
-  parent_ = feeder{asked_->to, f.depth, now};
+  parent_ = feeder{asked_->to, f.depth, now, f.id};
   next_question_ = now;
   refusals_ = 0;
   anywhere_ = false;
@@ -264,6 +276,7 @@ void relay::on_fetch(node_id from, const wire::fetch& f, replica* r) {
   auto& c = children_[from];
   c.heard = ctx_.now.steady;
   c.open.reset();
+  c.frames_left = 0;
   if (prev < r->chain_begin()) {
     const bool offered = r->offer_state(from);
     if (offered && depth() > 0) ctx_.stats.add("relay.state_from_observers");
@@ -271,6 +284,7 @@ void relay::on_fetch(node_id from, const wire::fetch& f, replica* r) {
     return answer(from, f.id, offered ? snapshot : full, r);
   }
   c.open = f;
+  c.unsent = f.ahead && c.answered != 0 ? std::max(f.next, c.unsent) : f.next;
   c.due = ctx_.now.steady + 2 * ctx_.opt->raft.heartbeat;
 }
 
@@ -286,13 +300,19 @@ void relay::serve(replica& r) {
   const auto have = r.available();
   std::vector<std::pair<node_id, wire::fetch>> again;
   for (auto& [id, c] : children_) {
-    if (!c.open) continue;
-    const auto next = c.open->next;
+    if (!c.open) {
+      const bool room = c.frames_left > 0 && c.bytes_left > 0 && c.unsent.prev() >= r.chain_begin();
+      if (room && have >= c.unsent) feed(id, c, c.answered, r);
+      continue;
+    }
     // The log may have been cut, or this node moved in the tree, since the question came.
-    if (next.prev() < r.chain_begin() || depth() >= c.open->depth) {
+    if (c.open->next.prev() < r.chain_begin() || depth() >= c.open->depth) {
       again.emplace_back(id, *c.open);
-    } else if (have >= next || now >= c.due || (c.told_leader && c.told_leader != r.leader())) {
-      answer(id, c.open->id, wire::fetch_verdict::entries, &r, next);
+    } else if (have >= c.unsent || now >= c.due || (c.told_leader && c.told_leader != r.leader())) {
+      c.answered = c.open->ahead ? c.open->id : 0;
+      c.frames_left = c.open->ahead ? ctx_.opt->raft.max_inflight_appends : 1;
+      c.bytes_left = ctx_.opt->raft.max_append_bytes;
+      feed(id, c, c.open->id, r);
       c.told_leader = r.leader();
       c.open.reset();
     }
@@ -300,29 +320,35 @@ void relay::serve(replica& r) {
   for (const auto& [id, f] : again) on_fetch(id, f, &r);
 }
 
-void relay::answer(node_id to, std::uint64_t id, wire::fetch_verdict verdict, const replica* r, log_index next) {
+void relay::feed(node_id to, child& c, std::uint64_t id, const replica& r) {
+  auto a = answer_of(id, wire::fetch_verdict::entries, &r);
+  const auto& o = ctx_.opt->raft;
+  std::size_t bytes = 0;
+  for (; c.unsent <= r.available() && a.entries.size() < o.max_append_entries; ++c.unsent) {
+    const auto& e = *r.core().entry_at(c.unsent);
+    bytes += e.payload.size();
+    if (!a.entries.empty() && bytes > o.max_append_bytes) break;
+    a.entries.push_back(e);
+  }
+  --c.frames_left;
+  c.bytes_left -= std::min(bytes, c.bytes_left);
+  links_.send(to, std::move(a));
+}
+
+wire::fetched relay::answer_of(std::uint64_t id, wire::fetch_verdict verdict, const replica* r) const {
   wire::fetched a;
   a.id = id;
   a.verdict = verdict;
   a.depth = relay_nowhere;
-  if (r != nullptr) {
-    const auto& core = r->core();
-    a.commit = core.commit();
-    a.leader = core.leader();
-    a.term = core.leader_term();
-    a.depth = depth();
-    a.age = std::chrono::ceil<std::chrono::milliseconds>(ctx_.now.steady -
-                                                         std::min(ctx_.now.steady, core.last_leader_contact()));
-    const auto& o = ctx_.opt->raft;
-    std::size_t bytes = 0;
-    for (auto i = next; next && i <= r->available() && a.entries.size() < o.max_append_entries; ++i) {
-      const auto& e = *core.entry_at(i);
-      bytes += e.payload.size();
-      if (!a.entries.empty() && bytes > o.max_append_bytes) break;
-      a.entries.push_back(e);
-    }
-  }
-  links_.send(to, std::move(a));
+  if (r == nullptr) return a;
+  const auto& core = r->core();
+  a.commit = core.commit();
+  a.leader = core.leader();
+  a.term = core.leader_term();
+  a.depth = depth();
+  a.age = std::chrono::ceil<std::chrono::milliseconds>(ctx_.now.steady -
+                                                       std::min(ctx_.now.steady, core.last_leader_contact()));
+  return a;
 }
 
 // ---- keep-alives ---------------------------------------------------------------------------------------------------

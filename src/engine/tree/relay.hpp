@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "engine/context.hpp"
+#include "engine/distances.hpp"
 #include "engine/links.hpp"
 #include "engine/log/replica.hpp"
 #include "engine/tree/relay_tree.hpp"
@@ -25,7 +26,7 @@ namespace coterie::engine {
 
 class relay {
  public:
-  relay(context& c, links& l) : ctx_(c), links_(l) {}
+  relay(context& c, links& l, const distances& d) : ctx_(c), links_(l), distances_(d) {}
 
   /// Looks at everything that is due on both ends; to be called when the replica has settled.
   void settle(replica&);
@@ -63,7 +64,6 @@ class relay {
   struct question {
     node_id to;
     std::uint64_t id = 0;  ///< zero: not sent yet, there is no stream
-    log_index next;
     std::uint32_t depth = 0;
     instant deadline;
   };
@@ -71,11 +71,16 @@ class relay {
     node_id id;
     std::uint32_t depth = 0;
     instant heard;
+    std::uint64_t answered = 0;  ///< the question that more entries may follow
   };
   struct child {
     std::optional<wire::fetch> open;
     instant due, heard;
     node_id told_leader;
+    log_index unsent;  ///< the first entry that it has not been sent
+    /// A far child is sent entries ahead of its next question: with the id of the last one, and at most so many.
+    std::uint64_t answered = 0;
+    std::size_t frames_left = 0, bytes_left = 0;
   };
   struct route {
     node_id to;
@@ -86,15 +91,22 @@ class relay {
   void ask(replica&);
   void send_question(replica&);
   void turn_to_next(const char* why);
+  /// False when they contradict what is committed here.
+  bool take_entries(const wire::fetched&, replica&);
   void take(const wire::fetched&, replica&);
   void on_fork(node_id from, const wire::fetched&, const replica&);
   void serve(replica&);
-  void answer(node_id, std::uint64_t id, wire::fetch_verdict, const replica*, log_index next = {});
+  void feed(node_id, child&, std::uint64_t id, const replica&);
+  wire::fetched answer_of(std::uint64_t id, wire::fetch_verdict, const replica*) const;
+  void answer(node_id to, std::uint64_t id, wire::fetch_verdict v, const replica* r) {
+    links_.send(to, answer_of(id, v, r));
+  }
   void drop_silent_children();
   void flush_keepalives(const replica&);
 
   context& ctx_;
   links& links_;
+  const distances& distances_;
 
   bool asking_ = false, suspicious_ = false, waits_for_state_ = false;
   std::set<node_id> accusers_;  ///< whom the leader feeds and who have another history

@@ -36,8 +36,8 @@ void relay_up::read(node_id from, std::uint64_t id) {
 void relay_up::ask(replica& r, node_id to, std::vector<read_of> reads) {
   const auto now = ctx_.now.steady;
   const auto id = ctx_.random.next() | std::uint64_t{1} << 63;  // no other read of the core has such a number
-  // The core gives an answer by itself, within one. Whoever waits for a read asks anew after a second.
-  const auto patience = (to ? 1 : 2) * r.core().longest_election_timeout();
+  // The core gives an answer by itself, within one. Whoever waits for a read asks anew by itself.
+  const auto patience = (to ? 1 : 2) * std::max(r.core().longest_election_timeout(), r.core().read_patience());
   questions_.push_back({id, to, now + patience, std::move(reads)});
   if (!to) return r.read_index(id);
   ctx_.stats.add("relay.reads_passed");

@@ -285,6 +285,8 @@ struct Request {
     removeToken @154 :Text;  # its id
     listTokens @155 :Void;
     followTokens @156 :Void;
+    setLeadZone @157 :Text;
+    getMembersWithoutPlaces @158 :Void;
   }
 }
 
@@ -361,6 +363,8 @@ struct Status {
   bootNs @31 :Int64;
   passive @32 :List(Text);
   otherClusters @33 :List(OtherCluster);
+  leaderReason @34 :Text;
+  leadZone @35 :Text;
 }
 
 struct OtherCluster {

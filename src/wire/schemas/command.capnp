@@ -381,6 +381,7 @@ struct Command {
     endValues @98 :Void;
     addToken @99 :Token;
     removeToken @100 :Text;  # its id
+    setLeadZone @101 :Text;
   }
 }
 

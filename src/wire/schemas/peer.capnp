@@ -44,6 +44,14 @@ struct KeepaliveAck {
   commit @3 :UInt64;  # of the leader, when it confirmed that it leads; 0 = unknown
 }
 
+struct Way {
+  to :group {
+    hi @0 :UInt64;
+    lo @1 :UInt64;
+  }
+  takesUs @2 :UInt32;  # there and back
+}
+
 struct JournalCursor {
   journal @0 :Text;
   id @1 :UInt64;
@@ -174,6 +182,7 @@ struct Peer {
         lo @58 :UInt64;
       }
       depth @59 :UInt32;
+      ahead @106 :Bool;  # further entries may follow the answer, before the next question
     }
     fetched :group {
       id @60 :UInt64;
@@ -233,6 +242,11 @@ struct Peer {
       is @98 :Bool;
       mayFail @99 :UInt32;
       why @100 :Text;
+    }
+    siteReport :group {  # of a voter or standby to its leader, each second; from level 4 on
+      ways @103 :List(Way);  # to the others of them that answer
+      usualSyncUs @104 :UInt32;
+      slowSyncUs @105 :UInt32;
     }
   }
 }

@@ -98,6 +98,7 @@ struct RaftMessage {
       upto @28 :UInt64;
     }
   }
+  motive @33 :UInt8;  # of timeoutNow and timeoutNowUnleased: why the sender hands over; 0 = it does not say
 }
 
 # Stored.

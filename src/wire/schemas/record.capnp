@@ -20,6 +20,7 @@ struct GlobalRecord {  # g: what there is once
   otherIds @9 :List(IdRange);  # of journals: given by clusters that this one was restored from
   grantsAhead @10 :UInt64;     # of the log
   lastEntryId @11 :UInt64;     # of all queues
+  leadZone @12 :Text;
 }
 
 struct IdRange {

@@ -10,20 +10,20 @@ using namespace coterie::test;
 TEST_CASE("of synced writes the slowest but two counts, of the last minute") {
   const instant start{1h};
   engine::sync_times t;
-  CHECK(t.usual(start) == duration{});
+  CHECK(t.slow(start) == duration{});
   t.add(start, 900ms);
   t.add(start, 700ms);
-  CHECK(t.usual(start) == duration{});  // one stall, and what waited for it
+  CHECK(t.slow(start) == duration{});  // one stall, and what waited for it
   for (int i = 0; i < 1'000; ++i) t.add(start, 1ms);
   t.add(start, 900ms);
   t.add(start, 700ms);
-  CHECK(t.usual(start) == 1ms);
+  CHECK(t.slow(start) == 1ms);
   t.add(start, 800ms);
-  CHECK(t.usual(start) == 700ms);
-  CHECK(t.usual(start + 1min) == 700ms);
-  CHECK(t.usual(start + 61s) == duration{});
+  CHECK(t.slow(start) == 700ms);
+  CHECK(t.slow(start + 1min) == 700ms);
+  CHECK(t.slow(start + 61s) == duration{});
   for (int i = 0; i < 3; ++i) t.add(start + 61s, 3ms);
-  CHECK(t.usual(start + 61s) == 3ms);
+  CHECK(t.slow(start + 61s) == 3ms);
 }
 
 TEST_CASE("election time-outs follow the round trips to a quorum of the voters") {

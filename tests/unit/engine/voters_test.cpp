@@ -61,6 +61,29 @@ TEST_CASE("a right configuration is left alone") {
   CHECK(!choose(conf({1, 2, 3, 4, 5}, {6, 7}), fit_up_to(7)));
 }
 
+TEST_CASE("distance decides between equals when all have a zone, and takes no vote away") {
+  std::vector members{fit(1, "x"), fit(2, "y"), dead(3, 1min, "z"), fit(4, "z"), fit(5, "z"), fit(6, "x")};
+  members[3].distance = 40ms;
+  members[4].distance = 20ms;
+  const auto now = conf({1, 2, 3}, {4, 5, 6});
+  CHECK(choose(now, members, true, {3})->voters == ids({1, 2, 5}));  // 6 is nearest, in a zone that has a vote
+  members[5].zone.clear();
+  members[5].active = false;
+  CHECK(choose(now, members, true, {3})->voters == ids({1, 2, 4}));
+  members = {fit(1, "x"), fit(2, "y"), fit(3, "z"), fit(4, "z")};
+  members[2].distance = 300ms;
+  CHECK(!choose(conf({1, 2, 3}, {4}), members));
+}
+
+TEST_CASE("the zone that is to lead gets a standby, then one vote, of the zone with the most") {
+  std::vector members{fit(1, "x"), fit(2, "y"), fit(3, "y"), fit(4, "x"), fit(5, "x"), fit(6, "z"), fit(7, "z")};
+  members[5].lead_zone = members[6].lead_zone = true;
+  const voter_rules rules{.max_voters = 3, .standbys = 1};
+  CHECK(choose(conf({1, 2, 3}, {4}), members, false, rules) == conf({1, 2, 3}, {6}));
+  CHECK(choose(conf({1, 2, 3}, {6}), members, true, rules)->voters == ids({1, 3, 6}));
+  CHECK(!choose(conf({1, 3, 6}, {2}), members, true, rules));
+}
+
 TEST_CASE("a new member learns first, and votes when it is stable and has the log") {
   CHECK(choose(conf({1}), fit_up_to(2)) == conf({1}, {2}));
   // Growing from one to three takes both in one joint change.

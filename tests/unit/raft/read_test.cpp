@@ -53,6 +53,25 @@ TEST_CASE("paper 8: the leader's read waits for a quorum that answers after it b
   CHECK(c.read_result(1, 1)->index == log_index(2));
 }
 
+TEST_CASE("a voter that asks for a read is one of its quorum, and for no other read") {
+  auto c = of({1, 2, 3, 4, 5});
+  REQUIRE(c.elect(1));
+  c.settle();
+  std::vector<node_id> answering;
+  c.drop = [&](const message& m) { return is_answer(m) && std::ranges::count(answering, m.from) == 0; };
+  c.read(5, 1);
+  c.settle();
+  CHECK_FALSE(c.read_result(5, 1));
+  answering = {id(2)};
+  c.read(1, 2);
+  c.read(2, 3);
+  c.settle();
+  REQUIRE(c.read_result(5, 1));
+  CHECK(c.read_result(5, 1)->ok);
+  CHECK_FALSE(c.read_result(1, 2));
+  CHECK_FALSE(c.read_result(2, 3));
+}
+
 TEST_CASE("paper 8: an answer to a message from before the read does not confirm it") {
   auto c = of({1, 2, 3});
   REQUIRE(c.elect(1));

@@ -210,6 +210,9 @@ int show_status(const common& c) {
                            s.quorum && s.may_fail ? fmt::format(", {} may fail", *s.may_fail) : ""));
   else
     print_text(s.ready ? "no log: this node runs with --gossip-only\n" : "no log yet\n");
+  if (!s.leader_reason.empty() && s.quorum_size > 1)
+    print_text(fmt::format("{} leads: {}{}\n", s.leader, s.leader_reason,
+                           s.lead_zone.empty() ? "" : fmt::format(" (lead-from {})", s.lead_zone)));
   if (s.place.role != wire::member_role::none)
     print_text(
         fmt::format("role {}{}{}\n", to_string(s.place.role),
@@ -379,6 +382,20 @@ int cluster_read_lease(const common& c, std::optional<ms> lease) {
   else
     print_text(lease->count() == 0 ? "off: a quorum confirms each read\n"
                                    : fmt::format("{} ms: leaders read without a quorum\n", lease->count()));
+  return ok;
+}
+
+int cluster_lead_from(const common& c, std::optional<std::string> zone) {
+  auto node = c.connect();
+  if (zone)
+    node.ask(wire::set_lead_zone{*zone}, c.patience(), true);
+  else
+    zone = node.ask<wire::status_info>(wire::get_status{}, c.patience()).lead_zone;
+  if (c.as_json)
+    print(json{{"lead_zone", or_null(*zone)}});
+  else
+    print_text(zone->empty() ? "anywhere: the voter that is nearest to all members leads\n"
+                             : fmt::format("{}: a voter of this zone leads, while one is fit\n", *zone));
   return ok;
 }
 

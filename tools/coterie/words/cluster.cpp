@@ -103,9 +103,16 @@ class cluster_words : word_group {
                   "holds it (see status)")
         ->type_name("RECORD");
     add(g, "voters", "who votes, and who may", [this] { return cluster_voters(c); });
-    add(g, "transfer", "let another voter lead", [this] { return cluster_transfer(c, name_); })
+    add(g, "transfer", "let another voter lead, for an hour at least", [this] { return cluster_transfer(c, name_); })
         ->add_option("NODE", name_)
         ->required();
+    auto* from = add(g, "lead-from", "let a voter of this zone lead while one is fit; shows what is set",
+                     [this] { return cluster_lead_from(c, lead_zone_); });
+    auto* zone = from->add_option_function<std::string>(
+        "ZONE", [this](const std::string& s) { lead_zone_ = s; }, "as members have it in their tag zone");
+    from->add_flag_callback(
+            "--anywhere", [this] { lead_zone_.emplace(); }, "no zone any more: the nearest voter leads")
+        ->excludes(zone);
     add(g, "read-lease", "let leaders read without a quorum, by leases of 50ms to 1s, or not (off); shows what is set",
         [this] { return cluster_read_lease(c, read_lease_); })
         ->add_option_function<std::string>("LEASE", [this](const std::string& s) {
@@ -155,6 +162,7 @@ class cluster_words : word_group {
   std::vector<std::string> names_;
   std::optional<std::uint32_t> wait_;
   std::optional<ms> read_lease_;
+  std::optional<std::string> lead_zone_;
   std::optional<bool> hold_level_;
   ms drain_{30'000}, gate_wait_{0};
   std::uint64_t since_ = 0;

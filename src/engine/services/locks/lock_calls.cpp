@@ -157,8 +157,8 @@ bool lock_calls::on_inquired(const lock_inquiries::finished& f) {
   const auto use = f.uses.find(it->first);
   if (!f.complete || (use != f.uses.end() && use->second.used))
     refuse_held(*id);
-  else
-    callers_.stay(*id, ctx_.now.steady + try_patience);  // nobody uses it, so it will be given to whoever waits
+  else  // nobody uses it, so it will be given to whoever waits: by a command from here, and one from there
+    callers_.stay(*id, ctx_.now.steady + try_patience + 2 * ctx_.way_to_log + f.way);
   serve(it);
   return true;
 }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "engine/context.hpp"
+#include "engine/distances.hpp"
 #include "engine/links.hpp"
 #include "wire/peer.hpp"
 
@@ -18,15 +19,16 @@ using inquiry_id = strong<struct inquiry_tag>;
 
 class lock_inquiries {
  public:
-  lock_inquiries(context& c, links& l) : ctx_(c), links_(l) {}
+  lock_inquiries(context& c, links& l, const distances& d) : ctx_(c), links_(l), distances_(d) {}
 
   struct finished {
     inquiry_id id;
     std::map<std::string, wire::lock_use, std::less<>>
         uses;              ///< by name; what is not held where it was asked for is missing
     bool complete = true;  ///< everybody answered in time
+    duration way{};        ///< the round trip to the farthest of them
   };
-  /// The answer comes once by take(), after 300 ms at the latest.
+  /// The answer comes once by take(), after 300 ms and the round trips that it needs at the latest.
   /// `last`: as of wire::lock_question.
   inquiry_id begin(std::map<node_id, std::vector<wire::held_grant>>, bool last = false);
   /// Questions to this node's own callers since the last call: their replies come by on_reply() too.
@@ -34,7 +36,8 @@ class lock_inquiries {
   void on_reply(wire::lock_reply);
   void tick();
   instant next_wake() const;
-  std::vector<finished> take() { return std::exchange(finished_, {}); }
+  /// Also sends the questions whose streams have come meanwhile.
+  std::vector<finished> take();
 
  private:
   struct inquiry {
@@ -42,10 +45,15 @@ class lock_inquiries {
     instant until;
     finished answer;
   };
+  void finish(std::map<inquiry_id, inquiry>::iterator);
+
   context& ctx_;
   links& links_;
-  std::map<inquiry_id, inquiry> open_;             // the oldest first, which ends first
-  std::map<std::uint64_t, inquiry_id> questions_;  // under way
+  const distances& distances_;
+  std::map<inquiry_id, inquiry> open_;
+  std::set<std::pair<instant, inquiry_id>> ends_;               // of those
+  std::map<node_id, std::vector<wire::lock_question>> unsent_;  // to living nodes without a stream
+  std::map<std::uint64_t, inquiry_id> questions_;               // under way
   std::vector<wire::lock_question> own_;
   std::vector<finished> finished_;
   std::uint64_t last_ = 0;

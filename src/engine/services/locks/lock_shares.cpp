@@ -65,7 +65,9 @@ bool lock_shares::ask_keeper(shares::iterator it, const machine::answer& refusal
   auto& [id, s] = *it;
   if (refusal.code != errc::bad_argument || s.what.permits == 0) return false;
   const auto now = ctx_.now.steady;
-  if (now >= std::min(s.until.value_or(never), s.since + (s.what.try_only ? free_patience : s.patience))) return false;
+  // A refusal, the keeper's answer, its release and the next request follow one another.
+  const auto patience = s.what.try_only ? free_patience + 3 * ctx_.way_to_log + 2 * s.way_to_keeper : s.patience;
+  if (now >= std::min(s.until.value_or(never), s.since + patience)) return false;
   const auto& m = replica_->machine();
   const auto l = m.locks().find(s.what.name);
   if (l != m.locks().end() && !l->second.holder) return false;
@@ -87,6 +89,7 @@ bool lock_shares::on_inquired(const lock_inquiries::finished& f) {
   const auto it = shares_.find(found.mapped());
   auto& s = it->second;
   s.asked = {};
+  s.way_to_keeper = f.way;
   const auto use = f.uses.find(s.what.name);
   if (use != f.uses.end() && use->second.used)
     refuse(it, s.taken->code, s.taken->message);

@@ -57,6 +57,7 @@ class lock_shares {
     bool gone = false;               // the caller is gone or was told to stop
     std::optional<failure> taken{};  // its name was in use as a lock; is it still?
     inquiry_id asked{};              // its keeper
+    duration way_to_keeper{};
   };
   using shares = std::map<call_id, share>;
   /// Something holds for all of them, and the next turns go through them.

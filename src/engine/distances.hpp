@@ -1,0 +1,56 @@
+// How far other nodes are (docs/sites.md). Those that matter for who leads are pinged each second; of all others gossip
+// knows a round trip now and then, or estimates it. Decides nothing.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "engine/context.hpp"
+#include "swim/membership.hpp"
+
+namespace coterie::engine {
+
+/// The last minute's pings to one node.
+class soundings {
+ public:
+  void on_sent(instant);
+  void on_answer(instant sent, instant now);
+  /// The time within which a quarter of the answers came: late ones, as of a busy node, don't make it far. Nullopt
+  /// before three answers, and after 10 s without one.
+  std::optional<duration> round_trip(instant now) const;
+  /// A third of the pings got no answer.
+  bool is_lossy(instant now) const;
+
+ private:
+  struct ping {
+    instant sent;
+    std::optional<duration> took;
+  };
+  std::deque<ping> pings_;
+  instant answered_ = instant::min();
+};
+
+class distances {
+ public:
+  distances(context& c, swim::membership& m) : ctx_(c), members_(m) {}
+
+  /// Pings these, and forgets what was measured of others. To be called each second.
+  void sound(const std::vector<node_id>&);
+  void on_echo(const swim::echo&);
+
+  /// Of a node that is pinged, as soundings has it.
+  std::optional<duration> measured(node_id) const;
+  bool is_lossy(node_id) const;
+  /// The best guess for any node, for time-outs: zero when nothing is known, and at most 2 s.
+  duration to(node_id) const;
+  bool lives(node_id) const;
+
+ private:
+  context& ctx_;
+  swim::membership& members_;
+  std::map<node_id, soundings> pinged_;
+};
+
+}  // namespace coterie::engine
