@@ -31,3 +31,13 @@ if is_variable('coterie_command')
     depends: coterie_command, is_parallel: false, priority: -1, timeout: 180)
   test('chaos_rack', files('rack.py'), suite: 'chaos', env: chaos_env, depends: chaos_needs, is_parallel: false, priority: -1, timeout: 300)
 endif
+
+# Many hosts, each in a namespace of its own (by hand: crowd.py, with 20 and with 200, beside Serf).
+if is_variable('coterie_command') and have_libcoterie
+  crowd_host = executable('crowd_host', 'crowd_host.cpp', include_directories: public_include, link_with: libcoterie,
+    dependencies: dependency('threads'), override_options: quickly_compiled)
+  test('chaos_crowd', files('crowd.py'), suite: 'chaos',
+    env: {'COTERIE': coterie_command.full_path(), 'CROWD_HOST': crowd_host.full_path(), 'CXX': ' '.join(cpp.cmd_array())},
+    args: ['--nodes', '12', '--only', 'work,roll', '--seconds', '1', '--crashes', '1'],
+    depends: [coterie_command, crowd_host], timeout: 300, priority: 1)
+endif

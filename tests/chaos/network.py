@@ -156,3 +156,28 @@ class network:
         done = call("tc", "-n", self.space("switch"), "qdisc", "add", "dev", "lo", "root", *discipline, may_fail=True)
         call("tc", "-n", self.space("switch"), "qdisc", "del", "dev", "lo", "root", may_fail=True)
         return None if done.returncode == 0 else done.stderr.strip().splitlines()[-1]
+
+
+class star(network):
+    """For hundreds of nodes, with any short names: each has a line to a router. All namespaces share the kernel's table of neighbours,
+    usually of 1 024. On a bridge each pair of nodes would take two places in it; here each node does."""
+
+    ROUTER = f"{NET}1"
+
+    def make(self) -> None:
+        self.addresses = {n: f"10.77.{1 + i // 250}.{1 + i % 250}" for i, n in enumerate(self.names)}
+        switch = self.space("switch")
+        batch([f"netns add {self.space(n)}" for n in ["switch", *self.names]])
+        call(*self.inside("switch")[:4], "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward")  # of that namespace alone
+
+        def line_end(device: str, here: str, there: str) -> list[str]:
+            return [f"link set {device} addrgenmode none", f"address add {here} peer {there} dev {device}", f"link set {device} up"]
+
+        batch([f"link add to-{n} type veth peer name eth0 netns {self.space(n)}" for n in self.names], "-n", switch)
+        batch([line for n, a in self.addresses.items() for line in line_end(f"to-{n}", self.ROUTER, a)], "-n", switch)
+        for n, a in self.addresses.items():
+            batch([*line_end("eth0", a, self.ROUTER), "link set lo up", f"route add default via {self.ROUTER}"], "-n", self.space(n))
+
+
+def batch(lines: list[str], *options: str) -> None:
+    call("ip", *options, "-batch", "-", text="\n".join([*lines, ""]))

@@ -1,0 +1,337 @@
+#!/usr/bin/env python3
+"""A crowd: many hosts (crowd_host.cpp), each in a network namespace of its own, of which five vote. Times and costs are printed, and
+decide nothing. What is promised at any speed is checked.
+
+usage: COTERIE=path/to/coterie CROWD_HOST=path crowd.py [--nodes N,...] [--only PART,...] [--seconds S] [--crashes N]
+         [--together N] [--key] [--keep DIR]
+The parts:
+  work   they start, are idle, work, and some crash
+  roll   hosts of the newest version in COTERIE_RELEASED that has libcoterie.so.1 are replaced by today's, while they work. Their headers
+         come from git, their compiler is CXX. Without such a version today's are replaced.
+  serf   agents of Serf start, are idle, and some crash
+Needs root, iproute2 and iptables; without them it exits with 77 and says what is missing.
+"""
+
+import argparse
+import collections
+import contextlib
+import os
+import pathlib
+import random
+import shutil
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from typing import TypeVar
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.append(str(HERE.parent / "integration"))
+
+import network  # noqa: E402
+from crowd_nodes import PATIENCE, SEEDS, cost, hosts, processes, serf_agents  # noqa: E402
+from nodes import check, eventually, finish, results  # noqa: E402
+from released import released  # noqa: E402
+
+T = TypeVar("T")
+P = TypeVar("P", bound=processes)
+Tell = Callable[[str, float], None]
+SMALL = 32  # nodes
+BUSY = 3  # nodes that want a processor, for each that there is
+CALM = 4  # datagrams of a node a second
+WAVES = 20  # of the roll, for all that have no vote
+
+
+def wait(what: str, condition: Callable[[], T | None]) -> T:
+    """Its first true value. What follows makes no sense without it, so the part ends when there is none."""
+    end = time.monotonic() + PATIENCE
+    while not (value := condition()):
+        if time.monotonic() > end:
+            raise TimeoutError(f"not within {PATIENCE:.0f} s: {what}")
+        time.sleep(0.2)
+    return value
+
+
+# ---- what is measured of both systems
+
+def start(p: processes, together: int) -> tuple[float, float]:
+    """The seeds, then the others, so many at a time: when the first of these was started, and
+    since when the last has listened."""
+    for n in p.names[:SEEDS]:
+        p.start(n)
+    wait("the seeds know each other", p.know_all)
+    if isinstance(p, hosts):
+        wait("the seeds are ready", lambda: p.all_say("ready"))
+    first, others = time.time(), p.names[SEEDS:]
+    for i in range(0, len(others), together):
+        make_room(p)
+        for n in others[i:i + together]:
+            p.start(n)
+        last = max(p.listens(n) for n in others[i:i + together])
+    return first, last
+
+
+def make_room(p: processes) -> None:
+    """All share this machine's processors, and each start is work for all. So the next waits until few of them wait for one. A small
+    crowd is never what keeps a machine busy."""
+    if isinstance(p, hosts) and len(p.running) > SMALL:
+        if not eventually(lambda: p.loops_at_work(0.2) < BUSY * len(os.sched_getaffinity(0)), PATIENCE / 2):
+            raise TimeoutError(f"this machine has too little processor time for {len(p.running)} nodes")
+
+
+def meet(p: processes, o: argparse.Namespace, tell: Tell) -> None:
+    first, last = start(p, o.together)
+    leave_alone(p)
+    known = wait("all know all", p.know_all)
+    check("all know all", True)
+    tell("from the first start to the last (ms)", (last - first) * 1e3)
+    tell("from the last start until all know all (ms)", (known - last) * 1e3)
+
+
+def leave_alone(p: processes) -> None:
+    """Nodes remember when they learnt something. Asking them meanwhile would delay it."""
+    time.sleep(len(p.names) / 100)
+
+
+def calm(p: processes, tell: Tell) -> None:
+    """News is told for a while after all have it: the longer, the more there is. Datagrams show it; a calm node sends about two a second."""
+    begun = time.monotonic()
+    while time.monotonic() < begun + PATIENCE:
+        before = p.datagrams()
+        time.sleep(2)
+        if p.datagrams() - before < 2 * CALM * len(p.names):
+            return tell("then gossip goes on for (s)", time.monotonic() - begun)
+
+
+def costs(p: processes, seconds: float) -> dict[str, cost]:
+    """Of each, a second."""
+    before = {n: (time.monotonic(), p.cost(n)) for n in p.running}
+    time.sleep(seconds)
+    return {n: cost(*((b - a) / (time.monotonic() - at) for a, b in zip(was, p.cost(n)))) for n, (at, was) in before.items()}
+
+
+def tell_cost(tell: Tell, whose: str, all_of: list[cost]) -> None:
+    for unit, values in zip(("processor (ms/s)", "sent (B/s)", "received (B/s)", "sent (packets/s)"), zip(*all_of)):
+        tell(f"{whose}: {unit}", statistics.mean(values))
+
+
+def crash(p: processes, victims: list[str], tell: Tell, what: str, back: Callable[[str], None] = lambda _: None) -> None:
+    took, returns = [], []
+    for n in victims:
+        time.sleep(random.random())  # at any moment between two probes
+        killed = time.time()
+        p.kill(n)
+        leave_alone(p)
+        took.append((wait(f"all know that {n} is gone", lambda: p.know_gone(n)) - killed) * 1e3)
+        p.start(n)
+        listens = p.listens(n)
+        leave_alone(p)
+        returns.append((wait(f"all know that {n} is back", p.know_all) - listens) * 1e3)
+        back(n)
+    tell(f"{what} is known to all, median (ms)", statistics.median(took))
+    if len(took) > 1:
+        tell(f"{what} is known to all, slowest (ms)", max(took))
+        tell("back again, it and all know all, median (ms)", statistics.median(returns))
+
+
+# ---- coterie
+
+def settled_roles(h: hosts) -> dict[str, str]:
+    def roles() -> dict[str, str] | None:
+        r = h.roles()
+        count = collections.Counter(r.values())
+        return r if (count["leader"], count["voter"]) == (1, SEEDS - 1) else None
+    return wait("five vote", roles)
+
+
+def tell_costs(h: hosts, seconds: float, tell: Tell, when: str) -> None:
+    roles, of = settled_roles(h), costs(h, seconds)
+    for role in ("leader", "observer"):
+        tell_cost(tell, f"{when}, {role}", [c for n, c in of.items() if roles[n] == role])
+    tell(f"{when}, all: processor (ms/s)", sum(c.processor_ms for c in of.values()))
+
+
+def resume(h: hosts, names: list[str]) -> None:
+    wait(f"{', '.join(names[:10])} are ready", lambda: h.all_say("ready", names))
+    h.work(names)
+
+
+def goes_on(h: hosts) -> None:
+    """Owners of both locks get their work done."""
+    for what in ("appended", "invalidated"):
+        before = len(h.did(what))
+        wait(f"more is {what}", lambda: len(h.did(what)) > before + 1)
+
+
+def judge(h: hosts, tell: Tell, when: str) -> None:
+    goes_on(h)
+    h.ask("pause")
+    first = h.names[0]
+    wait("a last entry is appended", lambda: h.json(first, "journal", "append", "orders", "order", "last", "--key", "last"))
+    wait("it is seen", lambda: any(line.endswith(" last") for line in h.lines(first, "seen")))
+    entries = wait("the journal is read", lambda: h.json(first, "journal", "peek", "orders", "--max", "10000"))
+    journal = [f"{e['id']} {e['message']}" for e in entries]
+    lost = {line for _, line in h.did("appended")} - set(journal)
+    check("the journal has what was acknowledged, once", not lost and len({e["message"] for e in entries}) == len(entries), lost or journal)
+
+    def differing() -> list[str]:
+        return [n for n in h.names if h.lines(n, "seen")[:len(journal)] != journal]
+    check(f"every host saw each of {len(journal)} entries once, in order", eventually(lambda: not differing(), PATIENCE), differing())
+    fences = [fence for _, fence in h.did("owned")]
+    check(f"no two of {len(fences)} owners had a lock at a time", not h.did("shared"), h.did("shared"))
+    check("no cache gave a price that all had forgotten", not h.did("stale"), h.did("stale")[:5])
+    check("in the end every cache has the last prices", eventually(lambda: h.all_say("fresh"), PATIENCE), h.ask("fresh"))
+    check("no call failed but by a time-out", not h.did("failed"), h.did("failed")[:5])
+    tell(f"{when}: owners of a lock", len(fences))
+    tell(f"{when}: all have forgotten a price, median (ms)", statistics.median(int(ms) for _, ms in h.did("invalidated")))
+    tell(f"{when}: calls that timed out", len(h.did("late")))
+    for name, what in h.did("late")[:3]:
+        print(f"       {name} was late with {what}")
+
+
+def work(h: hosts, o: argparse.Namespace, tell: Tell) -> None:
+    meet(h, o, tell)
+    wait("all are ready", lambda: h.all_say("ready"))
+    calm(h, tell)
+    tell_costs(h, o.seconds, tell, "idle")
+    h.work(h.names)
+    goes_on(h)
+    tell_costs(h, o.seconds, tell, "at work")
+    tell("memory of a host (MiB)", statistics.median(h.memory_mib(n) for n in h.names))
+    observers = [n for n, role in settled_roles(h).items() if role == "observer"]
+    crash(h, random.choices(observers, k=o.crashes), tell, "a crash", lambda n: resume(h, [n]))
+    crash(h, [n for n, role in settled_roles(h).items() if role == "leader"], tell, "the leader's crash", lambda n: resume(h, [n]))
+    judge(h, tell, "work")
+
+
+def roll(h: hosts, today: str, o: argparse.Namespace, tell: Tell) -> None:
+    start(h, o.together)
+    resume(h, h.names)
+    goes_on(h)
+    level, upgrades, h.program = wait("a status", lambda: h.json(h.names[0], "status"))["level"], h.program != today, today
+    begun, left, statuses = time.monotonic(), list(h.names), {}
+    random.shuffle(left)
+    while left:
+        # Votes move as voters stop. Whoever has one, or may get one, goes alone.
+        roles = settled_roles(h)
+        wave = [n for n in left if roles[n] == "observer"][:-(-len(h.names) // WAVES)] if roles[left[0]] == "observer" else left[:1]
+        make_room(h)
+        statuses.update(zip(wave, h.stop(wave)))
+        for n in wave:
+            left.remove(n)
+            h.start(n)
+        resume(h, wave)
+    tell("roll: all are replaced (s)", time.monotonic() - begun)
+    check("each host stopped in order", not any(statuses.values()), {n: s for n, s in statuses.items() if s})
+    wait("all know all", h.know_all)
+    if upgrades:
+        wait("all have a higher feature level", lambda: all((h.json(n, "status") or {}).get("level", 0) > level for n in h.names))
+        check("the feature level has risen", True)
+    judge(h, tell, "roll")
+
+
+def released_host(folder: pathlib.Path) -> str | None:
+    """crowd_host as a user of the released version has built it."""
+    with contextlib.suppress(SystemExit):
+        for name, library in reversed(released(folder, "libcoterie.so.1").items()):
+            beside = pathlib.Path(library).parent
+            headers = subprocess.run(["git", "-C", HERE.parent.parent, "archive", name, "include"], capture_output=True) if shutil.which("git") else None
+            if not headers or headers.returncode != 0:
+                print(f"git has no headers of {name}")
+                continue
+            subprocess.run(["tar", "-x", "-C", beside], input=headers.stdout, check=True)
+            # An RPATH counts before LD_LIBRARY_PATH, which may name today's library.
+            subprocess.run([*os.environ.get("CXX", "c++").split(), "-std=c++20", "-pthread", f"-I{beside}/include", HERE / "crowd_host.cpp", library,
+                            f"-Wl,--disable-new-dtags,-rpath,{beside}", "-o", beside / "crowd_host"], check=True)
+            print(f"the roll begins with {name}")
+            return str(beside / "crowd_host")
+    print("the roll begins with today's version")
+    return None
+
+
+def serf(s: serf_agents, o: argparse.Namespace, tell: Tell) -> None:
+    meet(s, o, tell)
+    calm(s, tell)
+    idle = costs(s, o.seconds)
+    tell_cost(tell, "idle, observer", list(idle.values()))
+    tell("idle, all: processor (ms/s)", sum(c.processor_ms for c in idle.values()))
+    tell("memory of a host (MiB)", statistics.median(s.memory_mib(n) for n in s.names))
+    crash(s, random.choices(s.names[SEEDS:], k=o.crashes), tell, "a crash")
+
+
+# ---- the run
+
+class crowd:
+    """The namespaces, who runs in them now, and the figures by row and column."""
+
+    def __init__(self, count: int) -> None:
+        self.net = network.star([f"n{i}" for i in range(count)])
+        self.figures: dict[str, dict[str, float]] = collections.defaultdict(dict)
+
+    @contextlib.contextmanager
+    def part(self, p: P, column: str) -> Iterator[tuple[P, Tell]]:
+        def tell(row: str, value: float) -> None:
+            self.figures[row][column] = value
+            print(f"       {row}: {shown(value)}", flush=True)
+        print(f"{p.folder.name}:", flush=True)
+        try:
+            yield p, tell
+        except (TimeoutError, ChildProcessError, BrokenPipeError, subprocess.TimeoutExpired) as e:
+            check(f"{p.folder.name} comes to its end", False, e)
+        finally:
+            p.end()
+
+    def end(self) -> None:
+        self.net.close()
+
+    def table(self) -> str:
+        columns = list(dict.fromkeys(c for row in self.figures.values() for c in row))
+        lines = [["", *columns], *([name, *(shown(row[c]) if c in row else "" for c in columns)] for name, row in self.figures.items())]
+        return "\n".join(f"{line[0]:52}" + "".join(f"{cell:>13}" for cell in line[1:]) for line in lines)
+
+
+def shown(value: float) -> str:
+    return f"{value:.1f}" if value < 100 and value != int(value) else f"{value:.0f}"
+
+
+def main() -> None:
+    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p.add_argument("--nodes", type=lambda s: [int(n) for n in s.split(",")], default=[20, 200], help="a column for each")
+    p.add_argument("--only", type=lambda s: s.split(","), default=["work", "roll", "serf"])
+    p.add_argument("--seconds", type=float, default=10, help="for which costs are counted")
+    p.add_argument("--crashes", type=int, default=5)
+    p.add_argument("--together", type=int, default=10, help="so many start at a time")
+    p.add_argument("--key", action="store_true", help="coterie encrypts")
+    p.add_argument("--keep", type=pathlib.Path)
+    o = p.parse_args()
+    if min(o.nodes) < 10 or min(o.crashes, o.together) < 1 or not set(o.only) <= {"work", "roll", "serf"}:
+        p.error("at least 10 nodes, one crash and one start at a time; the parts are work, roll and serf")
+    if o.keep:
+        o.keep.mkdir(parents=True, exist_ok=True)
+    folder, today = pathlib.Path(tempfile.mkdtemp(prefix="coterie-crowd-", dir=o.keep)), os.environ["CROWD_HOST"]
+    with network.ended_in_any_case(lambda: crowd(max(o.nodes)), folder) as c:
+        former = "roll" in o.only and released_host(folder) or today
+        for n in o.nodes:
+            if "work" in o.only:
+                with c.part(hosts(c.net, folder / f"work-{n}", n, today, o.key), f"coterie {n}") as (h, tell):
+                    work(h, o, tell)
+            if "roll" in o.only:
+                with c.part(hosts(c.net, folder / f"roll-{n}", n, former, o.key), f"coterie {n}") as (h, tell):
+                    roll(h, today, o, tell)
+            if "serf" in o.only and not shutil.which("serf"):
+                print("serf is missing (apt-get install serf)")
+            elif "serf" in o.only:
+                with c.part(serf_agents(c.net, folder / f"serf-{n}", n), f"Serf {n}") as (s, tell):
+                    serf(s, o, tell)
+        print(c.table())
+    if results["failed"] or o.keep:
+        print(f"homes and logs are in {folder}")
+    else:
+        shutil.rmtree(folder)
+    finish()
+
+
+if __name__ == "__main__":
+    main()
