@@ -9,6 +9,7 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t max_dial_states = 8'192;
 constexpr std::size_t max_starts = 65'536;
+constexpr std::size_t max_backlog_bytes = 16u << 20;
 constexpr duration hello_timeout = 5s;
 constexpr duration max_backoff = 1s;
 // Streams dialled by the engine and accepted by the driver never share a number.
@@ -16,9 +17,7 @@ constexpr std::uint64_t dialled_bit = 1ull << 63;
 }  // namespace
 
 void links::dial(const address& to, duration again) {
-  if (!to) return;
-  for (const auto& [id, s] : streams_)
-    if (s.dialled && s.to == to) return;
+  if (!to || dialled_to(to)) return;
   auto& state = dials_[to];
   if (state.last != instant::min() && ctx_.now.steady - state.last < again) return;
   state.last = ctx_.now.steady;
@@ -35,6 +34,12 @@ void links::dial(const address& to, duration again) {
   ctx_.emit(coterie::engine::dial{id, to});
 }
 
+std::optional<stream_id> links::dialled_to(const address& to) const {
+  for (auto it = streams_.lower_bound(stream_id(dialled_bit)); it != streams_.end(); ++it)
+    if (it->second.to == to) return it->first;
+  return std::nullopt;
+}
+
 void links::learn(node_id id, const address& at) {
   if (at) book_[id] = at;
 }
@@ -45,13 +50,44 @@ bool links::send(node_id to, wire::peer_message what) {
   const auto it = by_node_.find(to);
   if (it == by_node_.end() || it->second.empty()) {
     ctx_.stats.add("link.no_stream");
-    if (const auto at = book_.find(to); at != book_.end()) dial(at->second, 100ms);
+    const auto at = book_.find(to);
+    if (at == book_.end()) return false;
+    dial(at->second, 100ms);
+    if (std::holds_alternative<wire::user_message>(what) || std::holds_alternative<wire::invalidations>(what))
+      hold(to, at->second, std::move(what));
     return false;
   }
-  // Dialled streams have the high bit: the last of the set is one of them when there is any, the first one of theirs.
-  const auto& open = it->second;
-  send_on(ctx_.self < to ? *open.rbegin() : *open.begin(), std::move(what));
+  send_on(chosen(to), std::move(what));
   return true;
+}
+
+// Dialled streams have the high bit: the last of the set is one of them when there is any, the first one of theirs.
+stream_id links::chosen(node_id to) const {
+  const auto& open = by_node_.at(to);
+  return ctx_.self < to ? *open.rbegin() : *open.begin();
+}
+
+void links::hold(node_id to, const address& at, wire::peer_message what) {
+  const auto id = dialled_to(at);
+  if (!id || owner(*id)) return;
+  auto frame = wire::encode(wire::envelope{ctx_.cluster, std::move(what)});
+  if (backlog_bytes_ + frame.size() > max_backlog_bytes) return;
+  backlog_bytes_ += frame.size();
+  auto& b = backlogs_[to];
+  b.dial = *id;
+  b.frames.push_back(std::move(frame));
+}
+
+std::vector<bytes> links::take_backlog(node_id to) {
+  auto b = backlogs_.extract(to);
+  if (!b) return {};
+  for (const auto& frame : b.mapped().frames) backlog_bytes_ -= frame.size();
+  return std::move(b.mapped().frames);
+}
+
+void links::drop_backlogs(stream_id dial) {
+  for (auto it = backlogs_.begin(); it != backlogs_.end();)
+    if (const auto at = it++; at->second.dial == dial) take_backlog(at->first);
 }
 
 void links::send_on(stream_id id, wire::peer_message what) {
@@ -71,6 +107,7 @@ void links::hang_up(stream_id id) {
     if (set.empty()) by_node_.erase(*it->second.who);
   }
   streams_.erase(it);
+  drop_backlogs(id);
   ctx_.emit(coterie::engine::hang_up{id});
 }
 
@@ -114,6 +151,7 @@ links::ended links::on_down(const stream_down& e) {
       if (at == it->second.to) r.who = id, r.last = !up(id);
   }
   streams_.erase(it);
+  drop_backlogs(e.id);
   return r;
 }
 
@@ -133,6 +171,8 @@ void links::bind(stream_id id, node_id who, boot_epoch boot) {
   for (const auto other : by_node_[who])
     if (other != id && streams_[other].boot < boot) stale.push_back(other);
   for (const auto s : stale) hang_up(s);
+  for (auto& frame : take_backlog(who)) ctx_.emit(send_frame{chosen(who), std::move(frame), true});
+  drop_backlogs(id);  // somebody else is at that address
 }
 
 bool links::is_older(node_id who, boot_epoch boot, std::uint64_t number) {

@@ -3,7 +3,8 @@
 //
 // Either side may dial; of two streams both send on the one that the lesser id dialled, so that TCP acknowledges with
 // what is sent the other way. Messages for a node without a stream are dropped (every protocol above repeats what
-// matters) and make the link dial.
+// matters) and make the link dial. Only messages of hosts and invalidations wait for that dial: in a large cluster most
+// pairs have no stream until the first of them.
 #pragma once
 
 #include <functional>
@@ -28,7 +29,7 @@ class links {
   /// Where this node can be reached; a later call replaces it.
   void learn(node_id, const address&);
   void forget(node_id);
-  /// Sends on the stream to `to`; false (and a dial) when there is none.
+  /// Sends on the stream to `to`; false (and a dial) when there is none, also for what waits.
   bool send(node_id to, wire::peer_message);
   void send_on(stream_id, wire::peer_message);
   void hang_up(stream_id);
@@ -95,6 +96,17 @@ class links {
     instant last = instant::min();
     duration backoff = 100ms;
   };
+  /// What waits for a stream to one node, as long as the dial lasts.
+  struct backlog {
+    stream_id dial;
+    std::vector<bytes> frames;
+  };
+  std::optional<stream_id> dialled_to(const address&) const;
+  stream_id chosen(node_id) const;
+  void hold(node_id, const address&, wire::peer_message);
+  std::vector<bytes> take_backlog(node_id);
+  void drop_backlogs(stream_id dial);
+
   context& ctx_;
   std::map<stream_id, stream> streams_;
   std::map<node_id, std::set<stream_id>> by_node_;
@@ -102,6 +114,8 @@ class links {
   std::map<node_id, start> starts_;
   std::map<address, node_id> found_;  // who was at an address that was dialled
   std::map<address, dial_state> dials_;
+  std::map<node_id, backlog> backlogs_;
+  std::size_t backlog_bytes_ = 0;  // of all
   std::uint64_t next_ = 0;
 };
 

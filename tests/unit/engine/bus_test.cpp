@@ -66,6 +66,18 @@ TEST_CASE("a node has 1024 caches, and invalidates as many") {
   REQUIRE(is<wire::done>(w.ask(0, wire::invalidate_cache{"d7", {}})));
 }
 
+TEST_CASE("in a cluster too large for a mesh the first invalidation reaches all, who confirm it") {
+  bus_world w(3);
+  while (w.size() < 48) w.add("o" + std::to_string(w.size()));
+  REQUIRE(w.run_until_active());
+  REQUIRE(w.run_until([&] { return w[47].look().members->alive_count() == w.size(); }));
+  const auto other = w.cache(46);
+  const auto id = w.call(47, wire::invalidate_cache{.cache = "c", .key = "k", .wait = true});
+  REQUIRE(w.answers(id).over);
+  CHECK(is<wire::done>(w.answers(id).list.front()));
+  CHECK(w.told(other) == texts{"o47:k"});
+}
+
 TEST_CASE("an invalidation reaches every cache of that name but the one that caused it") {
   bus_world w(2);
   const auto mine = w.cache(0), beside = w.cache(0), other = w.cache(0, "other"), there = w.cache(1);
