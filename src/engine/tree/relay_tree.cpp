@@ -57,7 +57,7 @@ relay_tree::relay_tree(const relay_members& members, std::size_t fan_out) {
     places_[m->id] = {depth, m->zone, m->place};
     left -= left > 0 ? 1 : 0;
   }
-  for (const auto& [id, p] : places_) levels_[p.depth].push_back(id);
+  for (const auto& [id, p] : places_) levels_[p.depth].emplace_back(id, p);
 }
 
 std::uint32_t relay_tree::depth(node_id id) const {
@@ -65,13 +65,13 @@ std::uint32_t relay_tree::depth(node_id id) const {
   return it == places_.end() ? relay_nowhere : it->second.depth;
 }
 
-relay_tree::candidate relay_tree::weigh(node_id self, const place& own, node_id id, const place& at) const {
+relay_tree::candidate relay_tree::weigh(std::string_view key, const place& own, node_id id, const place& at) {
   const bool below = at.depth >= own.depth;
   return {below,
           below ? at.depth - own.depth : own.depth - at.depth,
           at.zone != own.zone,
           remoteness(own.at, at.at),
-          ~rendezvous_weight(self.str(), id),
+          ~rendezvous_weight(key, id),
           {id, at.depth, below ? std::min(at.depth + 1, relay_nowhere) : own.depth}};
 }
 
@@ -81,8 +81,9 @@ std::vector<relay_parent> relay_tree::parents(node_id self) const {
   own.depth = std::max<std::uint32_t>(own.depth, 1);  // one that only thinks it has a vote is a child like others
   std::vector<candidate> list;
   list.reserve(places_.size());
+  const auto key = self.str();
   for (const auto& [id, at] : places_)
-    if (id != self) list.push_back(weigh(self, own, id, at));
+    if (id != self) list.push_back(weigh(key, own, id, at));
   std::sort(list.begin(), list.end());
   std::vector<relay_parent> r;
   r.reserve(list.size());
@@ -96,7 +97,9 @@ node_id relay_tree::first_parent(node_id self) const {
   const auto above = levels_.find(it->second.depth - 1);
   if (above == levels_.end()) return {};
   std::vector<candidate> list;
-  for (const auto id : above->second) list.push_back(weigh(self, it->second, id, places_.at(id)));
+  list.reserve(above->second.size());
+  const auto key = self.str();
+  for (const auto& [id, at] : above->second) list.push_back(weigh(key, it->second, id, at));
   return std::min_element(list.begin(), list.end())->what.id;
 }
 

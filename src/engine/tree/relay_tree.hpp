@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/ids.hpp"
@@ -56,9 +58,10 @@ class relay_tree {
     swim::coordinate at;
   };
   struct candidate;
-  candidate weigh(node_id self, const place& own, node_id, const place&) const;
+  /// `key`: the id of the node that asks, as text.
+  static candidate weigh(std::string_view key, const place& own, node_id, const place&);
   std::map<node_id, place> places_;
-  std::map<std::uint32_t, std::vector<node_id>> levels_;
+  std::map<std::uint32_t, std::vector<std::pair<node_id, place>>> levels_;
 };
 
 }  // namespace coterie::engine
