@@ -189,7 +189,6 @@ void membership::fail_round(record& r, const times& now) {
     turn(r, accusation(r, member_state::unreachable), now, "stopped, as it said");
     return;
   }
-  const duration shortest = shortest_suspicion();
   if (r.m.state == member_state::alive) {
     // Silent helpers are a sign that this node hears nobody (Lifeguard 3, nacks).
     if (!round.evidence) {
@@ -201,7 +200,9 @@ void membership::fail_round(record& r, const times& now) {
     confirm(r, self_, accusation(r, member_state::suspect).by.accusation);
   }
   if (r.refused && r.doubt) {
-    r.doubt->hurry(std::max(now.steady, r.doubt->started() + shortest / 2));
+    // The suspect was told directly. Its refutation needs only a head start on the verdict, which spreads no faster.
+    const auto of_few = std::chrono::duration_cast<duration>(options_.small_period * options_.suspicion_min_periods);
+    r.doubt->hurry(std::max(now.steady, r.doubt->started() + std::max(of_few / 2, shortest_suspicion() / 4)));
     timers_.arm({chore::suspicion, r.m.info.id}, r.doubt->deadline());
   }
 }

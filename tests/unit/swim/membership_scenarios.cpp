@@ -92,6 +92,37 @@ TEST_CASE("a killed agent of 16 or 48 with evidence", "[swim][detection]") {
   CHECK(percentile(detection(48, true, false), 99) <= 2s);
 }
 
+TEST_CASE("a killed agent of 200 is known to all in 1.2 s, when a few have a stream to it", "[swim][detection]") {
+  network w(200, 1);
+  w.evidence = true;
+  w.all_streams = false;
+  w.settle();
+  for (std::size_t victim = 3; victim < 8; ++victim) {
+    w.streams = {{0, victim}, {1, victim}};
+    w.kill(victim);
+    const auto took = w.run_until([&] { return w.all_believe(victim, member_state::unreachable); }, 30s);
+    REQUIRE(took);
+    CHECK(*took <= 1200ms);
+    w.run(w.random().between(1s, 2s));
+  }
+}
+
+TEST_CASE("of 200, one that hears nothing but refusals gets nobody removed", "[swim][evidence]") {
+  network w(200, 1);
+  w.loss = 0.05;
+  w.settle();
+  for (std::size_t deaf = 0; deaf < 10; ++deaf) {
+    const auto accused = 100 + deaf;
+    w[deaf].loss_in = 1;
+    w.at(deaf).on_refused(w[accused].info.id, w.clock(deaf));
+    w.touch(deaf);
+    REQUIRE(w.run_until([&] { return w.state(deaf, accused) == member_state::unreachable; }, 2s));
+    w[deaf].loss_in = 0;
+    w.run(2s);
+    for (const auto& v : w.verdicts(true)) CHECK((v.by == deaf || v.of != accused));
+  }
+}
+
 TEST_CASE("a stopped agent of 48 is known to all in 4 s", "[swim][detection]") {
   CHECK(percentile(detection(48, false, true), 99) <= 4s);
 }
