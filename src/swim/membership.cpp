@@ -115,7 +115,9 @@ void membership::recover_from_pause(duration late, const times& now) {
   counters_.add("pauses");
   say(log_level::warn, fmt::format("this process stood still for {:.1f} s: it accuses nobody until it has asked again",
                                    std::chrono::duration<double>(late).count()));
-  health_.raise(std::max(1u, options_.max_health / 2));
+  const unsigned sick = std::max(1u, options_.max_health / 2);
+  const bool was_sick = health_.score() >= sick;
+  health_.raise(sick);
   relays_.clear();
   relay_timers_.clear();
   for (auto& [id, r] : roster_.all()) {

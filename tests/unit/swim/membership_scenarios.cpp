@@ -213,6 +213,24 @@ TEST_CASE("a process that stood still says at once that it is back", "[swim][pau
   CHECK(w.count_all(event_kind::unreachable) == 0);
 }
 
+TEST_CASE("many that stand still together, again and again, say once that they are back", "[swim][pause]") {
+  network w(64, 1);
+  w.settle();
+  const auto all_stand_still = [&](duration length) {
+    for (std::size_t i = 0; i < w.size(); ++i) w.pause(i);
+    w.run(length);
+    for (std::size_t i = 0; i < w.size(); ++i) w.wake(i, true);
+    w.run(200ms);
+  };
+  const auto before = w.at(0).self_incarnation().counter;
+  for (int i = 0; i < 5; ++i) all_stand_still(4s);
+  CHECK(w.at(0).stats().get("pauses") == 5);
+  CHECK(w.at(0).self_incarnation().counter == before + 1);
+  w.run(20s);
+  CHECK(w.agreed());
+  CHECK(w.count_all(event_kind::unreachable) == 0);
+}
+
 TEST_CASE("a starved node accuses less when it knows that it is", "[swim][health]") {
   struct starved {
     bool late = false;  ///< for 150 ms three times a second
