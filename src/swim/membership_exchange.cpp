@@ -51,11 +51,13 @@ statement membership::brief(statement s) const {
   return s;
 }
 
-/// λ·log(N + 1), SWIM 4.1.
+/// λ·log(N + 1), SWIM 4.1. After k transmissions by each, N·e^-k members have not heard it. So from 16 members on one
+/// more for each doubling keeps the margin that small clusters have.
 unsigned membership::transmissions() const {
   unsigned log = 1;
   for (std::size_t n = roster_.ring_size(); n > 1; n /= 2) ++log;
-  return options_.retransmit_lambda * log;
+  const unsigned of_few = std::min(log, 4u);
+  return options_.retransmit_lambda * of_few + (log - of_few);
 }
 
 /// Sends one datagram. It has first what the receiver must know about itself (Lifeguard's buddy system) and about this

@@ -574,6 +574,22 @@ TEST_CASE("a newcomer that gossip reached before its first stream catches up too
   CHECK(w.at(2).stats().get("push_pulls") == 3);  // at once, after 300 ms and after 900 ms
 }
 
+TEST_CASE("each of 200 passes a statement on 20 times, and all hear it under 20 % loss", "[swim][cost]") {
+  network w(200, 1);
+  w.settle();
+  w.run(10s);
+  w.loss = 0.2;
+  std::size_t copies = 0;
+  w.spy = [&](std::size_t, const datagram& d) {
+    for (const auto& s : d.statements) copies += s.state == member_state::alive && s.info.tags.contains("k") ? 1 : 0;
+  };
+  REQUIRE(w.at(0).set_tags({{"k", "v"}}, w.clock(0)));
+  w.touch(0);
+  w.run(3s);
+  for (std::size_t i = 0; i < w.size(); ++i) CHECK(w.at(i).find(w[0].info.id)->info.tags.contains("k"));
+  CHECK(copies <= 21 * w.size());
+}
+
 TEST_CASE("an idle cluster costs little", "[swim][cost]") {
   network w(48, 5);
   w.form();
