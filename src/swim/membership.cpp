@@ -131,6 +131,8 @@ void membership::recover_from_pause(duration late, const times& now) {
   }
   slot_at_ = never;
   if (!active()) return;
+  // Every member has to check a refutation. Where many share a machine, that would cause their next pause, for ever.
+  if (was_sick && !small()) return;
   // Other members are about to give this node up, so it refutes before it is told.
   raise_own(self_incarnation().counter);
   gossip(urgent_fanout, now);
@@ -402,10 +404,14 @@ const member_info& membership::self() const { return roster_.find(self_)->m.info
 incarnation membership::self_incarnation() const { return roster_.find(self_)->m.inc; }
 
 std::vector<member> membership::members() const {
+  std::vector<const member*> order;
+  order.reserve(roster_.size());
+  for (const auto& [id, r] : roster_.all()) order.push_back(&r.m);
+  std::stable_sort(order.begin(), order.end(),
+                   [](const auto* a, const auto* b) { return a->info.name < b->info.name; });
   std::vector<member> out;
-  out.reserve(roster_.size());
-  for (const auto& [id, r] : roster_.all()) out.push_back(r.m);
-  std::stable_sort(out.begin(), out.end(), [](const member& a, const member& b) { return a.info.name < b.info.name; });
+  out.reserve(order.size());
+  for (const auto* m : order) out.push_back(*m);
   return out;
 }
 
