@@ -45,7 +45,7 @@ class agents(cluster):
         self.kept = {what: open(self.folder / f"{what}.jsonl", "w", buffering=1) for what in ("events", "stops")}
 
     def start(self, name, *more):
-        words = [*self.network.inside(name), COTERIE, "run", "--gossip-only", "--insecure", "--name", name,
+        words = [*network.inside(name), COTERIE, "run", "--gossip-only", "--insecure", "--name", name,
                  "--bind", f"{self.network.addresses[name]}:{PORT}", "--seeds", self.seeds, *more]
         with open(self.folder / f"{name}.log", "ab") as log:
             self.nodes[name] = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log)

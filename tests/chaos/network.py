@@ -60,20 +60,35 @@ def spaces():
     return re.findall(rf"^({PREFIX}-(\d+)-\S+)", call("ip", "netns", "list", may_fail=True).stdout, re.M)
 
 
-def remove(space):
-    for pid in call("ip", "netns", "pids", space, may_fail=True).stdout.split():
+def remove(whole_name):
+    for pid in call("ip", "netns", "pids", whole_name, may_fail=True).stdout.split():
         try:
             os.kill(int(pid), signal.SIGKILL)
         except (ProcessLookupError, ValueError):
             pass
-    call("ip", "netns", "del", space, may_fail=True)
+    call("ip", "netns", "del", whole_name, may_fail=True)
 
 
 def sweep():
     """Namespaces of racks whose process is gone."""
-    for space, pid in spaces():
+    for name, pid in spaces():
         if not alive(pid):
-            remove(space)
+            remove(name)
+
+
+def space(name):
+    return f"{PREFIX}-{os.getpid()}-{name}"
+
+
+def inside(name):
+    """Words that go before a command so that it runs there, and ends when we do."""
+    return ["ip", "netns", "exec", space(name), "setpriv", "--pdeathsig", "KILL", "--"]
+
+
+def remove_own():
+    for name, pid in spaces():
+        if int(pid) == os.getpid():
+            remove(name)
 
 
 class network:
@@ -90,32 +105,23 @@ class network:
             self.close()
             raise
 
-    def space(self, name):
-        return f"{PREFIX}-{os.getpid()}-{name}"
-
     def make(self):
-        switch = self.space("switch")
+        switch = space("switch")
         call("ip", "netns", "add", switch)
         call("ip", "-n", switch, "link", "add", "bridge", "type", "bridge", "forward_delay", "0")
         call("ip", "-n", switch, "link", "set", "bridge", "up")
         for n in self.names:
-            space = self.space(n)
-            call("ip", "netns", "add", space)
-            call("ip", "-n", switch, "link", "add", f"to-{n}", "type", "veth", "peer", "name", "eth0", "netns", space)
+            own = space(n)
+            call("ip", "netns", "add", own)
+            call("ip", "-n", switch, "link", "add", f"to-{n}", "type", "veth", "peer", "name", "eth0", "netns", own)
             call("ip", "-n", switch, "link", "set", f"to-{n}", "master", "bridge", "up")
-            call("ip", "-n", space, "address", "add", f"{self.addresses[n]}/24", "dev", "eth0")
-            call("ip", "-n", space, "link", "set", "eth0", "up")
-            call("ip", "-n", space, "link", "set", "lo", "up")
+            call("ip", "-n", own, "address", "add", f"{self.addresses[n]}/24", "dev", "eth0")
+            call("ip", "-n", own, "link", "set", "eth0", "up")
+            call("ip", "-n", own, "link", "set", "lo", "up")
         self.rules(self.names)
 
     def close(self):
-        for space, pid in spaces():
-            if int(pid) == os.getpid():
-                remove(space)
-
-    def inside(self, name):
-        """Words that go before a command so that it runs there, and ends when we do."""
-        return ["ip", "netns", "exec", self.space(name), "setpriv", "--pdeathsig", "KILL", "--"]
+        remove_own()
 
     # what arrives at a node
 
@@ -127,7 +133,7 @@ class network:
                     lines.append(f"-A INPUT -s {self.addresses[other]} -j {'REJECT' if self.refusing else 'DROP'}")
             if n in self.losses:
                 lines.append(f"-A INPUT -p {self.lost_protocol} ! -i lo -m statistic --mode random --probability {self.losses[n]} -j DROP")
-            call(*self.inside(n)[:4], "iptables-restore", "-w", text="\n".join(lines + ["COMMIT", ""]))
+            call(*inside(n)[:4], "iptables-restore", "-w", text="\n".join(lines + ["COMMIT", ""]))
 
     def cut(self, pairs, refusing=False):
         """Nothing gets from the first to the second of each pair; everything else does. Refusing: the sender is told."""
@@ -141,20 +147,20 @@ class network:
 
     def lost(self):
         """Packets that did not arrive since lose() or cut()."""
-        saved = (call(*self.inside(n)[:4], "iptables-save", "-c").stdout for n in self.names)
+        saved = (call(*inside(n)[:4], "iptables-save", "-c").stdout for n in self.names)
         return sum(int(count) for s in saved for count in re.findall(r"^\[(\d+):.* statistic ", s, re.M))
 
     def shape(self, name, *discipline):
         """A queueing discipline for what leaves the node; none to end it."""
         if discipline:
-            call("tc", "-n", self.space(name), "qdisc", "replace", "dev", "eth0", "root", *discipline)
+            call("tc", "-n", space(name), "qdisc", "replace", "dev", "eth0", "root", *discipline)
         else:
-            call("tc", "-n", self.space(name), "qdisc", "del", "dev", "eth0", "root", may_fail=True)
+            call("tc", "-n", space(name), "qdisc", "del", "dev", "eth0", "root", may_fail=True)
 
     def can_shape(self, *discipline):
         """Why the kernel has no such discipline, or nothing."""
-        done = call("tc", "-n", self.space("switch"), "qdisc", "add", "dev", "lo", "root", *discipline, may_fail=True)
-        call("tc", "-n", self.space("switch"), "qdisc", "del", "dev", "lo", "root", may_fail=True)
+        done = call("tc", "-n", space("switch"), "qdisc", "add", "dev", "lo", "root", *discipline, may_fail=True)
+        call("tc", "-n", space("switch"), "qdisc", "del", "dev", "lo", "root", may_fail=True)
         return None if done.returncode == 0 else done.stderr.strip().splitlines()[-1]
 
 

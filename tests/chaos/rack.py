@@ -34,24 +34,70 @@ PORT = 7400
 LOCKS, JOBS = ("stock", "index", "mail", "bill", "ship"), ("tick", "all", "slow", "churn")
 
 
-class rack(cluster):
-    """Nodes by the letter of their namespace. state: up, stopped (SIGSTOP), ending (SIGTERM), failing (its disk), down."""
+class loaded(cluster):
+    """Nodes by the letter of their namespace, each with a client that writes down what it is told."""
 
-    def __init__(self, folder, names, options):
+    def __init__(self, folder, names, options, net):
         super().__init__(folder, names)
-        self.names, self.options = list(names), options
-        self.network = network.network(self.names)
-        self.seeds = ",".join(f"{a}:{PORT}" for a in self.network.addresses.values())
+        self.names, self.options, self.network = list(names), options, net
+        self.seeds = ",".join(f"{net.addresses[n]}:{PORT}" for n in names)
         self.state = {n: "down" for n in names}
-        self.new = set()  # nodes whose identity the others may not know yet
-        self.clients, self.stopped, self.asked, self.cannot = {}, set(), [], {}
+        self.clients = {}
         self.trouble = {n: [] for n in names}  # when a node or its client could not be expected to answer
         self.guard = guard(self.folder / "guard.sock")
-        self.shims = {n: shim.control(self.folder / f"{n}.shim") for n in names}
         for n in names:
             (self.folder / f"{n}.toml").write_text(
                 f'session-ttl = "{options.ttl}s"\n[runner.rack]\ncommand = ["{options.client}", "--start", "{self.folder}/starts.jsonl"]\n'
                 f'timeout = "20s"\n[runner.rack.env]\nRACK_NODE = "{n}"\n')
+
+    def last_words(self, name):
+        lines = (self.folder / f"{name}.log").read_text(errors="replace").strip().splitlines()
+        return lines[-1] if lines else ""
+
+    def incomplete(self):
+        """The nodes that are not voters, as one that knows says; all when nobody does."""
+        leader = self.leader_name()
+        members = (self.json(leader, "members") or []) if leader else []
+        return set(self.names) - {m["name"] for m in members if m["role"] == "voter" and m["state"] == "alive"}
+
+    def leader_name(self):
+        """The node that leads, if one that runs knows."""
+        for n in self.names:
+            if self.state[n] == "up":
+                try:
+                    status, out, _ = self.run(n, "--timeout", "500ms", "status", "--json", seconds=5)
+                    s = json.loads(out) if status == 0 else {}
+                except (subprocess.TimeoutExpired, json.JSONDecodeError):
+                    continue
+                if s.get("leader") and s.get("quorum"):
+                    return s["leader"]
+        return None
+
+    def load(self):
+        for i, n in enumerate(self.names):
+            self.clients[n] = subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", "--", self.options.client, "--socket", str(self.folder / n / "control.sock"), "--node", n,
+                 "--guard", str(self.folder / "guard.sock"), "--history", str(self.folder / f"{n}.history.jsonl"),
+                 "--notes", str(self.folder / f"{n}.notes.jsonl"), "--process", str(i * 32), "--seed", str(self.options.seed + i),
+                 "--pace", str(self.options.pace)], stdin=subprocess.DEVNULL, stdout=open(self.folder / f"{n}.client.log", "wb"))
+
+    def end(self):
+        for p in self.clients.values():
+            p.kill()
+            p.wait()
+        super().end()
+        self.guard.shutdown()
+        self.network.close()
+
+
+class rack(loaded):
+    """Each node under the shim. state: up, stopped (SIGSTOP), ending (SIGTERM), failing (its disk), down."""
+
+    def __init__(self, folder, names, options):
+        super().__init__(folder, names, options, network.network(names))
+        self.new = set()  # nodes whose identity the others may not know yet
+        self.stopped, self.asked, self.cannot = set(), [], {}
+        self.shims = {n: shim.control(self.folder / f"{n}.shim") for n in names}
         if why := self.network.can_shape("netem", "delay", "1ms"):
             self.cannot["netem"] = f"this kernel has no netem ({why}); loss by iptables and a slow queue take its place"
         if why := self.network.can_shape("tbf", "rate", "1mbit", "burst", "10kb", "latency", "10ms"):
@@ -65,7 +111,7 @@ class rack(cluster):
         # Only the node itself is under the shim, not what brings it there.
         preload = [f"{k}={v}" for k, v in self.shims[name].environment(self.options.shim, self.folder / name).items()]
         with open(self.folder / f"{name}.log", "ab") as log:
-            self.nodes[name] = subprocess.Popen([*self.network.inside(name), "env", *preload, *words], stdin=subprocess.DEVNULL,
+            self.nodes[name] = subprocess.Popen([*network.inside(name), "env", *preload, *words], stdin=subprocess.DEVNULL,
                                                 stdout=log, stderr=log)
         self.state[name] = "up"
 
@@ -95,10 +141,6 @@ class rack(cluster):
         shutil.rmtree(self.folder / name)
         self.new.add(name)
 
-    def last_words(self, name):
-        lines = (self.folder / f"{name}.log").read_text(errors="replace").strip().splitlines()
-        return lines[-1] if lines else ""
-
     def watch(self, report):
         """No node ends but by a fault."""
         for n in self.names:
@@ -108,25 +150,6 @@ class rack(cluster):
                     report(f"{n} goes on", False, (status, self.last_words(n)))
                 self.state[n] = "down"
                 self.start(n)
-
-    def incomplete(self):
-        """The nodes that are not voters, as one that knows says; all when nobody does."""
-        leader = self.leader_name()
-        members = (self.json(leader, "members") or []) if leader else []
-        return set(self.names) - {m["name"] for m in members if m["role"] == "voter" and m["state"] == "alive"}
-
-    def leader_name(self):
-        """The node that leads, if one that runs knows."""
-        for n in self.names:
-            if self.state[n] == "up":
-                try:
-                    status, out, _ = self.run(n, "--timeout", "500ms", "status", "--json", seconds=5)
-                    s = json.loads(out) if status == 0 else {}
-                except (subprocess.TimeoutExpired, json.JSONDecodeError):
-                    continue
-                if s.get("leader") and s.get("quorum"):
-                    return s["leader"]
-        return None
 
     # the command, without waiting for it
 
@@ -146,25 +169,11 @@ class rack(cluster):
                 self.asked.remove((process, judge))
                 judge(process.returncode, *process.communicate())
 
-    # the load
-
-    def load(self):
-        for i, n in enumerate(self.names):
-            self.clients[n] = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", "--", self.options.client, "--socket", str(self.folder / n / "control.sock"), "--node", n,
-                 "--guard", str(self.folder / "guard.sock"), "--history", str(self.folder / f"{n}.history.jsonl"),
-                 "--notes", str(self.folder / f"{n}.notes.jsonl"), "--process", str(i * 32), "--seed", str(self.options.seed + i),
-                 "--pace", str(self.options.pace)], stdin=subprocess.DEVNULL, stdout=open(self.folder / f"{n}.client.log", "wb"))
-
     def end(self):
-        for p in [*self.clients.values(), *[a for a, _ in self.asked]]:
-            if p.poll() is None:
-                p.send_signal(signal.SIGCONT)
-                p.kill()
-                p.wait()
+        for p, _ in self.asked:
+            p.kill()
+            p.wait()
         super().end()
-        self.guard.shutdown()
-        self.network.close()
 
 
 class once:
