@@ -131,7 +131,12 @@ void session::silent(std::int64_t call, unsigned request) {
 
 void session::pause(milliseconds mean) {
   const auto factor = std::min(std::exponential_distribution<double>(1)(random_), 10.0) * opt_.pace;
-  std::this_thread::sleep_for(std::chrono::duration<double, std::milli>(mean) * factor);
+  using span = std::chrono::duration<double, std::milli>;
+  constexpr span step(200);
+  for (auto left = span(mean) * factor; left > span::zero(); left -= step) {
+    std::this_thread::sleep_for(std::min(left, step));
+    if (draining) return;
+  }
 }
 
 // ---- the store of record

@@ -85,7 +85,7 @@ class session {
 
   std::uint64_t below(std::uint64_t n) { return std::uniform_int_distribution<std::uint64_t>(0, n - 1)(random_); }
   bool chance(double p) { return std::bernoulli_distribution(p)(random_); }
-  /// Sleeps about so long (exponentially distributed), times the pace.
+  /// Sleeps about so long (exponentially distributed), times the pace; less when everything comes to rest.
   void pause(milliseconds mean);
   const options& opt() const { return opt_; }
 
