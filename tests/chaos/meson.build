@@ -1,5 +1,5 @@
 # Real processes in network namespaces, under load, cut apart, killed, with clocks and disks that fail (longer by hand:
-# rack.py --minutes 30, membership_hour.py). Exit 77 means skipped (the last line says why).
+# rack.py --minutes 30, membership_hour.py, sites/run.py). Exit 77 means skipped (the last line says why).
 test('chaos_checks', files('checks_test.py'), suite: 'chaos')
 
 if is_variable('coterie_command')
@@ -27,6 +27,9 @@ if is_variable('coterie_command')
     priority: 1)
   test('chaos_written_files', files('written_files.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim])
   test('chaos_first_packet', files('first_packet.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 180)
+  chaos_wire = executable('chaos_wire', 'sites/wire.cpp', override_options: quickly_compiled)
+  test('chaos_sites', files('sites/run.py'), suite: 'chaos', env: chaos_env + {'CHAOS_WIRE': chaos_wire.full_path()}, args: ['--short'],
+    depends: chaos_needs + chaos_wire, timeout: 400, priority: 1)
   test('chaos_membership_hour', files('membership_hour.py'), suite: 'chaos', env: {'COTERIE': coterie_command.full_path()}, args: ['--minutes', '1'],
     depends: coterie_command, is_parallel: false, priority: -1, timeout: 180)
   test('chaos_rack', files('rack.py'), suite: 'chaos', env: chaos_env, depends: chaos_needs, is_parallel: false, priority: -1, timeout: 300)

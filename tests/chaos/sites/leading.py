@@ -1,0 +1,70 @@
+"""Who leads when sites are far apart: the voter from which all are nearest, and then no other."""
+
+import time
+
+from nodes import check
+from stage import VOTERS, need, soon, stage, timed
+from wan import between, rule
+
+
+def force_to_lead(s: stage, name: str) -> None:
+    """The others are cut from each other, so that no other can win."""
+    others = VOTERS.replace(name, "")
+    s.network.cut(between(others, others))
+    need(f"{name} leads while the others are cut from each other", soon(lambda: s.is_led_by(name, name + others)), s.told())
+    s.network.heal()
+
+
+def keeps_its_leader(s: stage, what: str, seconds: float) -> None:
+    term = s.term()
+    check(f"{what} for {seconds:.0f} s", not soon(lambda: s.term("c") != term, seconds), s.told())
+
+
+def comes_near(s: stage, candidates: str) -> None:
+    with timed("from the heal to the move"):
+        need(f"within 2 minutes {' or '.join(candidates)} leads", soon(lambda: s.is_led_by(candidates), 120), s.told())
+
+
+def placement(s: stage) -> None:
+    s.form()
+    force_to_lead(s, "e")
+    comes_near(s, "ab")
+    check("all say why", soon(lambda: all(s.status(n).get("leader_reason") for n in VOTERS), 20), s.told())
+    print(f"       {s.status(s.agreed_leader() or 'a').get('leader_reason')}")
+    check("all append", soon(s.all_append))
+    if not s.options.short:
+        keeps_its_leader(s, "it stays", 90)
+    s.network.everywhere(rule(loss=0.08, jitter_ms=10))
+    seconds = 12 if s.options.short else 40
+    s.check_thrice(f"under 8 % loss and jitter all append, and nothing moves for {seconds} s", lambda _: unrest(s, seconds))
+    check("packets were lost", s.network.counts()["lost"])
+    s.network.heal()
+    check("afterwards all are well", soon(s.is_whole), s.told())
+
+
+def unrest(s: stage, seconds: float) -> str | None:
+    term, end = s.term(), time.monotonic() + seconds
+    while time.monotonic() < end:
+        if silent := [n for n in VOTERS if not soon(lambda: s.appends(n), 20)]:
+            return f"{silent} can't append: {s.told()}"
+        time.sleep(0.5)
+    return None if s.term() == term else f"term {term} before, now {s.told()}"
+
+
+def old_leader(s: stage) -> None:
+    s.programs = {"e": s.options.old}
+    s.form()
+    force_to_lead(s, "e")
+    check("all append", soon(s.all_append))
+    keeps_its_leader(s, "a released leader moves nothing", 60)
+
+
+def old_voters(s: stage) -> None:
+    s.programs = dict.fromkeys("ab", s.options.old)
+    s.form()
+    force_to_lead(s, "e")
+    comes_near(s, "c")
+    check("all append", soon(s.all_append))
+    keeps_its_leader(s, "released voters are not chosen", 60)
+    unread = {n: s.status(n)["counters"].get("frame.undecodable", 0) for n in VOTERS}
+    check("each version reads what the other says", not any(unread.values()), unread)

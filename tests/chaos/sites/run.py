@@ -1,0 +1,130 @@
+#!/usr/bin/env python3
+"""The rack with sites: real nodes in network namespaces that are far from each other, on paths that fail as those between sites do.
+
+usage: COTERIE=path CHAOS_WIRE=path CHAOS_CLIENT=path run.py [--short] [--keep DIR] [SCENARIO...]
+
+  placement     the farthest of five voters is made to lead; a near one takes over, and stays under loss and jitter
+  far_leader    reads, tries of locks and joins with a round trip of 320 ms to the leader
+  silent_paths  cuts in one direction, connections that stand still, a path that shrinks
+  black_hole    large datagrams vanish
+  moving        nodes get another address, or sleep for longer than their session
+  cut_off       a site without a majority, and its return
+  old_leader, old_voters    placement beside each released version that COTERIE_RELEASED names
+
+Without names all of them run, side by side, each in a process and a network of its own: five minutes. --short takes one, and leaves out the
+released versions. CHECK_HISTORY judges histories as for rack.py. Needs root, iproute2 and /dev/net/tun; without them it exits with 77.
+"""
+
+import argparse
+import concurrent.futures
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import traceback
+from collections.abc import Callable
+
+TESTS = pathlib.Path(__file__).resolve().parents[2]
+sys.path += [str(TESTS / "chaos"), str(TESTS / "integration")]
+
+import cut_off  # noqa: E402
+import distance  # noqa: E402
+import leading  # noqa: E402
+import moving  # noqa: E402
+import network  # noqa: E402
+import paths  # noqa: E402
+from nodes import check, finish, results  # noqa: E402
+from released import released  # noqa: E402
+from stage import SPREAD, no_use_going_on, stage  # noqa: E402
+
+SCENARIOS: dict[str, tuple[Callable[[stage], None], dict[str, float]]] = {
+    "placement": (leading.placement, SPREAD),
+    "far_leader": (distance.far_leader, distance.SITES),
+    "silent_paths": (paths.silent_paths, SPREAD),
+    "black_hole": (paths.black_hole, SPREAD),
+    "moving": (moving.moving, SPREAD),
+    "cut_off": (cut_off.cut_off, cut_off.SITES),
+    "old_leader": (leading.old_leader, SPREAD),
+    "old_voters": (leading.old_voters, SPREAD),
+}
+SKIPPED = 77
+
+
+def parse() -> argparse.Namespace:
+    p = argparse.ArgumentParser(description=__doc__, usage=argparse.SUPPRESS, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p.add_argument("scenarios", nargs="*", metavar="SCENARIO")
+    p.add_argument("--short", action="store_true", help="as the tests run it")
+    p.add_argument("--keep", type=pathlib.Path, metavar="DIR", help="logs and histories stay there")
+    p.add_argument("--old", metavar="COMMAND", help="only this released version")
+    o = p.parse_args()
+    if unknown := set(o.scenarios) - set(SCENARIOS):
+        p.error(f"no scenario is called {', '.join(sorted(unknown))}")
+    o.client, o.ttl, o.seed, o.pace = os.environ["CHAOS_CLIENT"], 5, os.getpid(), 10 if o.short else 4
+    return o
+
+
+def play(name: str, o: argparse.Namespace) -> None:
+    scenario, sites = SCENARIOS[name]
+    folder = pathlib.Path(tempfile.mkdtemp(prefix=f"coterie-{name}-", dir=o.keep))
+    with network.ended_in_any_case(lambda: stage(folder, sites, o), folder) as s:
+        try:
+            scenario(s)
+        except no_use_going_on:
+            pass
+        except Exception:
+            check("the scenario comes to its end", False, traceback.format_exc())
+        ended = {n: s.last_words(n) for n, node in s.nodes.items() if node.poll()}
+        check("no node has failed", not ended, ended)
+    if results["failed"] or o.keep:
+        print(f"logs are in {folder}")
+    else:
+        shutil.rmtree(folder)
+
+
+def play_all(runs: dict[str, list[str]], o: argparse.Namespace) -> None:
+    """Lines are told as they come, behind the name of their run."""
+    def one(name: str) -> int:
+        words = ["setpriv", "--pdeathsig", "TERM", "--", sys.executable, __file__, *runs[name], *["--short"] * o.short]
+        with subprocess.Popen(words + (["--keep", str(o.keep)] if o.keep else []), stdout=subprocess.PIPE, text=True) as child:
+            for line in child.stdout or ():
+                word, _, rest = line.partition(" ")
+                if word in ("ok", "failed", ""):
+                    print(f"{word:<7}{name}: {rest.lstrip()}", end="", flush=True)
+                    outcomes.append(word)
+                elif not word.isdigit():
+                    print(line, end="", flush=True)
+        return child.returncode
+
+    outcomes: list[str] = []
+    with concurrent.futures.ThreadPoolExecutor(len(runs)) as pool:
+        statuses = dict(zip(runs, pool.map(one, runs)))
+    if set(statuses.values()) == {SKIPPED}:
+        sys.exit(SKIPPED)
+    results.update(passed=outcomes.count("ok"), failed=outcomes.count("failed"))
+    if not results["failed"]:
+        check("all scenarios end well", not any(statuses.values()), statuses)
+
+
+def main() -> None:
+    o = parse()
+    if o.keep:
+        o.keep.mkdir(parents=True, exist_ok=True)
+    with_old = not o.short and (o.old or os.environ.get("COTERIE_RELEASED"))
+    names = o.scenarios or [n for n in SCENARIOS if with_old or not n.startswith("old_")]
+    with tempfile.TemporaryDirectory(prefix="coterie-released-") as folder:
+        runs = {n: [n] for n in names if not n.startswith("old_")}
+        if beside_old := [n for n in names if n not in runs]:
+            versions = {"given": o.old} if o.old else released(folder, "coterie")
+            runs |= {f"{n} {version}": [n, "--old", command] for n in beside_old for version, command in versions.items()}
+            os.environ.pop("LD_LIBRARY_PATH", None)  # each command has its own library
+        if len(names) == 1 and (o.old or not beside_old):
+            play(names[0], o)
+        else:
+            play_all(runs, o)
+    finish()
+
+
+if __name__ == "__main__":
+    main()
