@@ -4,7 +4,8 @@
 usage: COTERIE=path CHAOS_WIRE=path bench.py [--samples N] [--deaths N] [near] [far] [death]
 
   near, far   appends, linearizable reads and new locks from each site, one at a time, by HTTP. `needed` is a round trip to the leader
-              and one from there to a majority; `x` is p50 over that. etcd is led from the best site, and from the worst.
+              and one from there to a majority, for which a voter that reads counts itself; `x` is p50 over that. etcd is led from
+              the best site, and from the worst.
   death       from the leader's end until an append that began after it is acknowledged at c
 
 It judges no time. Without etcd (package etcd-server) that is left out. Needs what run.py needs, and exits with 77 without it.
@@ -82,8 +83,9 @@ def latencies(title: str, sites: dict[str, float], samples: int) -> None:
     print(" " * 14 + "".join(f"{s.title:>30}" for s in systems))
     print(" " * 14 + f"{'needed':>8}{'p50':>8}{'p99':>8}{'x':>6}" * len(systems))
     for call, site in sorted(measured[0]):
-        print(f"{call + ' from ' + site:<14}" + "".join(figures(times[call, site], net.commit_ms(site, str(leader), VOTERS))
-                                                        for times, leader in zip(measured, leaders)), flush=True)
+        needed = net.read_ms if call == "read" else net.commit_ms
+        row = [figures(times[call, site], needed(site, str(leader), VOTERS)) for times, leader in zip(measured, leaders)]
+        print(f"{call + ' from ' + site:<14}" + "".join(row), flush=True)
 
 
 def gap(system: coterie | etcd, how: signal.Signals) -> float:

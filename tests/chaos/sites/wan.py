@@ -107,6 +107,11 @@ class wan:
         """The round trips that a change needs: one to the leader, and one from there to its nearest majority."""
         return 2 * (self.delay_ms(caller, leader) + sorted(self.delay_ms(leader, v) for v in voters)[len(voters) // 2])
 
+    def read_ms(self, caller: str, leader: str, voters: str) -> float:
+        """The same for a linearizable read at a voter, whose own question counts as one answer of that majority."""
+        ways = sorted(0 if v == caller else self.delay_ms(leader, v) for v in voters)
+        return 2 * (self.delay_ms(caller, leader) + ways[len(voters) // 2])
+
     # faults
 
     def set(self, pairs: Iterable[tuple[str, str]], to: rule) -> None:
