@@ -7,3 +7,4 @@ test('defences_are_where_they_were', python, args: [files('defences.py'), '--loo
 test('debian_13', python, args: [files('debian_13.py'), repository, meson.project_build_root() / 'debian_13'], suite: 'style', timeout: 900,
   priority: 1)
 test('check_self_test', python, args: [files('self_test.py'), repository], suite: 'style', timeout: 120)
+test('bench_compare', python, args: files('bench_compare.py'), suite: 'style', timeout: 120)
