@@ -90,6 +90,13 @@ class [[gnu::visibility("default")]] cache_core {
 
   /// As get, of a value that is there. Null: get knows.
   value find(std::string_view key) const;
+  struct borrowed {
+    const void* what = nullptr;
+    void* loan = nullptr;
+  };
+  /// As find, without a reference. What is not null stays until its loan is given back.
+  borrowed borrow(std::string_view key) const noexcept;
+  static void give_back(void* loan) noexcept;
   value get(const std::string& key, const std::function<value()>& load);
   /// `load` gets the places in `keys` of those that are absent.
   std::vector<value> get_all(const std::vector<std::string>& keys,
@@ -117,6 +124,22 @@ class [[gnu::visibility("default")]] cache_core {
 
  private:
   std::shared_ptr<impl> impl_;
+};
+
+/// A borrowed value, until the end of a scope.
+template <class V>
+class cache_loan {
+ public:
+  explicit cache_loan(cache_core::borrowed b) noexcept : borrowed_(b) {}
+  ~cache_loan() {
+    if (borrowed_.what != nullptr) cache_core::give_back(borrowed_.loan);
+  }
+  cache_loan(const cache_loan&) = delete;
+  cache_loan& operator=(const cache_loan&) = delete;
+  const V* get() const noexcept { return static_cast<const V*>(borrowed_.what); }
+
+ private:
+  cache_core::borrowed borrowed_;
 };
 
 /// What only the headers know of a cache.
@@ -182,6 +205,16 @@ class cache {
     return cast(core_.get(detail::encode_key(key), [&]() -> detail::cache_core::value {
       return std::make_shared<const V>((*static_cast<const std::function<V(const K&)>*>(core_.loader()))(key));
     }));
+  }
+  /// As `f(*get(key))`, but quicker, for no reference is counted. The value stays until `f` returns or throws, whatever
+  /// becomes of its entry; a reference that `f` returns is copied. `f` runs on this thread and holds no lock: it may
+  /// wait, and use any cache. This handle has to outlive the call.
+  template <std::invocable<const V&> F>
+  auto visit(const K& key, F&& f) {
+    const detail::cache_loan<V> loan(detail::with_key(key, [&](std::string_view k) { return core_.borrow(k); }));
+    if (const auto* v = loan.get()) [[likely]]
+      return std::invoke(std::forward<F>(f), *v);
+    return std::invoke(std::forward<F>(f), *get(key));
   }
   /// Those of several keys, in their order. What is absent is loaded by one call of `load`, which gives a value for
   /// each key that it gets, in the same order; else it fails with bad_argument.
@@ -324,6 +357,12 @@ class local_cache {
       core_.remove_if(std::string(at.text()), e);  // another key of that hash
     }
   }
+  template <std::invocable<const V&> F>
+  auto visit(const K& key, F&& f) {
+    if (const detail::cache_loan<entry> loan(core_.borrow(place(key).text())); loan.get() && loan.get()->key == key)
+      return std::invoke(std::forward<F>(f), loan.get()->value);
+    return std::invoke(std::forward<F>(f), *get(key));
+  }
   std::shared_ptr<const V> peek(const K& key) const {
     return value_of(core_.peek(std::string(place(key).text())), key);
   }
@@ -380,6 +419,13 @@ class cached_reference {
     return cast(core_.get({}, [&]() -> detail::cache_core::value {
       return std::make_shared<const V>((*static_cast<const std::function<V()>*>(core_.loader()))());
     }));
+  }
+  template <std::invocable<const V&> F>
+  auto visit(F&& f) {
+    const detail::cache_loan<V> loan(core_.borrow({}));
+    if (const auto* v = loan.get()) [[likely]]
+      return std::invoke(std::forward<F>(f), *v);
+    return std::invoke(std::forward<F>(f), *get());
   }
   /// The value if it is there; does not load it.
   std::shared_ptr<const V> peek() const { return cast(core_.peek({})); }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
+#include <cstddef>
 #include <cstdio>
 #include <cstdlib>
 #include <system_error>
@@ -13,6 +14,9 @@
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
+#if __has_include(<sys/rseq.h>)
+#include <sys/rseq.h>
+#endif
 
 #include <fmt/format.h>
 
@@ -72,6 +76,14 @@ local::read_lanes::barrier barrier_of_process() {
   };
 }
 
+/// What sched_getcpu reads where the C library has registered restartable sequences.
+local::read_lanes::processor_place place_of_processor() {
+#ifdef RSEQ_SIG
+  if (__rseq_size > 0) return __rseq_offset + static_cast<std::ptrdiff_t>(offsetof(rseq, cpu_id));
+#endif
+  return std::nullopt;
+}
+
 result<void> check(std::string_view name, const cache_types& t, const cache_settings& s) {
   for (const auto& span : {s.expire_after_access, s.expire_after_write, s.refresh_after_write})
     if (span.value_or(ms(0)) < ms(0))
@@ -121,6 +133,7 @@ cache_contents::options contents_options(const cache_settings& s) {
   o.refresh_after_write = lifetime(s.refresh_after_write);
   o.freed_many = join_freed_memory;
   o.processor = ::sched_getcpu;
+  o.processor_at = place_of_processor();
   o.barrier = barrier_of_process();
   return o;
 }
@@ -322,6 +335,18 @@ cache_core::value cache_core::find(std::string_view key) const {
   if (c.node->life.over() || !c.follows_node()) return nullptr;
   return c.contents.find(key, c.now, c.trusted_until());
 }
+
+cache_core::borrowed cache_core::borrow(std::string_view key) const noexcept {
+  auto& c = *impl_;
+  // The usual clock needs no call.
+  const auto now = c.now == runtime::contact_page::now ? runtime::contact_page::now() : c.now();
+  if (c.node->life.over() || !c.follows_node() || now >= c.trusted_until()) [[unlikely]]
+    return {};
+  const auto [what, by] = c.contents.borrow(key, now);
+  return {what, by};
+}
+
+void cache_core::give_back(void* loan) noexcept { static_cast<local::loan*>(loan)->end(); }
 
 cache_core::value cache_core::get(const std::string& key, const std::function<value()>& load) {
   if (impl_->node->life.over()) runtime::or_throw(impl_->usable(key));

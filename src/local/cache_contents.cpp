@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/hash.hpp"
-
 namespace coterie::local {
 
 namespace {
@@ -13,7 +11,8 @@ constexpr int swept_a_write = 16;
 constexpr int swept_at_once = 256;  // where nothing is written
 constexpr std::size_t destroyed_at_once = 20'000;
 constexpr int tries_before_sleep = 100;
-constexpr std::size_t most_apart = 32'768;      // entries, that need 128 bytes more for each lane
+constexpr std::size_t most_apart = 32'768;  // entries, that need 64 bytes more for each lane
+constexpr std::uint32_t apart_in_a_run = 256;
 constexpr std::size_t max_orders = 1'024;       // more keys to forget: everything
 constexpr std::size_t most_removed_marks = 64;  // during one load; of more it is not kept
 constexpr std::uint64_t heaviest = 0xffff'ffff;
@@ -23,7 +22,9 @@ cache_contents::cache_contents(options o, on_change f)
     : opt_(std::move(o)),
       changed_(std::move(f)),
       ages_(opt_.expire_after_access || opt_.expire_after_write || opt_.refresh_after_write || opt_.terms_of),
-      lanes_(opt_.processor, opt_.barrier) {
+      lanes_(opt_.processor, opt_.barrier, opt_.processor_at),
+      loans_(lanes_.count(), opt_.barrier),
+      lane_counts_(std::make_shared<lane_counts>(lanes_.count())) {
   if (opt_.max_entries) eviction_.emplace(*opt_.max_entries);
   if (opt_.max_weight) eviction_.emplace(*opt_.max_weight, true);
 }
@@ -63,35 +64,59 @@ bool cache_contents::may_look_later(read_lanes::reader& lane) {
   return lane && !ordered_;
 }
 
-/// Beyond a number of entries only those that are asked for again and again.
+/// Entries that are asked for one after the other get counts side by side, a run of them at a time. Beyond a number of
+/// entries only those get one that are asked for again and again.
 bool cache_contents::counts_apart(const entry& e, read_lanes::reader& lane) noexcept {
-  if (!lane.others_read()) return false;
+  const bool has_room = apart_.load(std::memory_order_relaxed) < most_apart;
+  if (lane.run() == 0 && !lane.others_read()) return false;
+  if (lane.run() == 0) lane.run() = apart_in_a_run;
+  lane.run() = has_room ? lane.run() - 1 : 0;
   const bool again = lane.again(&e);
   if (e.is_counted_apart()) return true;
-  if (!again && apart_.load(std::memory_order_relaxed) >= most_apart) return false;
+  if (!again && !has_room) return false;
   apart_.fetch_add(1, std::memory_order_relaxed);
   return true;
 }
 
-// What is found is made where the caller has it: to move a reference takes as long as to look for it.
 // The clock is read behind the search, where the processor waits for memory anyway.
 template <class Clock>
-cache_contents::value cache_contents::find_by(std::string_view key, Clock clock, time until) {
-  const auto hash = hash64(key);
-  read_lanes::reader lane(lanes_);
-  if (!may_look(lane)) return nullptr;
+cache_contents::entry* cache_contents::hit(read_lanes::reader& lane, std::uint64_t hash, std::string_view key,
+                                           Clock clock, time until) {
   auto* e = has_.entries.find(hash, key);
   if (e == nullptr) return nullptr;
   const auto now = clock();
   if (now >= until || (ages_ && (expired(*e, now) || due(*e, now)))) return nullptr;
   use(*e, now);
   lane.count_hit();
-  return e->share(lane.number(), lanes_.count(), [&] { return lane.now_and_then() && counts_apart(*e, lane); });
+  return e;
+}
+
+// What is found is made where the caller has it: to move a reference takes as long as to look for it.
+template <class Clock>
+cache_contents::value cache_contents::find_by(std::string_view key, Clock clock, time until) {
+  const auto hash = key_hash(key);
+  read_lanes::reader lane(lanes_);
+  auto* e = may_look(lane) ? hit(lane, hash, key, clock, until) : nullptr;
+  if (e == nullptr) return nullptr;
+  return e->share(lane.number(), *lane_counts_,
+                  [&] { return (lane.run() > 0 || lane.now_and_then()) && counts_apart(*e, lane); });
 }
 
 // Each call costs a twentieth of a hit, so only what is seldom needed stays one (noinline).
 [[gnu::flatten]] cache_contents::value cache_contents::find(std::string_view key, time (*clock)(), time until) {
   return find_by(key, clock, until);
+}
+
+[[gnu::flatten]] cache_contents::borrowed cache_contents::borrow(std::string_view key, time now) noexcept {
+  const auto hash = key_hash(key);
+  read_lanes::reader lane(lanes_);
+  auto* by = lane && !ordered_ ? loans_.unused(lane.number()) : nullptr;
+  if (by == nullptr) return {};
+  const auto clock = [now] { return now; };
+  const auto* e = hit(lane, hash, key, clock, time::max());
+  if (e == nullptr) return {};
+  by->begin(e->what);
+  return {e->what.get(), by};
 }
 
 cache_contents::value cache_contents::find(std::string_view key, time now) {
@@ -100,13 +125,14 @@ cache_contents::value cache_contents::find(std::string_view key, time now) {
 }
 
 cache_contents::entry* cache_contents::current(std::string_view key, time now) {
-  auto* e = has_.entries.find(hash64(key), key);
+  auto* e = has_.entries.find(key_hash(key), key);
   if (e == nullptr || !expired(*e, now)) return e;
   drop(*e, change::expired);
   return nullptr;
 }
 
 void cache_contents::drop(entry& e, change why, bool remote) {
+  loans_.secure(&e.what);
   if (eviction_) eviction_->remove(e);
   if (opt_.expire_after_access) has_.by_use.remove(e);
   if (opt_.expire_after_write) has_.by_write.remove(e);
@@ -160,13 +186,14 @@ void cache_contents::set(const std::string& key, weighed v, time now, entry* e, 
     return;
   }
   if (!known) {
-    e = &has_.entries.add(hash64(key), key);
+    e = &has_.entries.add(key_hash(key), key);
     e->weight = static_cast<std::uint32_t>(v.weight);
     if (eviction_) eviction_->add(*e, hits());
     if (opt_.expire_after_access) has_.by_use.push(*e);
     if (opt_.expire_after_write) has_.by_write.push(*e);
   }
   if (e->is_counted_apart() && apart_ > 0) --apart_;
+  if (known) loans_.secure(&e->what);
   dead_.push_back(e->replace(std::move(v.what), lanes_.here()));
   e->written = e->queued = now;
   e->used = now;
@@ -192,7 +219,7 @@ void cache_contents::set(const std::string& key, weighed v, time now, entry* e, 
 }
 
 cache_contents::value cache_contents::peek(std::string_view key, time now) {
-  const auto hash = hash64(key);
+  const auto hash = key_hash(key);
   const auto look = [&]() -> value {
     const auto* e = has_.entries.find(hash, key);
     return e != nullptr && !expired(*e, now) ? e->what : nullptr;
@@ -275,6 +302,7 @@ void cache_contents::clear() {
 
 std::unique_ptr<cache_contents::all> cache_contents::take_all(bool remote) {
   auto r = std::make_unique<all>();
+  loans_.secure(nullptr);
   std::swap(*r, has_);
   if (eviction_) eviction_->clear();
   apart_ = 0;
@@ -329,7 +357,7 @@ void cache_contents::follow_orders() {
       }
       if (!granted(o.may)) continue;
       has_.loads.erase(*o.key);
-      if (auto* e = has_.entries.find(hash64(*o.key), *o.key)) drop(*e, change::removed, o.remote);
+      if (auto* e = has_.entries.find(key_hash(*o.key), *o.key)) drop(*e, change::removed, o.remote);
     }
   } catch (...) {  // no memory: whoever comes next forgets everything
     const std::scoped_lock lock(orders_mutex_);

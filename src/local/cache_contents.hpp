@@ -23,6 +23,8 @@
 #include "base/result.hpp"
 #include "local/cache_table.hpp"
 #include "local/eviction.hpp"
+#include "local/lane_counts.hpp"
+#include "local/loans.hpp"
 #include "local/queue.hpp"
 #include "local/read_lanes.hpp"
 
@@ -53,7 +55,8 @@ class cache_contents {
     std::function<void()> freed_many{};
     /// Threads on different ones do not wait for each other when they read.
     read_lanes::processor processor = [] { return 0; };
-    /// With it a thread that reads alone takes half of the time to enter.
+    read_lanes::processor_place processor_at{};
+    /// With it a thread that reads alone takes half of the time to enter, and values can be borrowed.
     read_lanes::barrier barrier = nullptr;
   };
   enum class change : int { added, updated, removed, evicted, expired, cleared };
@@ -73,6 +76,13 @@ class cache_contents {
   /// The entry, as get() gives it. Null when there is none, and when somebody changes something: then get() knows.
   /// Null also from `until` on.
   value find(std::string_view key, time (*clock)(), time until);
+  struct borrowed {
+    const void* what = nullptr;
+    loan* by = nullptr;
+  };
+  /// As find, without a reference: the value stays until `by` is ended, whatever becomes of its entry. Nothing also
+  /// when too many are borrowed. The cache has to outlive the loan.
+  borrowed borrow(std::string_view key, time now) noexcept;
   /// The entry, or what `load` gives (called without any lock held). One load for each key at a time: others that ask
   /// wait for it and get its value or its exception.
   ///
@@ -182,6 +192,8 @@ class cache_contents {
 
   value find(std::string_view key, time now);
   template <class Clock>
+  entry* hit(read_lanes::reader&, std::uint64_t hash, std::string_view key, Clock, time until);
+  template <class Clock>
   value find_by(std::string_view key, Clock, time until);
   [[gnu::noinline]] bool counts_apart(const entry&, read_lanes::reader&) noexcept;
   /// With others. False when there is something to forget first.
@@ -221,6 +233,8 @@ class cache_contents {
   const on_change changed_;
   const bool ages_;  // there is an expiry, or refreshing
   read_lanes lanes_;
+  loans loans_;
+  const std::shared_ptr<lane_counts> lane_counts_;
   mutable std::mutex mutex_;
   all has_;
   std::optional<eviction> eviction_;    // with a limit

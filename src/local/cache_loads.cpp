@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/hash.hpp"
 #include "local/cache_contents.hpp"
 
 namespace coterie::local {
@@ -50,7 +49,7 @@ void cache_contents::keep_loaded(const std::string& key, const load_ptr& mine, c
 
 /// What was loaded for an entry is not kept, and the entry stays.
 void cache_contents::refresh_again(const std::string& key) {
-  if (auto* e = has_.entries.find(hash64(key), key)) e->refresh_after = 1;
+  if (auto* e = has_.entries.find(key_hash(key), key)) e->refresh_after = 1;
 }
 
 /// The value of another's load. Null when it has a mark that was removed before this caller came.
@@ -218,7 +217,7 @@ void cache_contents::refresh(const std::string& key, const std::function<value(c
       const guard lock(*this);
       ++counts_.load_failures;
       if (end_load(key, mine))
-        if (auto* e = has_.entries.find(hash64(key), key))
+        if (auto* e = has_.entries.find(key_hash(key), key))
           e->refresh_after =
               1 + static_cast<std::uint32_t>((clock() - e->written) / std::max(span(1), *opt_.refresh_after_write));
     }

@@ -32,11 +32,11 @@ class eviction {
       const auto n = uses.load(std::memory_order_relaxed);
       if (n < most_uses) uses.store(n + 1, std::memory_order_relaxed);
     }
+    link<item> links;  // first, so that `uses` is near what a hit reads of an entry
     const std::uint64_t hash;
     std::atomic<std::uint8_t> uses = 0;  // since it was looked at
     part in = part::fresh;
     std::uint32_t weight = 1;  // at least; changed by weigh() while it is in a cache
-    link<item> links;
   };
 
   /// `weighs`: the room is for the weights of all items together, not for as many items.

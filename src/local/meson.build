@@ -6,6 +6,8 @@ sources = files(
   'entry_marks.cpp',
   'eviction.cpp',
   'kept_locks.cpp',
+  'lane_counts.cpp',
+  'loans.cpp',
   'lock_holds.cpp',
   'read_lanes.cpp',
   'use_counts.cpp',

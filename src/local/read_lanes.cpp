@@ -25,8 +25,12 @@ void wait_a_little(int times) {
 
 }  // namespace
 
-read_lanes::read_lanes(processor p, barrier b)
-    : processor_(p), barrier_(b), mask_(lanes_here(most_lanes) - 1), lanes_(std::make_unique<lane[]>(mask_ + 1)) {}
+read_lanes::read_lanes(processor p, barrier b, processor_place at)
+    : processor_(p),
+      processor_at_(at),
+      barrier_(b),
+      mask_(lanes_here(most_lanes) - 1),
+      lanes_(std::make_unique<lane[]>(mask_ + 1)) {}
 
 /// Another thread had this processor before, and holds its lane still, or owns it; or somebody changes something.
 void read_lanes::reader::look_further() noexcept {

@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <utility>
 
 namespace coterie::local {
@@ -30,6 +31,7 @@ class read_lanes {
     std::atomic<std::uint64_t> hits{0};
     // By who holds it.
     const void* sampled = nullptr;
+    std::uint32_t run = 0;
     std::size_t watched = 0;  // a lane, and the hits that each had when it was looked at last
     std::array<std::uint64_t, most_lanes> seen{};
     const void* last = nullptr;  // a thread
@@ -40,22 +42,30 @@ class read_lanes {
  public:
   /// Tells on which processor this thread is, from 0 on. It may be another one right after.
   using processor = int (*)();
+  /// Where the kernel keeps that number for each thread, in bytes from the thread pointer: it saves the call.
+  using processor_place = std::optional<std::ptrdiff_t>;
 
   /// All threads of this process go through a barrier, wherever they are: what they wrote before is seen then, and they
   /// see what was written here.
   using barrier = void (*)();
 
   /// As many as there are processors, about. Without a barrier nobody owns any.
-  explicit read_lanes(processor, barrier = nullptr);
+  explicit read_lanes(processor, barrier = nullptr, processor_place = {});
   std::size_t count() const noexcept { return mask_ + 1; }
   /// The lane of this thread's processor.
-  std::size_t here() const noexcept { return static_cast<std::size_t>(processor_()) & mask_; }
+  std::size_t here() const noexcept {
+    if (!processor_at_) [[unlikely]]
+      return static_cast<std::size_t>(processor_()) & mask_;
+    const auto* at = static_cast<const std::byte*>(__builtin_thread_pointer()) + *processor_at_;
+    return *reinterpret_cast<const volatile std::uint32_t*>(at) & mask_;
+  }
 
   /// Holds a lane. Nothing may be waited for meanwhile. It has none when somebody changes something.
   class reader {
    public:
     explicit reader(read_lanes& l) noexcept : all_(l), number_(l.here()) {
-      if (!enter()) look_further();
+      if (!enter()) [[unlikely]]
+        look_further();
     }
     ~reader() {
       if (lane_ != nullptr) entry_->store(is_open, std::memory_order_release);
@@ -83,6 +93,8 @@ class read_lanes {
       const auto hits = at == number_ ? 0 : all_.lanes_[at].hits.load(std::memory_order_relaxed);
       return std::exchange(lane_->seen[at], hits) != hits;
     }
+    /// For how many more hits a decision holds that was made in this lane.
+    std::uint32_t& run() noexcept { return lane_->run; }
     /// Whether the one before was the same.
     bool again(const void* what) noexcept { return std::exchange(lane_->sampled, what) == what; }
 
@@ -90,11 +102,13 @@ class read_lanes {
     bool enter() noexcept {
       auto& l = all_.lanes_[number_];
       const void* me = __builtin_thread_pointer();  // as the thread's id, without a call
-      if (auto* owner = l.owner.load(std::memory_order_acquire)) {
-        if (owner->thread != me) return false;
+      if (auto* owner = l.owner.load(std::memory_order_acquire)) [[likely]] {
+        if (owner->thread != me) [[unlikely]]
+          return false;
         owner->state.store(is_read, std::memory_order_relaxed);
         std::atomic_signal_fence(std::memory_order_seq_cst);  // the barrier makes it one for the processor
-        if (l.owner.load(std::memory_order_acquire) == owner) return have(l, owner->state);
+        if (l.owner.load(std::memory_order_acquire) == owner) [[likely]]
+          return have(l, owner->state);
         owner->state.store(is_open, std::memory_order_release);
         return false;
       }
@@ -131,6 +145,7 @@ class read_lanes {
 
  private:
   const processor processor_;
+  const processor_place processor_at_;
   const barrier barrier_;
   const std::size_t mask_;
   std::unique_ptr<lane[]> lanes_;

@@ -1,6 +1,7 @@
 // What each option of a cache does (cache_settings in coterie/caches.hpp), on one node.
 #include <atomic>
 #include <functional>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -58,6 +59,7 @@ TEST_CASE("a single value is refreshed, too") {
   std::atomic<int> loads = 0;
   auto r = here().reference<int>("one", [&] { return ++loads; }, {.refresh_after_write = 1ms});
   CHECK(eventually([&] { return *r.get() > 2; }));
+  CHECK(eventually([&, before = loads.load()] { return r.visit(std::identity()) > before + 2; }));
 }
 
 TEST_CASE("all values of a cache are no heavier than its limit") {
@@ -118,6 +120,9 @@ TEST_CASE("a local cache needs no serializer, and knows keys of one hash apart")
   CHECK_FALSE(c.contains(b));
   CHECK(*c.get(b) == "1,2");
   CHECK(*c.get(a) == "1,1");
+  CHECK(c.visit(b, std::identity()) == "1,2");
+  for (int i = 0; i < 2; ++i) CHECK(c.visit(a, std::identity()) == "1,1");
+  CHECK(loads == 6);
   CHECK(c.keys().size() == 2);
   CHECK(c.remove(a));
   CHECK_FALSE(c.remove(a));
@@ -126,6 +131,45 @@ TEST_CASE("a local cache needs no serializer, and knows keys of one hash apart")
   c.remove_all();
   CHECK(c.keys().empty());
   CHECK(c.stats().invalidations_out == 0);
+}
+
+TEST_CASE("a visit loads and counts as a get does, and gives what its function gives") {
+  auto c = here().get<std::string, std::string>(
+      "visits", [](const std::string& k) { return k.empty() ? throw std::range_error("none") : k + "!"; },
+      {.max_entries = 10});
+  static_assert(std::same_as<decltype(c.visit("a", std::identity())), std::string>);
+  for (int i = 0; i < 3; ++i)
+    CHECK(*c.visit("a", [](const auto& v) { return std::make_unique<std::string>(v); }) == "a!");
+  CHECK(c.stats().loads == 1);
+  CHECK(c.stats().misses == 1);
+  CHECK(c.stats().hits == 2);
+  CHECK_THROWS_AS(c.visit("", [](const auto&) { FAIL("there is no value"); }), std::range_error);
+  const auto counted = c.peek("a");
+  CHECK(c.visit("a", [&](const auto& v) { return &v == counted.get() ? counted.use_count() : 0; }) == 2);
+}
+
+TEST_CASE("the function of a visit may do anything with caches, to any depth, and throw") {
+  const auto token = std::make_shared<int>();
+  using value = std::pair<int, std::shared_ptr<int>>;
+  const auto load = [&](int k) { return value(k, token); };
+  auto c = here().get<int, value>("nested", load, {.max_entries = 10}),
+       other = here().get<int, value>("beside", load, {.max_entries = 10});
+  const std::function<void(int)> descend = [&](int depth) {
+    if (depth == 100) throw std::range_error("deep enough");
+    c.put(0, {depth, token});
+    c.visit(0, [&](const value& v) {
+      if (depth % 3 == 0) c.remove(0);
+      if (depth % 5 == 0) c.remove_all();
+      other.get(1);
+      other.visit(1, [&](const value&) { here().flush_all(); });
+      CHECK_THROWS_AS(descend(depth + 1), std::range_error);
+      CHECK(token.use_count() == depth + 2);
+      CHECK(v.first == depth);
+      throw std::range_error("passed on");
+    });
+  };
+  CHECK_THROWS_AS(descend(0), std::range_error);
+  CHECK(token.use_count() == 1);
 }
 
 TEST_CASE("flushing and counting can be turned off") {

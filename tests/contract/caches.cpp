@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <functional>
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -64,6 +65,7 @@ TEST_CASE("once an invalidation has returned, no node gives a value whose load b
           const auto k = i % keys;
           const int least = known[k];
           old += *c.get(static_cast<int>(k)) < least;
+          old += c.visit(static_cast<int>(k), [&](int v) { return v < least; });
         }
       });
     for (int version = 1; version <= versions; ++version)
@@ -79,6 +81,35 @@ TEST_CASE("once an invalidation has returned, no node gives a value whose load b
     CHECK(c.stats().hits > 0);
     CHECK(c.keys().size() < keys);
   }
+}
+
+TEST_CASE("a visit that waits holds up nobody, and keeps its value until it ends") {
+  cluster w(3);
+  std::vector<cache<int, std::shared_ptr<int>>> caches;
+  for (auto& n : w.nodes)
+    caches.push_back(n.caches().get<int, std::shared_ptr<int>>(
+        "visited", [](int k) { return std::make_shared<int>(k); }, {.max_entries = 10, .serve_unverified = true}));
+  const std::weak_ptr<int> value = *caches[0].get(1);
+  mailbox<int> seen, go_on;
+  std::jthread visitor([&] {
+    caches[0].visit(1, [&](const auto& v) {
+      seen.put(*v);
+      go_on.take();
+      seen.put(*v);
+    });
+  });
+  CHECK(seen.take() == 1);
+  caches[1].invalidate_and_wait(1, patience);
+  CHECK_FALSE(caches[0].contains(1));
+  caches[0].put(1, std::make_shared<int>(2));
+  CHECK(caches[0].visit(1, [](const auto& v) { return *v; }) == 2);
+  w.nodes[0].stop();
+  CHECK(code_of([&] { caches[0].visit(1, [](const auto&) {}); }) == errc::closed);
+  CHECK_FALSE(value.expired());
+  go_on.put(0);
+  CHECK(seen.take() == 1);
+  visitor.join();
+  CHECK(value.expired());
 }
 
 TEST_CASE("what one node removes, puts or resets is soon forgotten by all others, and its own is kept") {
@@ -125,6 +156,7 @@ TEST_CASE("who hears no majority gives no value that may be old, unless it shall
   while (2 * w.nodes.size() > w.size) w.nodes.pop_back();
   CHECK(eventually([&] { return *careful.get(1) == 2; }));
   stored = 3;
+  CHECK(careful.visit(1, std::identity()) == 3);
   CHECK(*careful.get(1) == 3);
   CHECK_FALSE(careful.contains(1));
   CHECK(*bold.get(1) == 1);

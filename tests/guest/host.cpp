@@ -208,6 +208,57 @@ void forks() {
   mutex.unlock();
 }
 
+void forks_in_a_visit() {
+  auto node = ready();
+  auto cache = node.caches().get<int, std::string>("c", [](int n) { return std::string(n, 'x'); }, {.max_entries = 9});
+  cache.get(100);
+  const pid_t child = cache.visit(100, [&](const std::string& value) {
+    cache.remove(100);
+    cache.get(100);
+    const pid_t forked = ::fork();
+    check(value == std::string(100, 'x'), "the value is gone");
+    return forked;
+  });
+  if (child == 0) try {
+      cache.visit(100, [](const auto&) { fail("the child has values that nobody keeps up to date"); });
+    } catch (const std::system_error& e) {
+      std::exit(e.code() == coterie::errc::closed ? 0 : 1);
+    }
+  const auto end = end_of(child, 10s);
+  check(end.empty(), "the child: " + end);
+}
+
+void stands_still() {
+  const coterie::cache_settings settings{.max_entries = 9, .max_staleness = 500ms};
+  std::array<int, 2> ends{};
+  check(::pipe(ends.data()) == 0, "no pipe");
+  const pid_t child = ::fork();
+  if (child == 0) {
+    std::array<char, 64> seed{};
+    ::close(ends[1]);
+    check(::read(ends[0], seed.data(), seed.size() - 1) > 0, "no address");
+    int stored = 1;
+    auto other = ready({.name = "other", .seeds = {seed.data()}, .bind = "127.0.0.1:0", .local_home = new_home()});
+    auto cache = other.caches().get<int, int>(
+        "c", [&](int) { return stored; }, settings);
+    while (cache.stats().hits == 0) cache.get(1);
+    ::raise(SIGSTOP);
+    stored = 2;
+    check(cache.visit(1, std::identity()) == 2, "it is given a value that was removed meanwhile");
+    ::_exit(0);
+  }
+  auto node = ready();
+  auto mine = node.caches().get<int, int>("c", std::identity(), settings);
+  std::ignore = ::write(ends[1], node.address().data(), node.address().size());
+  int status = 0;
+  check(::waitpid(child, &status, WUNTRACED) == child && WIFSTOPPED(status), "the child does not stop");
+  mine.remove(1);
+  std::this_thread::sleep_for(600ms);
+  ::kill(child, SIGCONT);
+  const auto end = end_of(child, 10s);
+  check(end.empty(), "the child: " + end);
+}
+
 fs::path report;  // of a child
 std::optional<std::ofstream> written;
 
@@ -510,12 +561,14 @@ struct one_case {
   const char* name;
   void (*run)();
 };
-constexpr std::array<one_case, 18> cases{{
+constexpr std::array<one_case, 20> cases{{
     {"waits for a signal", waits_for_a_signal},
     {"reads a signal", reads_a_signal},
     {"starts programs", starts_programs},
     {"handles crashes", handles_crashes},
     {"forks", forks},
+    {"forks in a visit", forks_in_a_visit},
+    {"stands still", stands_still},
     {"has workers", has_workers},
     {"runs programs", runs_programs},
     {"keeps its node in a global", keeps_its_node_in_a_global},

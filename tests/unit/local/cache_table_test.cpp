@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <random>
+#include <set>
 
 #include "catch.hpp"
 #include "local/read_lanes.hpp"
@@ -18,7 +19,10 @@ using coterie::local::read_lanes;
 
 TEST_CASE("a table has what was added and not taken, also of keys that want the same place") {
   const std::uint64_t hashes = GENERATE(3, 50, 1'000'000);
-  const auto hash = [&](int key) { return (static_cast<std::uint64_t>(key) * 0x9e37'79b9'7f4a'7c15 >> 20) % hashes; };
+  const auto hash = [&](int key) {
+    const auto n = (static_cast<std::uint64_t>(key) * 0x9e37'79b9'7f4a'7c15 >> 20) % hashes;
+    return ~n ^ n << 56;  // the first of them want the last places
+  };
   cache_table t;
   std::map<int, cache_entry*> right;
   std::minstd_rand random(1);
@@ -54,6 +58,30 @@ TEST_CASE("keys with the same hash are told apart by any byte, and by their leng
   for (const auto& [key, e] : right) CHECK(t.find(7, key) == e);
 }
 
+TEST_CASE("keys that are much alike have hashes that are not") {
+  constexpr std::size_t keys = 16'384;
+  const auto bytes = [](std::uint64_t n) { return std::string(reinterpret_cast<const char*>(&n), sizeof n); };
+  const std::vector<std::function<std::string(std::uint64_t)>> kinds{
+      [](auto n) { return std::to_string(n); },
+      [](auto n) { return "sku-" + std::to_string(n); },
+      [](auto n) { return std::to_string(n) + "/profile"; },
+      [&](auto n) { return bytes(n << 4); },
+      [&](auto n) { return bytes(n << 48); },
+      [&](auto n) { return bytes(n % 128 << 56) + bytes(n / 128 << 56); }};
+  for (const auto& key : kinds) {
+    std::set<std::uint64_t> hashes, places, tags;
+    for (std::size_t n = 0; n < keys; ++n) {
+      const auto hash = coterie::local::key_hash(key(n));
+      hashes.insert(hash);
+      places.insert(hash % keys);
+      tags.insert(hash >> 56);
+    }
+    CHECK(hashes.size() == keys);
+    CHECK(places.size() > keys * 6 / 10);  // by chance 63 %
+    CHECK(tags.size() == 256);
+  }
+}
+
 TEST_CASE("a table is cleared in the order of its entries in memory, in parts") {
   cache_table t;
   std::vector<const cache_entry*> gone;
@@ -83,22 +111,23 @@ TEST_CASE("a lane notices now and then what it asks for again and again") {
 }
 
 TEST_CASE("a lane that asks often counts its references apart, of the same value") {
+  const auto counts = std::make_shared<coterie::local::lane_counts>(4);
   cache_entry e(1, "a");
   const auto v = std::make_shared<const int>(5);
   const std::weak_ptr<const int> alive = v;
   e.replace(v, 0);
   const auto often = [] { return true; };
   const auto seldom = [] { return false; };
-  CHECK(e.share(0, 4, often).use_count() == 3);  // v, the entry's, and this one
-  CHECK(e.share(2, 4, seldom).use_count() == 3);
-  const auto apart = e.share(2, 4, often);
+  CHECK(e.share(0, *counts, often).use_count() == 3);  // v, the entry's, and this one
+  CHECK(e.share(2, *counts, seldom).use_count() == 3);
+  const auto apart = e.share(2, *counts, often);
   CHECK(apart.use_count() == 2);
-  CHECK(e.share(2, 4, seldom).use_count() == 3);
+  CHECK(e.share(2, *counts, seldom).use_count() == 3);
   CHECK(apart == v);
   e.replace(nullptr, 0);
   CHECK(apart.use_count() == 1);
   CHECK(*static_cast<const int*>(apart.get()) == 5);
-  CHECK(e.share(2, 4, seldom) == nullptr);
+  CHECK(e.share(2, *counts, seldom) == nullptr);
 }
 
 }  // namespace

@@ -5,6 +5,8 @@ sources = files(
   'copy_order_test.cpp',
   'eviction_test.cpp',
   'kept_locks_test.cpp',
+  'lane_counts_test.cpp',
+  'loans_test.cpp',
   'lock_holds_test.cpp',
   'read_lanes_test.cpp',
 )

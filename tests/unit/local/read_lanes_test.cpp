@@ -7,11 +7,8 @@
 #include <thread>
 #include <vector>
 
-#include <linux/membarrier.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-
 #include "catch.hpp"
+#include "unit/local/process_barrier.hpp"
 
 namespace {
 
@@ -33,9 +30,7 @@ struct alignas(128) held {
 TEST_CASE("a lane has one reader at a time, and nobody reads while something changes") {
   const auto processor = GENERATE(first_processor, next_processor);
   const auto threads = GENERATE(as<std::size_t>(), 1, 2, 12);
-  const auto barrier = GENERATE(as<read_lanes::barrier>(), nullptr,
-                                [] { ::syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0); });
-  if (barrier != nullptr && ::syscall(SYS_membarrier, MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED, 0, 0) != 0) return;
+  const auto barrier = GENERATE(as<read_lanes::barrier>(), nullptr, coterie::test::process_barrier());
   read_lanes lanes(processor, barrier);
   std::vector<held> by_lane(lanes.count());
   std::array<std::uint64_t, 2> both{};  // always the same
