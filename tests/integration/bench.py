@@ -47,25 +47,28 @@ def membership(folder):
 
 def cache(folder):
     words = ["cache", "--entries", "500", "--rounds", "2", "--lasts", "20ms"]
-    whats = ["time of a get", "time of a get", "gets", "gets", "hits of zipf", "hits of scan", "hits of loop"]
+    hits = ["hits of zipf", "hits of scan", "hits of loop"]
 
     def judge(system, out):
+        reads = ["get", "visit"] if system == "coterie" else ["get"]
+        timed = [(what.format(read), threads) for what in ("time of a {}", "{}s") for threads in (1, 2) for read in reads]
         mine = [r for r in out["rows"] if r["system"] == system]
-        check(f"caches of {system} have their rows", [r["what"] for r in mine] == whats and [r["threads"] for r in mine] == [1, 2, 1, 2, 1, 1, 1], mine)
+        check(f"caches of {system} have their rows", [(r["what"], r["threads"]) for r in mine] == timed + [(what, 1) for what in hits], mine)
         check(f"{system}: with the documented keys", all(set(r) == {"what", "system", "threads", "value", "unit", "samples"} for r in mine), mine)
-        check(f"{system}: gets take time", all(r["value"] > 0 and len(r["samples"]) == 2 for r in mine if "get" in r["what"]), mine)
+        check(f"{system}: gets take time", all(r["value"] > 0 and len(r["samples"]) == 2 for r in mine if r["unit"] != "%"), mine)
         check(f"{system}: some keys are there and some are not", all(5 < r["value"] < 95 for r in mine if r["unit"] == "%"), mine)
         return {r["what"]: r["value"] for r in mine}
 
     status, out = bench(folder, *words)
     if check("cache needs no peer", status == 0 and {r["system"] for r in out["rows"]} == {"coterie"}, out):
         judge("coterie", out)
+        check("it is measured with the allocator of hosts", "allocator of" in out["systems"][0] and "jemalloc" not in out["systems"][0], out["systems"])
     status, out = bench(folder, *words, "--peer", "caffeine")
     if status == 1 and "Debian has it in the package" in out[1]:
         print("skipped  caches beside Caffeine: not all is installed (apt-get install libcaffeine-java default-jdk-headless)")
     elif check("caches beside Caffeine", status == 0 and {r["system"] for r in out["rows"]} == {"coterie", "caffeine"}, out):
         ours, theirs = judge("coterie", out), judge("caffeine", out)
-        check("it has hardly more hits", all(ours[w] > theirs[w] - 1 for w in whats[4:]), (ours, theirs))
+        check("it has hardly more hits", all(ours[w] > theirs[w] - 1 for w in hits), (ours, theirs))
 
 
 def main():

@@ -20,6 +20,7 @@ sources = files(
   'bench/bench_jobs.cpp',
   'bench/bench_membership.cpp',
   'bench/bench_queue.cpp',
+  'bench/cache_allocator.cpp',
   'bench/cache_mixes.cpp',
   'bench/caffeine.cpp',
   'bench/measure.cpp',

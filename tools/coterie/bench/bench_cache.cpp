@@ -1,6 +1,7 @@
 // How fast a node's caches give values that they have, and how often they have them; and another library's, in turns.
 #include <algorithm>
 #include <atomic>
+#include <functional>
 #include <optional>
 #include <thread>
 
@@ -32,7 +33,8 @@ struct cache_row {
   }
 };
 
-cache_speed get_all(cache<std::string, int> c, const std::vector<std::string>& keys, unsigned threads, ms lasts) {
+template <class Read>
+cache_speed read_all(Read read, const std::vector<std::string>& keys, unsigned threads, ms lasts) {
   constexpr int batch = 1'000;
   std::atomic<bool> over = false;
   std::atomic<std::uint64_t> gets = 0, nanoseconds = 0;
@@ -44,7 +46,7 @@ cache_speed get_all(cache<std::string, int> c, const std::vector<std::string>& k
         std::uint64_t n = 0, sum = 0;
         for (; !over; n += batch)
           for (int i = 0; i < batch; ++i) {
-            sum += static_cast<std::uint64_t>(*c.get(keys[k]));
+            sum += static_cast<std::uint64_t>(read(keys[k]));
             if (++k == keys.size()) k = 0;
           }
         if (sum > 0) gets += n;
@@ -64,8 +66,14 @@ cache_system caches_of(node& n, std::size_t entries) {
   auto speed = n.caches().get<std::string, int>(
       "bench.gets", [](const std::string& k) { return static_cast<int>(k.size()); }, {.max_entries = 2 * entries});
   for (const auto& k : *keys) speed.get(k);
-  return {"coterie", fmt::format("coterie {}", coterie_version),
-          [=](unsigned threads, ms lasts) { return get_all(speed, *keys, threads, lasts); },
+  const auto timed = [keys](auto read) {
+    return [=](unsigned threads, ms lasts) { return read_all(read, *keys, threads, lasts); };
+  };
+  const auto get = [speed](const std::string& k) mutable { return *speed.get(k); };
+  const auto visit = [speed](const std::string& k) mutable { return speed.visit(k, std::identity()); };
+  return {"coterie",
+          fmt::format("coterie {}, with the allocator of {}", coterie_version, allocator_library()),
+          {{"get", timed(get)}, {"visit", timed(visit)}},
           [&n, last = 0](const cache_keys& asked, std::size_t room) mutable {
             auto c = n.caches().get<std::int32_t, std::int32_t>(fmt::format("bench.hits.{}", ++last),
                                                                 [](std::int32_t k) { return k; },
@@ -79,19 +87,21 @@ cache_system caches_of(node& n, std::size_t entries) {
 
 std::vector<cache_row> measure(const std::vector<cache_system>& systems, const bench_cache_options& o) {
   std::vector<cache_row> times, rates, ratios;
-  for (const auto& s : systems)
-    for (const auto t : o.threads) {
-      times.push_back({"time of a get", s.name, t, {}, "ns"});
-      rates.push_back({"gets", s.name, t, {}, "M/s"});
-    }
-  for (unsigned round = 0; round <= o.rounds; ++round)
-    for (std::size_t t = 0; t < o.threads.size(); ++t)
-      for (std::size_t s = 0; s < systems.size(); ++s) {
-        const auto speed = systems[s].get(o.threads[t], o.lasts);
-        if (round == 0) continue;  // warms up
-        times[s * o.threads.size() + t].samples.push_back(speed.cpu_ns);
-        rates[s * o.threads.size() + t].samples.push_back(speed.per_s / 1e6);
+  std::vector<const cache_read*> reads;  // of each row
+  for (const auto t : o.threads)
+    for (const auto& s : systems)
+      for (const auto& read : s.reads) {
+        times.push_back({"time of a " + read.name, s.name, t, {}, "ns"});
+        rates.push_back({read.name + "s", s.name, t, {}, "M/s"});
+        reads.push_back(&read);
       }
+  for (unsigned round = 0; round <= o.rounds; ++round)
+    for (std::size_t i = 0; i < reads.size(); ++i) {
+      const auto speed = reads[i]->by(times[i].threads, o.lasts);
+      if (round == 0) continue;  // warms up
+      times[i].samples.push_back(speed.cpu_ns);
+      rates[i].samples.push_back(speed.per_s / 1e6);
+    }
   for (const auto& mix : cache_mixes(o.entries))
     for (const auto& s : systems)
       ratios.push_back({"hits of " + mix.name, s.name, 1, {100 * s.hit_ratio(mix.keys, o.entries)}, "%"});
@@ -103,6 +113,7 @@ std::vector<cache_row> measure(const std::vector<cache_system>& systems, const b
 }  // namespace
 
 int bench_cache(const common& c, const bench_cache_options& o) {
+  allocate_as_hosts_do();
   std::optional<cache_system> peer;  // its process begins before this one has threads
   if (o.peer == "caffeine") peer = caffeine(o.entries);
   subject s("", 1, 1);

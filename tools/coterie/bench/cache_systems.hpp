@@ -18,16 +18,27 @@ struct cache_speed {
   double cpu_ns = 0;  ///< processor time of one
 };
 
+/// A way to ask for values that are there.
+struct cache_read {
+  std::string name;
+  std::function<cache_speed(unsigned threads, ms lasts)> by;
+};
+
 struct cache_system {
   std::string name, about;  ///< `about`: for people
-  /// So many threads get values that are there.
-  std::function<cache_speed(unsigned threads, ms lasts)> get;
+  std::vector<cache_read> reads;
   /// The part of these keys that a cache with so much room has when it is asked for them.
   std::function<double(const cache_keys&, std::size_t room)> hit_ratio;
 };
 
 /// With the same `entries` keys, asked for by each thread in turns. Throws command_error when it is not installed.
 cache_system caffeine(std::size_t entries);
+
+/// Where this process has the command's jemalloc, it begins again without: then this does not return. An allocator that
+/// the user preloads stays. Called before anything is started.
+void allocate_as_hosts_do();
+/// The name of the file that has this process's malloc.
+std::string allocator_library();
 
 /// The keys of the caches whose speed is measured, in the order in which they are asked for.
 std::vector<std::string> spread_keys(std::size_t entries);

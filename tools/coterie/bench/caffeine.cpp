@@ -159,8 +159,9 @@ cache_system caffeine(std::size_t entries) {
                         "--peer caffeine: there is no program java that can compile: Debian has it in the package "
                         "default-jdk-headless");
   const auto java = std::make_shared<java_program>(entries);
-  return {"caffeine", "Caffeine " + std::filesystem::canonical(jar).stem().string(),
-          [java](unsigned threads, ms lasts) { return java->get(threads, lasts); },
+  return {"caffeine",
+          "Caffeine " + std::filesystem::canonical(jar).stem().string(),
+          {{"get", [java](unsigned threads, ms lasts) { return java->get(threads, lasts); }}},
           [java](const cache_keys& keys, std::size_t room) { return java->hit_ratio(keys, room); }};
 }
 

@@ -1,0 +1,40 @@
+// Caches are measured with the allocator that hosts have, for it decides what lies side by side. Knows no cache.
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+
+#include <dlfcn.h>
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "bench/cache_systems.hpp"
+
+namespace coterie::command {
+
+std::string allocator_library() {
+  Dl_info found{};
+  if (::dladdr(::dlsym(RTLD_DEFAULT, "malloc"), &found) == 0) return "an unknown library";
+  return std::filesystem::path(found.dli_fname).filename();
+}
+
+void allocate_as_hosts_do() {
+  if (!allocator_library().starts_with("libjemalloc")) return;
+  const std::string usual = "libc.so.6 libstdc++.so.6";  // malloc, and new
+  const char* given = std::getenv("LD_PRELOAD");
+  const std::string chosen = given != nullptr ? given : "";
+  if (chosen.ends_with(usual)) return;
+  ::setenv("LD_PRELOAD", (chosen + " " + usual).c_str(), 1);
+  std::vector<std::string> words;
+  std::ifstream line("/proc/self/cmdline");
+  for (std::string word; std::getline(line, word, '\0');) words.push_back(word);
+  std::vector<char*> arguments;
+  for (auto& word : words) arguments.push_back(word.data());
+  arguments.push_back(nullptr);
+  ::execv("/proc/self/exe", arguments.data());
+  throw command_error(failed, fmt::format("cannot start again with the usual allocator: {}", std::strerror(errno)));
+}
+
+}  // namespace coterie::command
