@@ -49,6 +49,13 @@ benchmark('relay_scale', executable('relay_scale', 'relay_scale.cpp',
   build_by_default: false,
 ))
 
+# The same with thousands of members, most of which are played.
+benchmark('leader_scale', executable('leader_scale', 'leader_scale.cpp',
+  include_directories: tests_include,
+  dependencies: nodes_dep,
+  build_by_default: false,
+), timeout: 600)
+
 # What an append costs the engines.
 benchmark('append_cost', executable('append_cost', 'append_cost.cpp',
   include_directories: tests_include,
