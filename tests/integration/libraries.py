@@ -14,7 +14,7 @@ import subprocess
 import sys
 import tempfile
 
-from nodes import COTERIE, check, cluster, finish
+from nodes import COTERIE, check, cluster, eventually, finish
 
 ALWAYS = {"libc", "libm", "libgcc_s", "libstdc++", "libjemalloc", "libfmt", "libcapnp", "libkj", "libasan", "libubsan", "libtsan"}
 OF_A_NODE = {"librocksdb", "libssl", "libcrypto", "libmicrohttpd", "libprometheus-cpp-core"}
@@ -41,6 +41,19 @@ def speaking(c):
 
 def files_of(process):
     return {line.split()[-1] for line in pathlib.Path(f"/proc/{process.pid}/maps").read_text().splitlines()}
+
+
+def agents(c):
+    for more, unused in ([], {"librocksdb", "libmicrohttpd"}), (["--data", c.folder / "agent", "--http", "127.0.0.1:0"], set()):
+        agent = subprocess.Popen([COTERIE, "run", "--gossip-only", "--name", "agent", "--bind", "127.0.0.1:0", *more], stderr=subprocess.DEVNULL)
+        try:
+            socket = c.folder / "agent/control.sock" if more else c.folder / f"run/coterie/agent-{agent.pid}.sock"
+            answers = eventually(lambda: subprocess.run([COTERIE, "--node", socket, "status"], capture_output=True).returncode == 0)
+            lacks = OF_A_NODE - {short(f) for f in files_of(agent)}
+            check(f"an agent of gossip {'with' if more else 'without'} data and pages has what it needs, and no more", answers and lacks == unused, lacks)
+        finally:
+            agent.terminate()
+            agent.wait()
 
 
 def without_rocksdb(c):
@@ -73,6 +86,7 @@ def main():
             has = {short(f) for f in files_of(c.nodes["a"])}
             check("which has all libraries before it uses them", OF_A_NODE <= has, OF_A_NODE - has)
             speaking(c)
+            agents(c)
             without_rocksdb(c)
         finally:
             c.end()

@@ -135,6 +135,14 @@ std::string changed(const run_options& a, const run_options& b) {
   return all;
 }
 
+/// They would take a third of the memory of an agent.
+std::vector<std::string_view> unused_libraries(const run_options& o) {
+  std::vector<std::string_view> unused;
+  if (o.gossip_only && o.local_home.empty()) unused.emplace_back("librocksdb.");
+  if (o.gossip_only && o.http.empty()) unused.emplace_back("libmicrohttpd.");
+  return unused;
+}
+
 class foreground {
  public:
   foreground(const run_options& said, const run_options& o, const watcher& w, node_log& log)
@@ -322,13 +330,13 @@ int run(const common& c, const run_options& said) {
   ::signal(SIGPIPE, SIG_IGN);
   raise_descriptor_limit();
   const watcher w;
-  load_libraries();
   std::optional<node_log> log;
   try {
     log.emplace(said.log_format == "json", in_force(said).name);
     const auto o = configured(said);
     log.emplace(o.log_format == "json", in_force(o).name);
     log->least(o.log_level);
+    load_libraries(unused_libraries(o));
     return foreground(said, o, w, *log).run();
   } catch (const std::exception& e) {
     if (!log) throw;

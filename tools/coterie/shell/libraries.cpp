@@ -43,8 +43,11 @@ void load_once(late_library& library) { std::call_once(library.loaded, fill_plac
 
 }  // namespace
 
-void load_libraries() {
-  for (auto& library : late_libraries()) load_once(library);
+void load_libraries(std::span<const std::string_view> unused) {
+  for (auto& library : late_libraries()) {
+    const auto names_it = [&](std::string_view name) { return std::string_view(library.soname).starts_with(name); };
+    if (std::ranges::none_of(unused, names_it)) load_once(library);
+  }
 }
 
 void coterie_load_library(std::size_t index) noexcept { load_once(late_libraries()[index]); }

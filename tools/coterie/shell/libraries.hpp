@@ -5,12 +5,14 @@
 #include <cstddef>
 #include <mutex>
 #include <span>
+#include <string_view>
 
 namespace coterie::command {
 
 /// Loads all now. For a process that becomes a node: it shall not find out later, in its loop, that one is missing or
 /// that no descriptor is left. One that can't be loaded ends the process with 127, as the system's loader would.
-void load_libraries();
+/// `unused`: how the names of those begin that this node has no use for.
+void load_libraries(std::span<const std::string_view> unused = {});
 
 struct late_symbol {
   const char* name;
