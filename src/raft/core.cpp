@@ -97,6 +97,8 @@ void core::answer_stale(const message& m) {
     stats_.add("raft_stale_candidate");
     send_durable(m.from, vote_response{});
   } else if (const auto* r = std::get_if<read_request>(&m.body)) {
+    // No quorum counts a node outside the configuration, so its term does not matter.
+    if (role_ == role::leader && !log_.conf().contains(m.from)) return on_leader_read({m.from, r->id});
     send_durable(m.from, read_response{r->id, {}, false});
   } else {
     drop("raft_stale_term");

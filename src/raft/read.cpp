@@ -7,6 +7,7 @@
 
 #include "raft/core.hpp"
 #include "raft/quorum.hpp"
+#include "raft/read_term.hpp"
 
 namespace coterie::raft {
 
@@ -145,9 +146,7 @@ void core::forward_reads() {
   a.reads.reserve(waiting_reads_.size());
   for (const auto& r : waiting_reads_) a.reads.push_back(r.id);
   waiting_reads_.clear();
-  // The request has the leader's term. This node's own term may be larger, from an old election, and a leader that does
-  // not feed this node does not know it.
-  send_now_.push_back({self_, leader_, leader_term_, read_request{a.id}});
+  send_now_.push_back({self_, leader_, term_of_read(hard_.current, leader_term_), read_request{a.id}});
   attempts_.push_back(std::move(a));
 }
 

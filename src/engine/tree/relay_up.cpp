@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "raft/read_term.hpp"
+
 namespace coterie::engine {
 
 namespace {
@@ -41,8 +43,7 @@ void relay_up::ask(replica& r, node_id to, std::vector<read_of> reads) {
   questions_.push_back({id, to, now + patience, std::move(reads)});
   if (!to) return r.read_index(id);
   ctx_.stats.add("relay.reads_passed");
-  // In the leader's term: an own one may be larger (raft/read.cpp).
-  const auto term = std::max(r.core().leader_term(), term_number(1));
+  const auto term = raft::term_of_read(r.core().current_term(), r.core().leader_term());
   links_.send(to, raft::message{ctx_.self, to, term, raft::read_request{id}});
 }
 

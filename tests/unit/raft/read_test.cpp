@@ -72,6 +72,28 @@ TEST_CASE("a voter that asks for a read is one of its quorum, and for no other r
   CHECK_FALSE(c.read_result(2, 3));
 }
 
+TEST_CASE("a node that has left the leader's term does not confirm it by asking") {
+  auto c = of({1, 2, 3});
+  REQUIRE(c.elect(2));
+  REQUIRE(c.elect(1));
+  const auto old_term = c[1].current_term();
+  // 3 has lost its vote in a later term, and hears of the former leader, for whom it still votes.
+  c.crash(3);
+  c.at(3).on_disk = {{term_number(9), {}}, {{}, {}, voters({2})}, {}, {}};
+  c.restart(3);
+  c.skip(1s);
+  c[3].on_relayed({c[3].commit(), {}, id(1), old_term, 0s}, c.time(3));
+  REQUIRE(c[3].leader() == id(1));
+  REQUIRE(c[1].current_role() == role::leader);
+  c.drop = [](const message& m) {
+    return !std::holds_alternative<read_request>(m.body) && !std::holds_alternative<read_response>(m.body);
+  };
+  c.read(3, 1);
+  c.settle();
+  REQUIRE(c.read_result(3, 1));
+  CHECK_FALSE(c.read_result(3, 1)->ok);
+}
+
 TEST_CASE("paper 8: an answer to a message from before the read does not confirm it") {
   auto c = of({1, 2, 3});
   REQUIRE(c.elect(1));
