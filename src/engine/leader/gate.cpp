@@ -61,7 +61,7 @@ bool gate::pursue(wait& w) {
   w.again = now + gate_repeats;
   if (leader == ctx_.self)
     on_question(ctx_.self, {w.id});
-  else
+  else if (now - w.asked_since < 2 * gate_repeats || follows_votes(leader, members_))  // the first release hangs up
     links_.send(leader, wire::gate_question{w.id});
   return false;
 }

@@ -58,7 +58,6 @@ void handovers::begin(call_id id, const std::string& node, instant deadline) {
   if (!replica_->core().conf().is_voter(to))
     return ctx_.refuse(id, errc::bad_argument,
                        fmt::format("{} has no vote, and only a voter can lead: see coterie cluster voters", node));
-  if (replica_->leader() == to) pass_on(to);  // it is to stay
   wishes_[id] = {to, deadline, ctx_.now.steady};
   retry();
 }
@@ -83,6 +82,7 @@ void handovers::retry() {
   for (auto it = wishes_.begin(); it != wishes_.end();) {
     auto& [to, deadline, again] = it->second;
     if (replica_->leader() == to) {
+      pass_on(to);  // it is to stay, however it came to lead
       ctx_.reply(it->first, wire::done{});
     } else if (now >= deadline) {
       ctx_.refuse(

@@ -65,8 +65,7 @@ void lead_placement::on_role() {
   ranking_.clear();
   if (ctx_.opt->level < level_with::lead_by_distance) return;
   if (leader_ != ctx_.self) return tell_leader();
-  if (motive(core.motive()) == motive::asked) damper_.hold(ctx_.now.steady);
-  look();
+  motive(core.motive()) == motive::asked ? hold() : look();
 }
 
 void lead_placement::chore() {
@@ -123,6 +122,7 @@ void lead_placement::on_report(node_id from, const wire::site_report& r) {
 
 void lead_placement::hold() {
   if (ctx_.opt->level < level_with::lead_by_distance) return;
+  zone_ = all_.replica->machine().globals().lead_zone;  // the later word counts
   damper_.hold(ctx_.now.steady);
   look();
 }

@@ -13,16 +13,19 @@ constexpr duration least_gain = 4ms, nearer_for = 10s;
 constexpr duration first_pause = 10s, longest_pause = 10min, changes_count_for = 1h, held_for = 1h;
 constexpr std::size_t most_changes = 8;  // more make the pause no longer
 
-/// Until a majority, with the leader, has synced an entry.
+/// Until a majority, with the leader, has synced an entry. Disks count when all that tell have synced often enough.
 std::optional<duration> quorum_time(const site_map& map, const site& leader) {
+  const bool disks =
+      std::ranges::none_of(map.sites, [](const site& s) { return s.ways && s.usual_sync == duration(); });
+  const auto sync = [&](const site& s) { return disks ? s.usual_sync : duration(); };
   std::vector<duration> others;
   for (const auto& s : map.sites)
     if (s.votes && s.id != leader.id)
-      if (const auto way = round_trip(leader, s)) others.push_back(*way + s.usual_sync);
+      if (const auto way = round_trip(leader, s)) others.push_back(*way + sync(s));
   const auto needed = map.voters / 2;
   if (others.size() < needed) return std::nullopt;
   std::ranges::sort(others);
-  return needed == 0 ? leader.usual_sync : std::max(leader.usual_sync, others[needed - 1]);
+  return needed == 0 ? sync(leader) : std::max(sync(leader), others[needed - 1]);
 }
 
 /// Of all members to the site with that number. One that no other voter reaches is nobody's fault, and left out.
@@ -36,7 +39,15 @@ duration mean_way(const site_map& map, std::size_t number) {
     ++members;
     if (member.id != leader.id) sum += round_trip(leader, member).value_or(no_way);
   }
-  for (const auto& ways : map.others) sum += ways[number];
+  // Estimates grow with a node's load, which measured ways don't: no member is further than by way of another site.
+  std::vector<duration> from_sites;
+  for (const auto& s : map.sites)
+    from_sites.push_back(s.id == leader.id ? duration() : round_trip(leader, s).value_or(no_way));
+  for (const auto& ways : map.others) {
+    auto shortest = ways[number];
+    for (std::size_t i = 0; i < ways.size(); ++i) shortest = std::min(shortest, ways[i] + from_sites[i]);
+    sum += shortest;
+  }
   return members == 0 ? sum : sum / members;
 }
 

@@ -96,8 +96,17 @@ TEST_CASE("a slow disk, or an earlier version, is unfit to take over") {
 TEST_CASE("a leader's own disk counts in what it costs") {
   auto map = voters_at({0ms, 0ms, 0ms});
   map.sites[0].usual_sync = 50ms;
+  map.sites[1].usual_sync = 1ms;
+  CHECK(rated(map, a, a).cost == 0ms);  // that of c is not known yet
+  map.sites[2].usual_sync = 1ms;
   CHECK(rated(map, a, a).cost == 50ms);
-  CHECK(rated(map, b, a).cost == 0ms);
+  CHECK(rated(map, b, a).cost == 1ms);
+}
+
+TEST_CASE("a leader that answers many members late is not far for that") {
+  auto map = voters_at({0ms, 0ms, 0ms});
+  map.others.assign(100, {30ms, 1ms, 1ms});
+  CHECK(rated(map, a, a).cost == rated(map, b, a).cost);
 }
 
 TEST_CASE("leadership moves for a tenth and 4 ms that last for 10 s") {
