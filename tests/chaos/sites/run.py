@@ -11,8 +11,9 @@ usage: COTERIE=path CHAOS_WIRE=path CHAOS_CLIENT=path run.py [--short] [--keep D
   cut_off       a site without a majority, and its return
   old_leader, old_voters    placement beside each released version that COTERIE_RELEASED names
 
-Without names all of them run, side by side, each in a process and a network of its own: five minutes. --short takes one, and leaves out the
-released versions. CHECK_HISTORY judges histories as for rack.py. Needs root, iproute2 and /dev/net/tun; without them it exits with 77.
+Without names all of them run, three at a time, each in a process and a network of its own: seven minutes. --short takes one, and leaves out
+the released versions. CHECK_HISTORY judges histories as for rack.py.
+Needs root, iproute2, iptables and /dev/net/tun; without them it exits with 77.
 """
 
 import argparse
@@ -43,13 +44,14 @@ SCENARIOS: dict[str, tuple[Callable[[stage], None], dict[str, float]]] = {
     "placement": (leading.placement, SPREAD),
     "far_leader": (distance.far_leader, distance.SITES),
     "silent_paths": (paths.silent_paths, SPREAD),
-    "black_hole": (paths.black_hole, SPREAD),
     "moving": (moving.moving, SPREAD),
     "cut_off": (cut_off.cut_off, cut_off.SITES),
+    "black_hole": (paths.black_hole, SPREAD),
     "old_leader": (leading.old_leader, SPREAD),
     "old_voters": (leading.old_voters, SPREAD),
 }
 SKIPPED = 77
+AT_ONCE = 3  # a cluster under load takes a quarter of a core
 
 
 def parse() -> argparse.Namespace:
@@ -98,7 +100,7 @@ def play_all(runs: dict[str, list[str]], o: argparse.Namespace) -> None:
         return child.returncode
 
     outcomes: list[str] = []
-    with concurrent.futures.ThreadPoolExecutor(len(runs)) as pool:
+    with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
         statuses = dict(zip(runs, pool.map(one, runs)))
     if set(statuses.values()) == {SKIPPED}:
         sys.exit(SKIPPED)

@@ -84,8 +84,8 @@ class stage(rack.loaded):
         if name in self.by_name:
             place = ["--bind", f"0.0.0.0:{rack.PORT}", "--advertise", f"{name}.sites.test:{rack.PORT}"]
         config = ["--config", str(self.folder / f"{name}.toml")] if name in VOTERS else []
-        # `ip netns exec` gives each process mounts of its own. With its priority a busy machine causes no election.
-        before = ["sh", "-c", 'mount --bind "$0" /etc/hosts && exec nice -n -10 "$@"', str(self.folder / "hosts")]
+        # `ip netns exec` gives each process mounts of its own.
+        before = ["sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(self.folder / "hosts")]
         words = [self.programs.get(name, COTERIE), "run", "--name", name, *place, "--seeds", self.seeds, "--data", str(self.folder / name),
                  "--standbys", "0", *self.security(), *config, *more]
         with open(self.folder / f"{name}.log", "ab") as log:

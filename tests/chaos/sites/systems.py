@@ -129,7 +129,7 @@ class etcd:
                  "--listen-client-urls", clients, "--advertise-client-urls", clients, "--listen-peer-urls", peers[name],
                  "--initial-advertise-peer-urls", peers[name], "--initial-cluster", ",".join(f"{n}={url}" for n, url in peers.items())]
         with open(self.folder / f"{name}.log", "ab") as log:
-            self.nodes[name] = subprocess.Popen([*network.inside(name), "nice", "-n", "-10", *words], stdout=log, stderr=log)
+            self.nodes[name] = subprocess.Popen([*network.inside(name), *words], stdout=log, stderr=log)
 
     def client(self, name: str) -> etcd_client:
         return etcd_client(self.net, name, self.port)
