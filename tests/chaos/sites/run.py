@@ -11,7 +11,7 @@ usage: COTERIE=path CHAOS_WIRE=path CHAOS_CLIENT=path run.py [--short] [--keep D
   cut_off       a site without a majority, and its return
   old_leader, old_voters    placement beside each released version that COTERIE_RELEASED names
 
-Without names all of them run, three at a time, each in a process and a network of its own: seven minutes. --short takes one, and leaves out
+Without names all of them run, three at a time, each in a process and a network of its own: seven minutes. --short takes two, and leaves out
 the released versions. CHECK_HISTORY judges histories as for rack.py.
 Needs root, iproute2, iptables and /dev/net/tun; without them it exits with 77.
 """
