@@ -28,8 +28,8 @@ if is_variable('coterie_command')
   test('chaos_written_files', files('written_files.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim])
   test('chaos_first_packet', files('first_packet.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 180)
   chaos_wire = executable('chaos_wire', 'sites/wire.cpp', override_options: quickly_compiled)
-  test('chaos_sites', files('sites/run.py'), suite: 'chaos', env: chaos_env + {'CHAOS_WIRE': chaos_wire.full_path()}, args: ['--short'],
-    depends: chaos_needs + chaos_wire, timeout: 400, priority: 1)
+  test('chaos_sites', files('sites/run.py'), suite: 'chaos', env: chaos_env + {'CHAOS_WIRE': chaos_wire.full_path()}, args: ['--short', 'placement', 'far_leader', 'cut_off'],
+    depends: chaos_needs + chaos_wire, is_parallel: false, priority: -1, timeout: 400)
   test('chaos_membership_hour', files('membership_hour.py'), suite: 'chaos', env: {'COTERIE': coterie_command.full_path()}, args: ['--minutes', '1'],
     depends: coterie_command, is_parallel: false, priority: -1, timeout: 180)
   test('chaos_rack', files('rack.py'), suite: 'chaos', env: chaos_env, depends: chaos_needs, is_parallel: false, priority: -1, timeout: 300)

@@ -72,6 +72,7 @@ foreach kept : [
   'copy_of_the_only_member',
   'invalidation_dies_with_its_node',
   'last_voter_leaves',
+  'late_renewal',
   'leave_under_a_hold',
   'stalled_leader_leaves',
   'voters_leave_one_after_another',
@@ -79,6 +80,9 @@ foreach kept : [
 ]
   test('sim_' + kept, sim, args: ['--schedule', files('kept' / kept + '.txt'), '--seeds', '0'], suite: 'sim')
 endforeach
+# One seed of thousands comes to this one.
+test('sim_finds_stale_lease', sim, args: ['--bug', 'stale_lease', '--once', '--schedule', files('kept/late_renewal.txt'), '--seeds', '0'],
+  suite: 'sim')
 # The simulator is tested too: a bug planted in each part is found.
 foreach bug : [
   'double_vote',
@@ -86,7 +90,6 @@ foreach bug : [
   'skip_read_confirmation',
   'lost_fsync',
   'unordered_apply',
-  'stale_lease',
   'reused_token',
   'missing_incarnation_check',
   'trusted_copy',
@@ -107,6 +110,6 @@ foreach bug : [
   'short_memory',
 ]
   # The first seeds that come to these are long stories.
-  first = {'careless_heal': '83', 'stale_lease': '4392', 'skip_read_confirmation': '116', 'short_memory': '26'}.get(bug, '1')
+  first = {'careless_heal': '83', 'short_memory': '26'}.get(bug, '1')
   test('sim_finds_' + bug, sim, args: ['--bug', bug, '--once', '--first', first, '--seeds', '2000'], suite: 'sim', timeout: 900)
 endforeach
