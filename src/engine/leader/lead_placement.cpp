@@ -13,7 +13,7 @@
 namespace coterie::engine {
 
 namespace {
-constexpr duration look_period = 1s, report_counts_for = 10s;
+constexpr duration survey_period = 1s, report_counts_for = 10s;
 constexpr std::size_t most_ways = 64;
 constexpr std::string_view reason_key = "leads";
 
@@ -74,7 +74,7 @@ void lead_placement::chore() {
   if (zone_ && *zone_ != zone) damper_.on_new_zone();
   zone_ = zone;
   if (ctx_.now.steady < next_) return;
-  next_ = ctx_.now.steady + look_period;
+  next_ = ctx_.now.steady + survey_period;
   const auto& core = all_.replica->core();
   all_.distances.sound(core.conf().contains(ctx_.self) ? core.conf().members() : std::vector<node_id>());
   if (core.leader() == ctx_.self)

@@ -11,7 +11,7 @@ constexpr duration no_way = 10s;  // what a member counts for a voter that does 
 constexpr duration slower_disk = 100ms;
 constexpr duration least_gain = 4ms, nearer_for = 10s;
 constexpr duration first_pause = 10s, longest_pause = 10min, changes_count_for = 1h, held_for = 1h;
-constexpr std::size_t most_changes = 8;  // more make the pause no longer
+constexpr std::size_t counted_changes = 8;  // more make the pause no longer
 
 /// Until a majority, with the leader, has synced an entry. Disks count when all that tell have synced often enough.
 std::optional<duration> quorum_time(const site_map& map, const site& leader) {
@@ -90,7 +90,7 @@ std::vector<lead_candidate> rank_leaders(const site_map& map, node_id leader, co
 void lead_damper::on_new_leader(instant now) {
   if (std::exchange(attempt_, std::nullopt)) changes_.pop_back();  // it has come to that
   changes_.push_back(now);
-  if (changes_.size() > most_changes) changes_.pop_front();
+  if (changes_.size() > counted_changes) changes_.pop_front();
   nearer_since_.clear();
   held_until_ = instant::min();
   new_zone_ = false;
