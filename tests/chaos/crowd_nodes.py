@@ -38,7 +38,7 @@ class processes:
 
     def spawn(self, name: str, words: list[str], environment: dict[str, str]) -> None:
         with open(self.folder / f"{name}.log", "ab") as log:
-            self.running[name] = subprocess.Popen([*self.net.inside(name), *words], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log,
+            self.running[name] = subprocess.Popen([*network.inside(name), *words], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log,
                                                   bufsize=0, env={**os.environ, **environment})
 
     def start(self, name: str) -> None:

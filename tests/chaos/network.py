@@ -172,17 +172,17 @@ class star(network):
 
     def make(self) -> None:
         self.addresses = {n: f"10.77.{1 + i // 250}.{1 + i % 250}" for i, n in enumerate(self.names)}
-        switch = self.space("switch")
-        batch([f"netns add {self.space(n)}" for n in ["switch", *self.names]])
-        call(*self.inside("switch")[:4], "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward")  # of that namespace alone
+        switch = space("switch")
+        batch([f"netns add {space(n)}" for n in ["switch", *self.names]])
+        call(*inside("switch")[:4], "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward")  # of that namespace alone
 
         def line_end(device: str, here: str, there: str) -> list[str]:
             return [f"link set {device} addrgenmode none", f"address add {here} peer {there} dev {device}", f"link set {device} up"]
 
-        batch([f"link add to-{n} type veth peer name eth0 netns {self.space(n)}" for n in self.names], "-n", switch)
+        batch([f"link add to-{n} type veth peer name eth0 netns {space(n)}" for n in self.names], "-n", switch)
         batch([line for n, a in self.addresses.items() for line in line_end(f"to-{n}", self.ROUTER, a)], "-n", switch)
         for n, a in self.addresses.items():
-            batch([*line_end("eth0", a, self.ROUTER), "link set lo up", f"route add default via {self.ROUTER}"], "-n", self.space(n))
+            batch([*line_end("eth0", a, self.ROUTER), "link set lo up", f"route add default via {self.ROUTER}"], "-n", space(n))
 
 
 def batch(lines: list[str], *options: str) -> None:

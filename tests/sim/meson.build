@@ -53,9 +53,8 @@ test('sim', sim, args: ['--seed-file', files('seeds.txt'), '--marks', files('mar
 test('sim_founding', sim, args: ['--founding', '--seeds', '100', '--once'], suite: 'sim', timeout: 300)
 # Queues, with few cards in memory.
 test('sim_queues', sim, args: ['--queues', '--seeds', '40', '--repeat-every', '10'], suite: 'sim', timeout: 300)
-foreach bug, first : {'stale_load': '25', 'open_group': '1', 'eager_worker': '1'}
-  test('sim_finds_' + bug, sim, args: ['--queues', '--bug', bug, '--once', '--first', first, '--seeds', '200'], suite: 'sim',
-    timeout: 300)
+foreach bug : ['open_group', 'eager_worker']
+  test('sim_finds_' + bug, sim, args: ['--queues', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
 # Steps and ends of the kv store; states are sent in several passes.
 test('sim_values', sim, args: ['--values', '--seeds', '30', '--repeat-every', '10'], suite: 'sim', timeout: 300)
@@ -74,15 +73,18 @@ foreach kept : [
   'last_voter_leaves',
   'late_renewal',
   'leave_under_a_hold',
+  'loads_cross_removals',
   'stalled_leader_leaves',
   'voters_leave_one_after_another',
   'wiped_voter_comes_back',
 ]
   test('sim_' + kept, sim, args: ['--schedule', files('kept' / kept + '.txt'), '--seeds', '0'], suite: 'sim')
 endforeach
-# One seed of thousands comes to this one.
-test('sim_finds_stale_lease', sim, args: ['--bug', 'stale_lease', '--once', '--schedule', files('kept/late_renewal.txt'), '--seeds', '0'],
-  suite: 'sim')
+# Few seeds come to these bugs.
+foreach bug, kept : {'stale_lease': 'late_renewal', 'stale_load': 'loads_cross_removals'}
+  test('sim_finds_' + bug, sim, args: ['--bug', bug, '--once', '--schedule', files('kept' / kept + '.txt'), '--seeds', '0'],
+    suite: 'sim', timeout: 300)
+endforeach
 # The simulator is tested too: a bug planted in each part is found.
 foreach bug : [
   'double_vote',
