@@ -41,6 +41,7 @@ Tell = Callable[[str, float], None]
 SMALL = 32  # nodes
 BUSY = 3  # nodes that want a processor, for each that there is
 CALM = 4  # datagrams of a node a second
+SOUNDINGS = 2 * 7 * 6  # datagrams a second by which voters and standbys measure their ways
 WAVES = 20  # of the roll, for all that have no vote
 
 
@@ -101,7 +102,7 @@ def calm(p: processes, tell: Tell) -> None:
     while time.monotonic() < begun + PATIENCE:
         before = p.datagrams()
         time.sleep(2)
-        if p.datagrams() - before < 2 * CALM * len(p.names):
+        if p.datagrams() - before < 2 * (CALM * len(p.names) + SOUNDINGS):
             return tell("then gossip goes on for (s)", time.monotonic() - begun)
 
 
