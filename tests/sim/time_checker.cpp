@@ -32,12 +32,24 @@ bool time_checker::outvoted(const raft::core& leader, bool by_those_up) const {
   return voters.size() < 3 || static_cast<std::size_t>(right) * 2 <= voters.size();
 }
 
+// While the clocks that it hears can't decide, a leader goes on by its own, and that may be quick.
+void time_checker::allow_for_drift(const raft::core& leader) {
+  if (outvoted(leader, true)) {
+    const auto passed = std::min<duration>(world_.now() - last_led_, 1s);
+    drift_ += 2 * (passed - world_.shortest(passed));
+    undecided_ = world_.now();
+  } else if (world_.now() > undecided_ + way_back) {
+    drift_ = {};
+  }
+}
+
 void time_checker::after_step(std::size_t i) {
   const auto* r = world_.node(i).look().raft;
   const bool leads = r != nullptr && r->current_role() == raft::role::leader;
   // Released nodes go by one clock, and stamps never fall before the second level.
   if (log_.state().globals().level < 2 || (leads && outvoted(*r))) right_ = false;
   if (!leads) return;
+  allow_for_drift(*r);
   if (world_.now() - std::exchange(last_led_, world_.now()) > long_alone) trusted_from_ = world_.now() + way_back;
   // A time that is wrong already is set back only by clocks that the leader hears.
   if (!right_ && (led_in_ < r->current_term() || log_.state().globals().level < 2 || outvoted(*r, true)))
@@ -47,7 +59,7 @@ void time_checker::after_step(std::size_t i) {
   const auto fastest = world_.right_walls().second;
   right_ |= stamp <= fastest + time_tolerance;
   if (world_.now() < trusted_from_ || std::exchange(told_, stamp) == stamp) return;
-  if (stamp <= fastest + time_tolerance) return;
+  if (stamp <= fastest + time_tolerance + drift_) return;
   std::string voters;
   for (const auto id : r->conf().voters) {
     const auto v = place_of(id);

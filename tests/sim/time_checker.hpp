@@ -23,11 +23,14 @@ class time_checker {
   std::optional<std::size_t> place_of(node_id) const;
   /// `by_those_up`: a right clock counts only while its node runs.
   bool outvoted(const raft::core& leader, bool by_those_up = false) const;
+  void allow_for_drift(const raft::core& leader);
   world& world_;
   const committed_log& log_;
   wall_time told_;
   virtual_time trusted_from_{};  ///< the log had time to find back to the right clocks
   virtual_time last_led_{};
+  virtual_time undecided_{};
+  duration drift_{};    ///< what the leaders' own clocks may have gained until then
   bool right_ = false;  ///< it has found back
   term_number led_in_{};
 };
