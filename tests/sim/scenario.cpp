@@ -375,9 +375,12 @@ class scenario {
     const auto node = r.below(world_.size());
     const auto standing = [this] {
       std::string text;
+      std::uint64_t moves = 0;  // a leader that stands badly hands over, whatever hosts do
+      for (std::size_t i = 0; i < world_.size(); ++i) moves += world_.node(i).look().stats->get("leader.moves");
       for (std::size_t i = 0; i < world_.size(); ++i) {
         const auto v = world_.node(i).look();
-        text += fmt::format("{} term {} session {}; ", world_.name(i), v.raft->current_term(), v.session);
+        text += fmt::format("{} term {} without moves, session {}; ", world_.name(i),
+                            v.raft->current_term().value - moves, v.session);
       }
       return text;
     };
