@@ -131,18 +131,17 @@ site lead_placement::site_of(const swim::member& m, const std::vector<raft::prog
   const auto& core = all_.replica->core();
   const auto id = m.info.id;
   site s{id, zone_of(m.info), core.conf().is_voter(id)};
-  // The newest session counts. A leader without one is about to open it.
-  std::optional<bool> active;
-  for (const auto& [epoch, session] : all_.replica->machine().sessions())
-    if (session.node == id) active = session.active && !session.stopping;
+  const auto* session = all_.replica->machine().newest_session(id);
+  // A leader without a session is about to open one.
+  const bool active = session != nullptr ? session->active && !session->stopping : id == ctx_.self;
   std::optional<wire::site_report> told;
   if (id == ctx_.self) {
-    s.willing = active.value_or(true) && !ctx_.low_disk;
+    s.willing = active && !ctx_.low_disk;
     told = own_report();
   } else {
     const auto p = std::ranges::find(progress, id, &raft::progress_view::id);
-    s.willing = active.value_or(false) && m.state == swim::member_state::alive && has_room(id, all_.members) &&
-                p != progress.end() && keeps_up(*p, core.last_index()) && !all_.distances.is_lossy(id);
+    s.willing = active && m.state == swim::member_state::alive && has_room(id, all_.members) && p != progress.end() &&
+                keeps_up(*p, core.last_index()) && !all_.distances.is_lossy(id);
     if (const auto r = reports_.find(id); r != reports_.end()) told = r->second.what;
   }
   if (!told) return s;
