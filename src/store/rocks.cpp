@@ -75,7 +75,8 @@ rocksdb::CompressionType compression() {
                                                                                   : rocksdb::kNoCompression;
 }
 
-std::vector<rocksdb::ColumnFamilyDescriptor> families_of(const store::options& o) {
+std::vector<rocksdb::ColumnFamilyDescriptor> families_of(const store::options& o,
+                                                         const std::shared_ptr<insert_hints>& hints) {
   rocksdb::BlockBasedTableOptions table;
   table.block_cache = rocksdb::NewLRUCache(o.block_cache);
   table.format_version = 5;
@@ -97,6 +98,7 @@ std::vector<rocksdb::ColumnFamilyDescriptor> families_of(const store::options& o
       f.level0_slowdown_writes_trigger = 48;
       f.level0_stop_writes_trigger = 64;
       f.sst_partitioner_factory = rocksdb::NewSstPartitionerFixedPrefixFactory(state_class);
+      f.memtable_insert_with_hint_prefix_extractor = hints;
     }
     f.compression = name == "state" || name == "local" ? compression() : rocksdb::kNoCompression;
     r.emplace_back(name, f);
@@ -123,7 +125,7 @@ std::optional<std::string> rocks::damaged_table(const std::vector<std::size_t>& 
 }
 
 rocksdb::Status rocks::replace(std::size_t family, const store::options& o) {
-  const auto described = families_of(o)[family];
+  const auto described = families_of(o, hints)[family];
   auto s = db->DropColumnFamily(families[family]);
   if (!s.ok()) return s;
   delete std::exchange(families[family], nullptr);
@@ -154,7 +156,8 @@ rocksdb::Status rocks::open(const std::string& directory, const store::options& 
   }
   rocksdb::DB* db = nullptr;
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  auto families = families_of(o);
+  to.hints = std::make_shared<insert_hints>(state_class);
+  auto families = families_of(o, to.hints);
   for (auto& f : families) f.options.disable_auto_compactions = suspect;
   to.files = std::make_shared<checked_files>(directory, latch, suspect);
   if (auto s = to.files->check_manifest(); !s.ok()) return s;

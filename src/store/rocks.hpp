@@ -19,6 +19,7 @@
 #include "base/disk.hpp"
 #include "store/checked_files.hpp"
 #include "store/failure_latch.hpp"
+#include "store/insert_hints.hpp"
 #include "store/store.hpp"
 
 namespace coterie {
@@ -30,6 +31,7 @@ struct rocks {
 
   std::shared_ptr<checked_files> files;
   std::unique_ptr<rocksdb::Env> env;  ///< the same, as the database wants them
+  std::shared_ptr<insert_hints> hints;
   std::unique_ptr<rocksdb::DB> db;
   std::array<rocksdb::ColumnFamilyHandle*, 4> families{};  ///< owned
 
@@ -37,6 +39,7 @@ struct rocks {
   rocks(rocks&& other) noexcept
       : files(std::move(other.files)),
         env(std::move(other.env)),
+        hints(std::move(other.hints)),
         db(std::move(other.db)),
         families(std::exchange(other.families, {})) {}
   rocks& operator=(rocks&&) = delete;

@@ -100,7 +100,7 @@ result<void> store::impl::fill_tables(std::uint64_t position) {
   pending.Put(database.families[rocks::own], position_key, encode(position));
   rocksdb::WriteOptions w;
   w.disableWAL = true;
-  const auto s = database.db->Write(w, &pending);
+  const auto s = database.hints->write(*database.db, w, pending);
   pending.Clear();
   if (pending.Data().capacity() > keep_batch) pending = rocksdb::WriteBatch();
   return checked(s);

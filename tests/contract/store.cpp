@@ -110,6 +110,16 @@ ON_BOTH_DISKS("a reverse range begins at its end") {
   }
 }
 
+ON_BOTH_DISKS("keys and erased ranges that begin alike do not get into each other's way (rocksdb#12558)") {
+  TestType d;
+  write(d, {erase_range(space::state, "k0", "k9")});
+  write(d, {put(space::state, "k1", "1"), put(space::state, "k3", "3")});
+  CHECK(text(d, space::state) == "k1=1 k3=3");
+  write(d, {erase_range(space::state, "k2", "k4"), put(space::state, "k5", "5")});
+  write(d, {put(space::state, "k2", "2")});
+  CHECK(text(d, space::state) == "k1=1 k2=2 k5=5");
+}
+
 ON_BOTH_DISKS("a view stays as it was") {
   TestType d;
   write(d, {put(space::state, "a", "1"), put(space::local, "a", "1")});
