@@ -171,6 +171,7 @@ void kv_table::restore(const kv_record& r) {
 }
 
 void kv_table::collect(std::vector<write>& out) {
+  out.reserve(out.size() + 2 * texts_.size());
   for (auto& [key, text] : std::exchange(texts_, {})) {
     if (const auto* size = std::get_if<std::uint32_t>(&text))
       out.emplace_back(erase{kv_text_key(key), *size});

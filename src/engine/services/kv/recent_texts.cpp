@@ -14,13 +14,18 @@ const std::string* recent_texts::find(std::string_view key, std::uint64_t revisi
 }
 
 void recent_texts::keep(const std::string& key, const std::string& value, std::uint64_t revision) {
-  if (const auto it = by_key_.find(key); it != by_key_.end()) {
-    if (it->second->revision >= revision) return;
-    drop(it->second);
+  auto it = by_key_.lower_bound(key);
+  if (it == by_key_.end() || it->first != key) {
+    const auto fresh = by_use_.insert(by_use_.end(), {key, {}, 0});
+    it = by_key_.emplace_hint(it, fresh->key, fresh);
+    bytes_ += key.size() + kept_text_cost;
   }
-  const auto fresh = by_use_.insert(by_use_.end(), {key, value, revision});
-  by_key_.emplace(fresh->key, fresh);
-  bytes_ += key.size() + value.size() + kept_text_cost;
+  auto& text = *it->second;
+  if (text.revision >= revision) return;
+  bytes_ = bytes_ - text.value.size() + value.size();
+  text.value = std::string(value);  // an assignment of the characters would keep the memory of a longer one
+  text.revision = revision;
+  by_use_.splice(by_use_.end(), by_use_, it->second);
   while (bytes_ > most_bytes_) drop(by_use_.begin());
 }
 
