@@ -67,6 +67,11 @@ bool dissemination::unsent() const {
                      [](const queue& q) { return !q.empty() && (*q.begin())->second.sent == 0; });
 }
 
+bool dissemination::only_repeats_data(unsigned sent) const {
+  const auto& data = queues_[static_cast<std::size_t>(lane::user)];
+  return !data.empty() && data.size() == entries_.size() && (*data.begin())->second.sent >= sent;
+}
+
 std::size_t dissemination::take(queue& q, std::size_t budget, std::vector<statement>& out,
                                 std::vector<user_datum>& user, std::vector<table::iterator>& taken) {
   std::size_t used = 0, misfits = 0;

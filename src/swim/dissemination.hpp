@@ -43,6 +43,8 @@ class dissemination {
   std::size_t size() const { return entries_.size(); }
   /// There is news that was never sent.
   bool unsent() const;
+  /// All that is left is user data, and each piece was sent so often.
+  bool only_repeats_data(unsigned sent) const;
   std::uint64_t overflows() const { return overflows_; }
 
   /// Appends what fits into `budget` bytes, fewest sent first, and counts it as sent; after `limit` transmissions an

@@ -14,6 +14,7 @@ constexpr std::size_t urgent_fanout = 8;    // members told at once, by a node t
 constexpr std::size_t announce_up_to = 64;  // members
 constexpr duration announce_after = 200ms;
 constexpr std::size_t max_burst = 5;  // gossip rounds grow by up to this while there is much news
+constexpr int rounds_left_out = 4;    // between two that only repeat data
 constexpr std::size_t max_forgotten = 4'096;
 constexpr duration rival_memory = 60s, ask_memory = 30s, restart_memory = 5s;
 
@@ -87,6 +88,7 @@ void membership::observe(const times& now) {
   const instant expected = std::max(next_wake(), last_.steady);  // inputs after a missed wake show that it runs again
   const duration late = std::max(now.steady > expected ? now.steady - expected : duration{}, slept);
   last_ = now;
+  lateness_.add(now.steady, std::min(late, options_.pause_threshold));
   if (roster_.ring_size() < 2) return;
   if (late > options_.pause_threshold) {
     recover_from_pause(late, now);
@@ -132,7 +134,7 @@ void membership::recover_from_pause(duration late, const times& now) {
   slot_at_ = never;
   if (!active()) return;
   // Every member has to check a refutation. Where many share a machine, that would cause their next pause, for ever.
-  if (was_sick && !small()) return;
+  if (crowded() || (was_sick && !small())) return;
   // Other members are about to give this node up, so it refutes before it is told.
   raise_own(self_incarnation().counter);
   gossip(urgent_fanout, now);
@@ -194,14 +196,21 @@ void membership::tick(const times& now) {
   }
   if (catch_up_at_ <= now.steady) catch_up(now);
   if (announce_at_ <= now.steady) announce(now);
-  if (has_news_ && next_gossip_ <= now.steady) gossip(options_.gossip_fanout, now);
+  if (gossip_due() <= now.steady) gossip(options_.gossip_fanout, now);
   settle(now);
 }
 
 instant membership::next_wake() const {
-  instant at = std::min({timers_.next(), relay_timers_.next(), next_push_pull_, catch_up_at_, slot_at_, announce_at_});
-  if (has_news_) at = std::min(at, next_gossip_);
-  return at;
+  return std::min(
+      {timers_.next(), relay_timers_.next(), next_push_pull_, catch_up_at_, slot_at_, announce_at_, gossip_due()});
+}
+
+/// In a large cluster somebody's data changes all the time, and rounds for it would never end. One round by each node
+/// reaches nearly all, so those for the few others may be slower.
+instant membership::gossip_due() const {
+  if (!has_news_) return never;
+  const bool calm = crowded() && queue_.only_repeats_data(options_.gossip_fanout);
+  return next_gossip_ + (calm ? rounds_left_out * options_.gossip_period : duration::zero());
 }
 
 /// Drops what is kept only for a while.
@@ -434,6 +443,12 @@ bool membership::views_agree() const {
 
 unsigned membership::local_health() const { return health_.score(); }
 std::vector<user_datum> membership::user_of(node_id id) const { return user_.of(id); }
+
+std::string membership::text_of(node_id id, std::string_view key) const {
+  const auto* d = datum(id, key);
+  return d != nullptr ? to_text(d->value.view()) : std::string();
+}
+
 const counters& membership::stats() const { return counters_; }
 
 }  // namespace coterie::swim

@@ -17,6 +17,7 @@
 #include "base/random.hpp"
 #include "base/result.hpp"
 #include "swim/dissemination.hpp"
+#include "swim/lateness.hpp"
 #include "swim/member.hpp"
 #include "swim/proofs.hpp"
 #include "swim/roster.hpp"
@@ -33,6 +34,7 @@ struct options {
   std::shared_ptr<const coterie::notary> notary{};  ///< this node's notary; without one it signs and checks nothing
   planted_bug bug = planted_bug::none;
   std::size_t small_cluster = 7;  ///< up to this size every pair probes each `small_period` (docs/membership.md 1)
+  std::size_t crowd = 32;         ///< above this size a node is slower to accuse, and to repeat data
   duration small_period = 250ms;
   duration period = 1s;               ///< one direct probe per period above small_cluster
   duration probe_timeout_min = 40ms;  ///< ack time-out = clamp(RTT-adaptive, min, period / 2), times local health
@@ -163,7 +165,9 @@ class membership {
   // ---- state ----
   const member_info& self() const;
   incarnation self_incarnation() const;
-  std::vector<member> members() const;                       ///< self included, sorted by name then id
+  /// Self included, in no order that people know; valid until the next input.
+  member_range everybody() const { return member_range(roster_.all()); }
+  std::vector<member> members() const;                       ///< copies of these, sorted by name then id
   const member* find(node_id) const;                         ///< valid until the next input
   std::optional<node_id> find_name(std::string_view) const;  ///< among those not left or unreachable
   std::size_t alive_count() const;                           ///< alive or suspect, self included
@@ -172,6 +176,9 @@ class membership {
   bool views_agree() const;
   unsigned local_health() const;
   std::vector<user_datum> user_of(node_id) const;
+  /// What that member has set under the key; null = nothing. Valid until the next input.
+  const user_datum* datum(node_id id, std::string_view key) const { return user_.find(id, std::string(key)); }
+  std::string text_of(node_id, std::string_view key) const;  ///< the same as a text; empty = nothing
   const counters& stats() const;
 
  private:
@@ -220,6 +227,7 @@ class membership {
   void withdraw(member_state, const times&);
   bool active() const { return self_state_ == member_state::alive; }
   void sweep(const times&);
+  instant gossip_due() const;
   void gossip(std::size_t fanout, const times&);
   void announce(const times&);
   std::vector<node_id> random_members(std::size_t, node_id not_this);
@@ -300,6 +308,9 @@ class membership {
   duration window(const record&) const;
   duration shortest_suspicion() const;
   bool small() const { return roster_.ring_size() <= options_.small_cluster; }
+  /// So many that news is much work in all, and that what was measured of a member is old.
+  bool crowded() const { return roster_.ring_size() > options_.crowd; }
+  duration lag() const;
 
   options options_;
   statement_size size_of_statement_;
@@ -331,6 +342,7 @@ class membership {
   rtt_estimate typical_rtt_;                    // the estimate over all members, for those not measured yet
   std::uint64_t next_probe_ = probe_round::ids;
   instant next_gossip_, next_push_pull_, next_exchange_;
+  lateness lateness_;
   instant doubt_again_ = instant::min();  // the next sign of poor health that counts
   bool was_small_ = true, has_news_ = false;
   instant catch_up_at_ = never;  // the next early push-pull of a newcomer

@@ -79,11 +79,15 @@ duration membership::expected_ack(const record* r) const {
   return std::clamp(guess, options_.probe_timeout_min, options_.period / 2);
 }
 
-duration membership::ack_timeout(const record* r) const { return expected_ack(r) * health_.multiplier(); }
+/// What keeps this process waiting may keep others waiting, too: they may share its machine. Then each needless helper
+/// and accusation is more work for all, and causes the next.
+duration membership::lag() const { return crowded() ? lateness_.most() : duration{}; }
+
+duration membership::ack_timeout(const record* r) const { return expected_ack(r) * health_.multiplier() + 2 * lag(); }
 
 /// How long a round with helpers stays open: two round trips, with time to send a lost TCP segment again.
 duration membership::window(const record& r) const {
-  return std::max(4 * expected_ack(&r), options_.period * 3 / 10) * health_.multiplier();
+  return std::max(4 * expected_ack(&r), options_.period * 3 / 10) * health_.multiplier() + 4 * lag();
 }
 
 void membership::measure(record& r, duration took) {
@@ -149,6 +153,7 @@ void membership::widen(record& r, const times& now) {
 void membership::round_due(record& r, const times& now) {
   if (!r.round) return;
   auto& round = *r.round;
+  round.deadline = std::max(round.deadline, round.started + 6 * lag());  // which may have grown meanwhile
   if (!round.widened) {
     out_.unanswered.push_back(r.m.info.id);
     widen(r, now);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -63,6 +64,30 @@ struct record {
   std::string indexed_name;
   std::uint64_t view_part = 0, full_part = 0;
   bool counted_living = false, counted_gone = false, counted_unreachable = false, in_ring = false;
+};
+
+/// The members of a roster by id, without copies. Valid until the roster changes.
+class member_range {
+ public:
+  using table = std::map<node_id, record>;
+  struct iterator {
+    using value_type = member;
+    using difference_type = std::ptrdiff_t;
+    table::const_iterator at;
+
+    const member& operator*() const { return at->second.m; }
+    iterator& operator++() { return ++at, *this; }
+    iterator operator++(int) { return {at++}; }
+    friend bool operator==(const iterator&, const iterator&) = default;
+  };
+
+  explicit member_range(const table& all) : all_(&all) {}
+  iterator begin() const { return {all_->begin()}; }
+  iterator end() const { return {all_->end()}; }
+  std::size_t size() const { return all_->size(); }
+
+ private:
+  const table* all_;
 };
 
 class roster {

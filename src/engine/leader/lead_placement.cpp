@@ -22,12 +22,6 @@ std::uint32_t in_us(duration d) {
   return static_cast<std::uint32_t>(std::clamp<std::int64_t>(us, 0, std::numeric_limits<std::uint32_t>::max()));
 }
 
-std::string datum(node_id of, std::string_view key, const swim::membership& members) {
-  for (const auto& d : members.user_of(of))
-    if (d.key == key) return to_text(d.value.view());
-  return {};
-}
-
 std::string_view how_it_came(motive m) {
   switch (m) {
     case motive::nearer:
@@ -49,9 +43,9 @@ std::string_view why_it_goes(motive m) {
 }
 }  // namespace
 
-std::string reason_of(node_id leader, const swim::membership& members) { return datum(leader, reason_key, members); }
+std::string reason_of(node_id leader, const swim::membership& members) { return members.text_of(leader, reason_key); }
 
-bool has_room(node_id id, const swim::membership& members) { return datum(id, low_disk_key, members).empty(); }
+bool has_room(node_id id, const swim::membership& members) { return members.text_of(id, low_disk_key).empty(); }
 
 // ---- every node ----------------------------------------------------------------------------------------------------
 
@@ -103,7 +97,7 @@ void lead_placement::tell_leader() {
 
 result<void> lead_placement::check_zone(const std::string& zone) const {
   std::set<std::string> zones;
-  for (const auto& m : all_.members.members())
+  for (const auto& m : all_.members.everybody())
     if (m.state != swim::member_state::left) zones.insert(zone_of(m.info));
   if (zone.empty() || zones.contains(zone)) return {};
   zones.erase("");

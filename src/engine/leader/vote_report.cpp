@@ -26,17 +26,13 @@ bytes encode(const vote_report& r, std::size_t max_bytes) {
 }
 
 std::optional<vote_report> told_by(node_id leader, const swim::membership& members) {
-  for (const auto& d : members.user_of(leader)) {
-    if (d.key != votes_key) continue;
-    const auto text = to_text(d.value.view());
-    vote_report r;
-    const auto* const end = text.data() + text.size();
-    const auto [rest, ec] = std::from_chars(text.data(), end, r.may_fail);
-    if (ec != std::errc() || rest == end) return std::nullopt;
-    r.warning.assign(rest + 1, end);
-    return r;
-  }
-  return std::nullopt;
+  const auto text = members.text_of(leader, votes_key);
+  vote_report r;
+  const auto* const end = text.data() + text.size();
+  const auto [rest, ec] = std::from_chars(text.data(), end, r.may_fail);
+  if (ec != std::errc() || rest == end) return std::nullopt;
+  r.warning.assign(rest + 1, end);
+  return r;
 }
 
 // One whose operator keeps the cluster's level says a lower one.

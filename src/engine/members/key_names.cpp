@@ -18,11 +18,7 @@ void tell_keys(swim::membership& m, const std::vector<std::string>& names, const
   std::ignore = m.set_user(std::string(keys_datum), to_bytes(fmt::format("{}", fmt::join(names, " "))), now);
 }
 
-std::string keys_of(const swim::membership& m, node_id id) {
-  const auto all = m.user_of(id);
-  const auto it = std::ranges::find(all, keys_datum, &swim::user_datum::key);
-  return it == all.end() ? "" : to_text(it->value.view());
-}
+std::string keys_of(const swim::membership& m, node_id id) { return m.text_of(id, keys_datum); }
 
 std::vector<std::string> missing_keys(const swim::membership& m) {
   std::map<std::string, std::string> known;   // names of keys by member

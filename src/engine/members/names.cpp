@@ -24,7 +24,7 @@ result<node_id> names::find(std::string_view wanted) const {
   std::map<node_id, std::string> known;
   if (replica_)
     for (const auto& [id, m] : replica_->machine().members()) known[id] = m.name;
-  for (const auto& m : members_.members()) known[m.info.id] = m.info.name;
+  for (const auto& m : members_.everybody()) known[m.info.id] = m.info.name;
   // Among nodes with the same name a living one wins, then one that is in the registry.
   const auto rank = [&](node_id id) {
     const auto* seen = members_.find(id);

@@ -23,14 +23,9 @@ void zone_watch::on_read(zones_in z) {
 
 std::string zone_watch::own_version() const { return ctx_.zones->version.empty() ? "none" : ctx_.zones->version; }
 
-std::string zone_watch::told_by(node_id id, std::string_view key) const {
-  for (const auto& d : members_.user_of(id))
-    if (d.key == key) return to_text(d.value.view());
-  return {};
-}
-
 void zone_watch::tell(std::string_view key, const std::string& value) {
-  if (told_by(ctx_.self, key) != value) std::ignore = members_.set_user(std::string(key), to_bytes(value), ctx_.now);
+  if (members_.text_of(ctx_.self, key) != value)
+    std::ignore = members_.set_user(std::string(key), to_bytes(value), ctx_.now);
 }
 
 void zone_watch::chore() {
@@ -40,10 +35,10 @@ void zone_watch::chore() {
   const bool leads = leader == ctx_.self;
   if (std::exchange(leader_, leader) != leader) judged_from_ = ctx_.now.steady + patience;
   const bool early = !warning_.empty() && ctx_.now.steady < judged_from_;
-  const auto leaders = leads ? own_version() : told_by(leader, version_key);  // empty: it knows no zones
+  const auto leaders = leads ? own_version() : members_.text_of(leader, version_key);  // empty: it knows no zones
   tell(version_key, leads || (!leaders.empty() && leaders != own_version()) ? own_version() : "");
   tell(warning_key, !leads ? "" : early ? warning_ : findings());
-  const auto now = early ? warning_ : told_by(leader, warning_key);
+  const auto now = early ? warning_ : members_.text_of(leader, warning_key);
   if (now == warning_) return;
   warning_ = now;
   if (leads) ctx_.log(log_level::warn, now.empty() ? "all nodes have the same time zone rules again" : now);
@@ -58,7 +53,7 @@ std::string zone_watch::findings() const {
   std::vector<std::string> others, missing;
   for (const auto& m : members_.members()) {
     if (m.info.id == ctx_.self || !is_living(m.state)) continue;
-    if (const auto version = told_by(m.info.id, version_key); !version.empty() && version != own_version())
+    if (const auto version = members_.text_of(m.info.id, version_key); !version.empty() && version != own_version())
       others.push_back(fmt::format("{} has {}", names_.of(m.info.id), version));
   }
   for (const auto zone : replica_->machine().job_zones())

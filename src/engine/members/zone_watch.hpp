@@ -27,7 +27,6 @@ class zone_watch {
 
  private:
   std::string own_version() const;
-  std::string told_by(node_id, std::string_view key) const;
   void tell(std::string_view key, const std::string& value);
   std::string findings() const;
 

@@ -15,8 +15,8 @@ wire::member_activity activities::of(node_id id) const {
   const auto* m = all_.members.find(id);
   if (m == nullptr || !is_living(m->state)) return unknown;
   if (ctx_.opt->gossip_only) return active;
-  for (const auto& d : all_.members.user_of(id))
-    if (d.key == passive_datum && d.epoch == m->inc.epoch && d.value.size() > 0) return passive;
+  const auto* rests = all_.members.datum(id, passive_datum);
+  if (rests != nullptr && rests->epoch == m->inc.epoch && rests->value.size() > 0) return passive;
   const auto* s = all_.replica ? all_.replica->machine().newest_session(id) : nullptr;
   if (s == nullptr || s->boot < m->inc.epoch || s->stopping) return unknown;
   return s->active ? active : passive;

@@ -28,7 +28,7 @@ void node::on_stream_down(const stream_down& e) {
 }
 
 void node::on_refused(const address& to) {
-  for (const auto& m : members.members())
+  for (const auto& m : members.everybody())
     if (m.info.at == to && m.info.id != ctx.self) return members.on_refused(m.info.id, ctx.now);
 }
 
@@ -297,7 +297,7 @@ void node::dial_members() {
   const bool alone = members.alive_count() <= 1;
   const bool lost = replica && !replica->leader();
   const bool any = alone || lost || healer || (replica && !joining.is_member()) || opt.gossip_only;
-  const auto known = members.members();
+  const auto known = members.everybody();
   // Where no member answers there may be one with a new disk, or another cluster.
   const auto answers = [&](const address& s) {
     return std::ranges::any_of(known, [&](const swim::member& m) { return m.info.at == s && is_living(m.state); });

@@ -136,8 +136,8 @@ wire::status_info reporter::status() const {
                       "node knows may be {}; start or reconnect the "
                       "other voters",
                       how_old(all_.reads.age())));
-    for (const auto& d : all_.members.user_of(c.leader()))
-      if (d.key == clocks_key && d.value.size() > 0) s.warnings.push_back(to_text(d.value.view()));
+    if (auto clocks = all_.members.text_of(c.leader(), clocks_key); !clocks.empty())
+      s.warnings.push_back(std::move(clocks));
     if (!all_.zones.warning().empty()) s.warnings.push_back(all_.zones.warning());
     if (auto far = all_.session.warning(); !far.empty()) s.warnings.push_back(std::move(far));
     const auto is_self = [&](const address& a) { return a == ctx_.opt->advertise; };
@@ -192,7 +192,7 @@ wire::member_list reporter::members(bool places) const {
     i.parent = all_.names.of(parent);
     i.depth = i.self ? all_.relay.depth() : tree.depth(i.id);
   };
-  for (const auto& m : all_.members.members()) {
+  for (const auto& m : all_.members.everybody()) {
     wire::member_info i;
     i.name = m.info.name;
     i.state = standing_of(m.state);

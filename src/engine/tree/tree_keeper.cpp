@@ -30,7 +30,7 @@ relay_members tree_keeper::living(const replica& r, std::vector<relay_parent>* s
   const auto& registry = r.machine().members();
   const auto& conf = r.core().conf();
   relay_members tree;
-  for (const auto& m : members_.members()) {
+  for (const auto& m : members_.everybody()) {
     const auto id = m.info.id;
     if (!is_living(m.state) && id != ctx_.self) continue;
     const auto known = registry.find(id);

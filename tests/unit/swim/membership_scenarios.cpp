@@ -510,6 +510,61 @@ TEST_CASE("user data spread, the newest wins, and go with their origin", "[swim]
   CHECK(w.at(0).user_of(w[2].info.id).empty());
 }
 
+TEST_CASE("data that changes all the time reaches a hundred members soon, and keeps none of them busy",
+          "[swim][user]") {
+  network w(100, 3);
+  w.form();
+  w.run(30s);
+  w.loss = 0.02;
+  constexpr std::size_t changes = 30, patience = 5;  // two a second
+  const auto before = w.datagrams;
+  for (std::size_t n = 0; n < changes; ++n) {
+    REQUIRE(w.at(n).set_user("digest", to_bytes("new"), w.clock(n)));
+    w.touch(n);
+    w.run(500ms);
+    for (std::size_t i = 0; n >= patience && i < w.size(); ++i)
+      REQUIRE(w.at(i).text_of(w[n - patience].info.id, "digest") == "new");
+  }
+  CHECK((w.datagrams - before) / w.size() / (changes / 2) <= 16);  // a second; the pace of other news is 30
+}
+
+TEST_CASE("a crowd on a machine that is too busy accuses less, and still finds a crash", "[swim][health]") {
+  const auto failed_probes = [](std::size_t crowd) {
+    network w(60, 5, {.crowd = crowd});
+    w.settle();
+    w.run(70s);  // each has measured each other
+    rng random(7);
+    for (int turn = 0; turn < 120; ++turn) {  // each time half of them get no processor
+      std::vector<std::size_t> waiting;
+      for (std::size_t i = 0; i < w.size(); ++i)
+        if (random.chance(0.5)) waiting.push_back(i);
+      for (const auto i : waiting) w.pause(i);
+      w.run(400ms);
+      for (const auto i : waiting) w.wake(i, true);
+      w.run(20ms);
+    }
+    std::uint64_t failed = 0;
+    for (std::size_t i = 0; i < w.size(); ++i) failed += w.at(i).stats().get("failed_probes");
+    w.kill(1);
+    CHECK(w.run_until([&] { return w.all_believe(1, member_state::unreachable); }, 60s));
+    return failed;
+  };
+  CHECK(2 * failed_probes(32) < failed_probes(60));
+}
+
+TEST_CASE("one of a crowd that stood still refutes nothing before it is accused", "[swim][health]") {
+  const std::size_t members = GENERATE(32, 33);
+  network w(members, 5);
+  w.settle();
+  w.run(5s);
+  const auto before = w.at(0).self_incarnation();
+  for (std::size_t i = 0; i < w.size(); ++i) w.pause(i);
+  w.run(3s);
+  for (std::size_t i = 0; i < w.size(); ++i) w.wake(i, true);
+  w.run(5s);
+  CHECK((w.at(0).self_incarnation() == before) == (members == 33));
+}
+
 TEST_CASE("datagrams keep their limit with large tags, many members and much data", "[swim][limits]") {
   for (std::size_t limit : {std::size_t{1232}, std::size_t{1000}}) {
     options o;

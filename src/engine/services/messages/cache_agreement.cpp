@@ -51,11 +51,10 @@ void cache_agreement::compare() {
     mine.emplace(short_hash(name), std::pair(name, static_cast<std::uint32_t>(settings)));
   });
   std::set<std::pair<node_id, std::uint32_t>> differ;
-  for (const auto& m : all_.members.members()) {
+  for (const auto& m : all_.members.everybody()) {
     if (m.info.id == ctx_.self || !is_living(m.state)) continue;
-    for (const auto& d : all_.members.user_of(m.info.id)) {
-      if (d.key != settings_key) continue;
-      const auto all = d.value.view();
+    if (const auto* told = all_.members.datum(m.info.id, settings_key)) {
+      const auto all = told->value.view();
       for (std::size_t at = 0; at + sizeof(std::uint64_t) <= all.size(); at += sizeof(std::uint64_t)) {
         const auto both = *from_big_endian(all.subspan(at, sizeof(std::uint64_t)));
         const auto it = mine.find(static_cast<std::uint32_t>(both >> 32));
