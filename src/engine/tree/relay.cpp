@@ -17,7 +17,8 @@ constexpr duration child_patience = 3s;     // its place is free after so long w
 constexpr duration gather = 50ms;           // keep-alives of children, into one message
 constexpr duration route_patience = 10s;    // an answer that comes later is of no use
 constexpr std::size_t max_routes = 65'536, max_gathered = 16'384;
-constexpr duration far_parent = 4ms;  // entries that wait for the next question are late by a round trip
+constexpr duration far_parent = 4ms;               // entries that wait for the next question are late by a round trip
+constexpr int beats_a_level = 2, most_levels = 4;  // of the pulse; children wait for two election time-outs
 }  // namespace
 
 // ---- child ---------------------------------------------------------------------------------------------------------
@@ -212,6 +213,7 @@ void relay::take(const wire::fetched& f, replica& r) {
     ctx_.stats.add(f.depth == 0 ? "relay.fed_by_voters" : "relay.fed_by_observers");
   }
   parent_ = feeder{asked_->to, f.depth, now, f.id};
+  if (f.entries.empty()) pulse_ = now;
   next_question_ = now;
   refusals_ = 0;
   anywhere_ = false;
@@ -273,8 +275,10 @@ void relay::on_fetch(node_id from, const wire::fetch& f, replica* r) {
   }
   drop_silent_children();
   if (!children_.contains(from) && children_.size() >= ctx_.opt->relay_fan_out) return answer(from, f.id, full, r);
-  auto& c = children_[from];
+  const auto [known, is_new] = children_.try_emplace(from);
+  auto& c = known->second;
   c.heard = ctx_.now.steady;
+  if (is_new) c.told = c.heard;
   c.open.reset();
   c.frames_left = 0;
   if (prev < r->chain_begin()) {
@@ -285,7 +289,22 @@ void relay::on_fetch(node_id from, const wire::fetch& f, replica* r) {
   }
   c.open = f;
   c.unsent = f.ahead && c.answered != 0 ? std::max(f.next, c.unsent) : f.next;
-  c.due = ctx_.now.steady + 2 * ctx_.opt->raft.heartbeat;
+  // Below the voters a pulse comes first, while the parent lives.
+  const auto soon = beats_a_level * ctx_.opt->raft.heartbeat;
+  c.due = c.heard + (is_new ? soon : depth() == 0 ? pulse_period(*r) : pulse_period(*r) + soon);
+}
+
+// How often those whom the leader feeds tell their children that nothing is new. All below pass that on at once, so
+// news of the leader is as fresh at each level. A larger cluster has a slower pulse, for each wakes every node.
+duration relay::pulse_period(const replica& r) const {
+  const auto members = r.machine().sessions().size(), fan_out = ctx_.opt->relay_fan_out;
+  int levels = 1;
+  const auto roots = r.core().conf().voters.size() + r.core().conf().learners.size();
+  for (auto last = roots * fan_out, places = roots + last; places < members && levels < most_levels; ++levels) {
+    last *= fan_out;
+    places += last;
+  }
+  return levels * beats_a_level * ctx_.opt->raft.heartbeat;
 }
 
 void relay::drop_silent_children() {
@@ -308,7 +327,7 @@ void relay::serve(replica& r) {
     // The log may have been cut, or this node moved in the tree, since the question came.
     if (c.open->next.prev() < r.chain_begin() || depth() >= c.open->depth) {
       again.emplace_back(id, *c.open);
-    } else if (have >= c.unsent || now >= c.due || (c.told_leader && c.told_leader != r.leader())) {
+    } else if (have >= c.unsent || now >= c.due || pulse_ > c.told || (c.told_leader && c.told_leader != r.leader())) {
       c.answered = c.open->ahead ? c.open->id : 0;
       c.frames_left = c.open->ahead ? ctx_.opt->raft.max_inflight_appends : 1;
       c.bytes_left = ctx_.opt->raft.max_append_bytes;
@@ -331,6 +350,7 @@ void relay::feed(node_id to, child& c, std::uint64_t id, const replica& r) {
     a.entries.push_back(e);
   }
   --c.frames_left;
+  c.told = ctx_.now.steady;
   c.bytes_left -= std::min(bytes, c.bytes_left);
   links_.send(to, std::move(a));
 }

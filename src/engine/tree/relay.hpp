@@ -75,7 +75,7 @@ class relay {
   };
   struct child {
     std::optional<wire::fetch> open;
-    instant due, heard;
+    instant due, heard, told;
     node_id told_leader;
     log_index unsent;  ///< the first entry that it has not been sent
     /// A far child is sent entries ahead of its next question: with the id of the last one, and at most so many.
@@ -96,6 +96,7 @@ class relay {
   void take(const wire::fetched&, replica&);
   void on_fork(node_id from, const wire::fetched&, const replica&);
   void serve(replica&);
+  duration pulse_period(const replica&) const;
   void feed(node_id, child&, std::uint64_t id, const replica&);
   wire::fetched answer_of(std::uint64_t id, wire::fetch_verdict, const replica*) const;
   void answer(node_id to, std::uint64_t id, wire::fetch_verdict v, const replica* r) {
@@ -118,6 +119,7 @@ class relay {
   std::optional<feeder> parent_;
   std::deque<log_index> unwritten_;  ///< last entries of the answers that the disk does not have yet
   std::optional<instant> lagging_;   ///< since when the parent knows of more than it gives
+  instant pulse_ = instant::min();   ///< when the parent last said that there is nothing new
   instant next_question_ = instant::min(), next_look_up_ = instant::min();
 
   std::map<node_id, child> children_;

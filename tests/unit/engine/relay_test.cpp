@@ -1,5 +1,6 @@
 // Observers (docs/consensus.md 1.3): fed by one another, without a gap, and nothing of the leader's.
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "catch.hpp"
@@ -184,6 +185,27 @@ TEST_CASE("an entry goes down a deep tree at once") {
   w.append(*w.leader());
   // The perfect network takes no time: nobody waits for the end of a held question.
   REQUIRE(w.settled());
+}
+
+TEST_CASE("an idle tree has one pulse: the deeper, the slower, and no level hears of the leader later") {
+  const auto [nodes, fan_out, pulse] =
+      GENERATE(table<std::size_t, std::size_t, duration>({{9, 2, 100ms}, {12, 1, 300ms}}));
+  relay_world w(nodes, 0, fan_out);
+  w.run(15s);  // the tree takes its shape
+  std::map<std::size_t, int> answers;
+  w.lose = [&](std::size_t, std::size_t to, const wire::peer_message& m) {
+    const auto* answer = std::get_if<wire::fetched>(&m);
+    answers[to] += answer != nullptr && answer->verdict == wire::fetch_verdict::entries;
+    return false;
+  };
+  duration oldest{};
+  for (int i = 0; i < 600; ++i) {
+    w.run(10ms);
+    for (const auto o : w.observers())
+      oldest = std::max(oldest, w.now().steady - w[o].look().raft->last_leader_contact());
+  }
+  CHECK(oldest <= pulse + 70ms);
+  for (const auto o : w.observers()) CHECK(std::abs(answers[o] - 6s / pulse) <= 2);
 }
 
 TEST_CASE("observers move to near parents when they have learnt what is near") {

@@ -29,7 +29,7 @@ const std::vector<node_id>& bus::live() {
   if (live_digest_ == digest) return live_;
   live_digest_ = digest;
   live_.clear();
-  for (const auto& m : members_.members())
+  for (const auto& m : members_.everybody())
     if (m.info.id != ctx_.self && is_living(m.state)) live_.push_back(m.info.id);
   return live_;
 }
@@ -326,6 +326,12 @@ void bus::tell(const std::vector<cache_trust::verdict>& changed) {
 void bus::tick() {
   if (ctx_.now.steady >= wake_) run_timers();
   if (ctx_.now.steady >= trust_.next_wake()) tell_verified();
+}
+
+// Who ceases to lead does not know any more when it had contact. A timer of its own would wake an idle node once more.
+void bus::chore() {
+  trust_.hurry();
+  tell_verified();
 }
 
 void bus::run_timers() {

@@ -62,6 +62,7 @@ class bus {
   /// To be called before the events of a turn.
   void look_back() { tell(trust_.look_back()); }
   void tick();
+  void chore();
   instant next_wake() const { return std::min({wake_, trust_.next_wake(), to_listeners_.next_wake()}); }
   /// When this node had contact with a majority, as its caches go by; while there are any.
   instant heard() const { return trust_.heard(); }

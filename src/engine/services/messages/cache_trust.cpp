@@ -6,8 +6,7 @@
 namespace coterie::engine {
 
 namespace {
-constexpr duration look_again = 250ms;  // at contact: who ceases to lead does not know any more when it had some
-constexpr int looks = 4;                // within the shortest patience
+constexpr int looks = 4;  // at contact, within the shortest patience
 }  // namespace
 
 void cache_trust::watch(call_id id, std::string cache, duration patience) {
@@ -43,7 +42,7 @@ instant cache_trust::last_contact() {
     contact_ = heard();
   } else if (ctx_.opt->gossip_only) {
     std::size_t heard = 0, silent = 0;
-    for (const auto& m : members_.members())
+    for (const auto& m : members_.everybody())
       if (m.state != swim::member_state::left) ++(m.state == swim::member_state::alive ? heard : silent);
     if (heard > silent) contact_ = now;
   }
@@ -64,7 +63,7 @@ std::vector<cache_trust::verdict> cache_trust::tick(const std::map<std::string_v
     if (std::exchange(w.verified, verified) != verified) changed.push_back({id, verified});
     if (verified) wake_ = std::min(wake_, until);
   }
-  wake_ = std::min(wake_, now + std::min(look_again, shortest_ / looks));
+  wake_ = std::min(wake_, now + shortest_ / looks);
   return changed;
 }
 
