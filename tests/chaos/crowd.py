@@ -192,17 +192,23 @@ def judge(h: hosts, tell: Tell, when: str) -> None:
         print(f"       {name} was late with {what}")
 
 
+def some_observers(h: hosts, count: int) -> list[str]:
+    return random.choices([n for n, role in settled_roles(h).items() if role == "observer"], k=count)
+
+
 def work(h: hosts, o: argparse.Namespace, tell: Tell) -> None:
     meet(h, o, tell)
     wait("all are ready", lambda: h.all_say("ready"))
     calm(h, tell)
     tell_costs(h, o.seconds, tell, "idle")
-    h.work(h.names)
+    crash(h, some_observers(h, o.crashes), tell, "idle, a crash", lambda n: wait(f"{n} is ready", lambda: h.all_say("ready", [n])))
+    for i in range(0, len(h.names), o.together):
+        make_room(h)
+        h.work(h.names[i:i + o.together])
     goes_on(h)
     tell_costs(h, o.seconds, tell, "at work")
-    tell("memory of a host (MiB)", statistics.median(h.memory_mib(n) for n in h.names))
-    observers = [n for n, role in settled_roles(h).items() if role == "observer"]
-    crash(h, random.choices(observers, k=o.crashes), tell, "a crash", lambda n: resume(h, [n]))
+    tell("memory of a host (MiB)", statistics.median(h.memory_mib(n) for n in h.names[-10:]))
+    crash(h, some_observers(h, o.crashes), tell, "at work, a crash", lambda n: resume(h, [n]))
     crash(h, [n for n, role in settled_roles(h).items() if role == "leader"], tell, "the leader's crash", lambda n: resume(h, [n]))
     judge(h, tell, "work")
 
@@ -259,7 +265,7 @@ def serf(s: serf_agents, o: argparse.Namespace, tell: Tell) -> None:
     tell_cost(tell, "idle, observer", list(idle.values()))
     tell("idle, all: processor (ms/s)", sum(c.processor_ms for c in idle.values()))
     tell("memory of a host (MiB)", statistics.median(s.memory_mib(n) for n in s.names))
-    crash(s, random.choices(s.names[SEEDS:], k=o.crashes), tell, "a crash")
+    crash(s, random.choices(s.names[SEEDS:], k=o.crashes), tell, "idle, a crash")
 
 
 # ---- the run

@@ -125,13 +125,18 @@ class hosts(processes):
         """One after the other, and none after the first no: asking must not be what keeps the machine busy."""
         return all(self.ask(order, [n])[n] == "1" for n in (self.running if names is None else names))
 
+    def ask_for_members(self, order: str, name: str) -> str:
+        """With a pause that grows as the work for the answer does: all answers in a row would take half of a small machine."""
+        time.sleep(len(self.running) / 20_000)
+        return self.ask(order, [name])[name]
+
     def listens(self, name: str) -> float:
         return int(self.ask("started", [name])[name]) / 1e3
 
     def know_all(self) -> float | None:
         last = 0
         for n in reversed(self.running):
-            count, since = map(int, self.ask("living", [n])[n].split())
+            count, since = map(int, self.ask_for_members("living", n).split())
             if count != len(self.running):
                 return None
             last = max(last, since)
@@ -140,7 +145,7 @@ class hosts(processes):
     def know_gone(self, name: str) -> float | None:
         last = 0
         for n in self.running:
-            if not (since := int(self.ask(f"gone {name}", [n])[n])):
+            if not (since := int(self.ask_for_members(f"gone {name}", n))):
                 return None
             last = max(last, since)
         return last / 1e3
@@ -160,9 +165,9 @@ class hosts(processes):
         return (wanted() - before) / (time.monotonic_ns() - begun)
 
     def work(self, names: Iterable[str]) -> None:
-        chosen = set(names)
-        for lock in (0, 1):
-            self.ask(f"work {lock}", [n for n in self.names[lock::2] if n in chosen])
+        """Five of them change prices, however many there are: a node's first invalidation opens a stream to each member."""
+        for n in names:
+            self.ask(f"work {int(n in self.names[1:10:2])}", [n])
 
     def json(self, name: str, *words: str) -> Any:
         """What the command says there; None when it fails."""
