@@ -3,7 +3,7 @@
 decide nothing. What is promised at any speed is checked.
 
 usage: COTERIE=path/to/coterie CROWD_HOST=path crowd.py [--nodes N,...] [--only PART,...] [--seconds S] [--crashes N]
-         [--together N] [--key] [--keep DIR]
+         [--together N] [--hold MS] [--key] [--keep DIR]
 The parts:
   work   they start, are idle, work, and some crash
   roll   hosts of the newest version in COTERIE_RELEASED that has libcoterie.so.1 are replaced by today's, while they work. Their headers
@@ -42,7 +42,7 @@ SMALL = 32  # nodes
 BUSY = 3  # nodes that want a processor, for each that there is
 CALM = 4  # datagrams of a node a second
 SOUNDINGS = 2 * 7 * 6  # datagrams a second by which voters and standbys measure their ways
-WAVES = 20  # of the roll, for all that have no vote
+WAVE = 3  # hosts without a vote that the roll replaces at a time: each is work for all
 
 
 def wait(what: str, condition: Callable[[], T | None]) -> T:
@@ -166,6 +166,13 @@ def goes_on(h: hosts) -> None:
         wait(f"more is {what}", lambda: len(h.did(what)) > before + 1)
 
 
+def begin_work(h: hosts, together: int) -> None:
+    for i in range(0, len(h.names), together):
+        make_room(h)
+        h.work(h.names[i:i + together])
+    goes_on(h)
+
+
 def judge(h: hosts, tell: Tell, when: str) -> None:
     goes_on(h)
     h.ask("pause")
@@ -202,10 +209,7 @@ def work(h: hosts, o: argparse.Namespace, tell: Tell) -> None:
     calm(h, tell)
     tell_costs(h, o.seconds, tell, "idle")
     crash(h, some_observers(h, o.crashes), tell, "idle, a crash", lambda n: wait(f"{n} is ready", lambda: h.all_say("ready", [n])))
-    for i in range(0, len(h.names), o.together):
-        make_room(h)
-        h.work(h.names[i:i + o.together])
-    goes_on(h)
+    begin_work(h, o.together)
     tell_costs(h, o.seconds, tell, "at work")
     tell("memory of a host (MiB)", statistics.median(h.memory_mib(n) for n in h.names[-10:]))
     crash(h, some_observers(h, o.crashes), tell, "at work, a crash", lambda n: resume(h, [n]))
@@ -215,15 +219,15 @@ def work(h: hosts, o: argparse.Namespace, tell: Tell) -> None:
 
 def roll(h: hosts, today: str, o: argparse.Namespace, tell: Tell) -> None:
     start(h, o.together)
-    resume(h, h.names)
-    goes_on(h)
+    wait("all are ready", lambda: h.all_say("ready"))
+    begin_work(h, o.together)
     level, upgrades, h.program = wait("a status", lambda: h.json(h.names[0], "status"))["level"], h.program != today, today
     begun, left, statuses = time.monotonic(), list(h.names), {}
     random.shuffle(left)
     while left:
         # Votes move as voters stop. Whoever has one, or may get one, goes alone.
         roles = settled_roles(h)
-        wave = [n for n in left if roles[n] == "observer"][:-(-len(h.names) // WAVES)] if roles[left[0]] == "observer" else left[:1]
+        wave = [n for n in left if roles[n] == "observer"][:WAVE] if roles[left[0]] == "observer" else left[:1]
         make_room(h)
         statuses.update(zip(wave, h.stop(wave)))
         for n in wave:
@@ -310,6 +314,7 @@ def main() -> None:
     p.add_argument("--seconds", type=float, default=10, help="for which costs are counted")
     p.add_argument("--crashes", type=int, default=5)
     p.add_argument("--together", type=int, default=10, help="so many start at a time")
+    p.add_argument("--hold", type=int, default=500, help="each owner holds its lock so many ms: the longer, the less work")
     p.add_argument("--key", action="store_true", help="coterie encrypts")
     p.add_argument("--keep", type=pathlib.Path)
     o = p.parse_args()
@@ -322,10 +327,10 @@ def main() -> None:
         former = "roll" in o.only and released_host(folder) or today
         for n in o.nodes:
             if "work" in o.only:
-                with c.part(hosts(c.net, folder / f"work-{n}", n, today, o.key), f"coterie {n}") as (h, tell):
+                with c.part(hosts(c.net, folder / f"work-{n}", n, today, o.key, o.hold), f"coterie {n}") as (h, tell):
                     work(h, o, tell)
             if "roll" in o.only:
-                with c.part(hosts(c.net, folder / f"roll-{n}", n, former, o.key), f"coterie {n}") as (h, tell):
+                with c.part(hosts(c.net, folder / f"roll-{n}", n, former, o.key, o.hold), f"coterie {n}") as (h, tell):
                     roll(h, today, o, tell)
             if "serf" in o.only and not shutil.which("serf"):
                 print("serf is missing (apt-get install serf)")

@@ -27,7 +27,7 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr std::size_t articles = 8;
-constexpr auto read_period = 250ms, hold = 500ms;
+constexpr auto read_period = 250ms;
 
 /// What all hosts share, as they would a database: a file of zeros that each has in its memory.
 struct database {
@@ -79,6 +79,7 @@ class host {
   ///   living      how many members live, and since when the last of them does
   ///   gone NAME   since when it is unreachable; 0 while it is not
   ///   work LOCK   begins to work, with lock 0 or 1
+  ///   hold MS     for how long it is to hold the lock each time
   ///   pause       takes the lock no more
   ///   fresh       1 when the cache has the prices of the database
   std::string obey(const std::string& order, const std::string& argument) {
@@ -89,6 +90,8 @@ class host {
     if (order == "fresh") return fresh() ? "1" : "0";
     if (order == "work")
       work(std::stoul(argument));
+    else if (order == "hold")
+      hold_ = coterie::ms(std::stol(argument));
     else if (order == "pause")
       owner_ = {};
     else
@@ -149,7 +152,7 @@ class host {
     }
     owner_ = std::jthread([this, lock](const std::stop_token& stop) {
       while (!stop.stop_requested())
-        if (!attempt("lock", [&] { take_turn(lock, stop); })) rest(stop, hold);
+        if (!attempt("lock", [&] { take_turn(lock, stop); })) rest(stop, hold_);
     });
   }
 
@@ -186,7 +189,7 @@ class host {
       append(node_.name() + "-" + std::to_string(fence), stop);
     else
       change_price(fence);
-    rest(stop, hold);
+    rest(stop, hold_);
     const auto after = last.load();
     if (after != fence && turn.held()) note("shared " + std::to_string(fence) + " with " + std::to_string(after));
   }
@@ -196,7 +199,7 @@ class host {
       note("appended " + std::to_string(node_.open_journal("orders").enqueue("order", message, message)) + " " +
            message);
     };
-    while (!attempt("enqueue", once) && rest(stop, hold)) {
+    while (!attempt("enqueue", once) && rest(stop, hold_)) {
     }
   }
 
@@ -213,6 +216,7 @@ class host {
 
   database& database_;
   const std::filesystem::path seen_file_;
+  std::atomic<coterie::ms> hold_{500ms};
   std::mutex noting_;
   std::ofstream did_, seen_;
   coterie::node node_;

@@ -84,9 +84,10 @@ class processes:
 class hosts(processes):
     """Of crowd_host.cpp. `program` is what the next start runs."""
 
-    def __init__(self, net: network.star, folder: pathlib.Path, count: int, program: str, keyed: bool) -> None:
+    def __init__(self, net: network.star, folder: pathlib.Path, count: int, program: str, keyed: bool, hold_ms: int) -> None:
         super().__init__(net, folder, count)
         self.program, self.key = program, [str(folder / "cluster.key")] if keyed else []
+        self.hold_ms = hold_ms
         self.loops: dict[subprocess.Popen[bytes], list[pathlib.Path]] = {}
         (folder / "run").mkdir(mode=0o700)
         if keyed:
@@ -167,6 +168,7 @@ class hosts(processes):
     def work(self, names: Iterable[str]) -> None:
         """Five of them change prices, however many there are: a node's first invalidation opens a stream to each member."""
         for n in names:
+            self.ask(f"hold {self.hold_ms}", [n])
             self.ask(f"work {int(n in self.names[1:10:2])}", [n])
 
     def json(self, name: str, *words: str) -> Any:
