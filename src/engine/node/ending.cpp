@@ -102,12 +102,17 @@ bool ending::hands_vote_on() {
   const auto& conf = all_.replica->core().conf();
   if (!conf.is_voter(ctx_.self)) return false;
   const auto& log = all_.replica->machine();
+  const auto stays = [&](node_id id) {
+    const auto* seen = all_.members.find(id);
+    return seen != nullptr && is_living(seen->state);
+  };
   const bool taker = std::ranges::any_of(log.members(), [&](const auto& m) {
-    const auto* seen = all_.members.find(m.first);
-    return !m.second.removed && !conf.is_voter(m.first) && seen && is_living(seen->state) && log.has_session(m.first);
+    return !m.second.removed && !conf.is_voter(m.first) && stays(m.first) && log.has_session(m.first);
   });
   if (!taker) return false;
   if (all_.replica->leader() == ctx_.self) {
+    // Where all voters stop they would hand the lead to each other until their time is over.
+    if (std::ranges::none_of(conf.voters, stays)) return false;
     now_->led_by_others = now + next_leader_within;
     return all_.handovers.hand_over();
   }
