@@ -101,6 +101,7 @@ class replica {
   /// Starts to send the state to a node that asked for entries before the log's start; false when too many transfers
   /// are under way. True when one to it is already.
   bool offer_state(node_id);
+  bool sends_state(node_id to) const { return transfers_.contains(to); }
   /// The disk is told the applied state: before anything of it is read there.
   void save_state();
   /// A view of the disk that holds exactly the applied state.

@@ -158,7 +158,8 @@ void relay::on_fetched(node_id from, const wire::fetched& f, replica& r) {
     std::ignore = take_entries(f, r);  // a fork shows again in the next answer
     return;
   }
-  if (!asked_ || asked_->to != from || asked_->id != f.id || waits_for_state_) {
+  const bool called_off = f.verdict == wire::fetch_verdict::not_yet;
+  if (!asked_ || asked_->to != from || asked_->id != f.id || (waits_for_state_ && !called_off)) {
     return ctx_.stats.add("relay.late_answers");
   }
   if (f.depth == 0 && (f.verdict == wire::fetch_verdict::entries || f.verdict == wire::fetch_verdict::full)) {
@@ -281,10 +282,14 @@ void relay::on_fetch(node_id from, const wire::fetch& f, replica* r) {
   if (is_new) c.told = c.heard;
   c.open.reset();
   c.frames_left = 0;
+  c.gets_state = 0;
   if (prev < r->chain_begin()) {
     const bool offered = r->offer_state(from);
     if (offered && depth() > 0) ctx_.stats.add("relay.state_from_observers");
-    if (!offered) children_.erase(from);
+    if (offered)
+      c.gets_state = f.id;
+    else
+      children_.erase(from);
     return answer(from, f.id, offered ? snapshot : full, r);
   }
   c.open = f;
@@ -309,11 +314,15 @@ duration relay::pulse_period(const replica& r) const {
 
 void relay::drop_silent_children() {
   std::erase_if(children_, [&](const auto& c) {
-    return !links_.up(c.first) || ctx_.now.steady - c.second.heard > child_patience;
+    return !links_.up(c.first) || (c.second.gets_state == 0 && ctx_.now.steady - c.second.heard > child_patience);
   });
 }
 
 void relay::serve(replica& r) {
+  // One that has all of the state is told in vain. Another one would wait for the rest, and lose its session.
+  for (auto& [id, c] : children_)
+    if (c.gets_state != 0 && !r.sends_state(id))
+      answer(id, std::exchange(c.gets_state, 0), wire::fetch_verdict::not_yet, &r);
   if (children_.empty() || r.installing()) return;
   const auto now = ctx_.now.steady;
   const auto have = r.available();

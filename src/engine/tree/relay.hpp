@@ -77,7 +77,8 @@ class relay {
     std::optional<wire::fetch> open;
     instant due, heard, told;
     node_id told_leader;
-    log_index unsent;  ///< the first entry that it has not been sent
+    log_index unsent;              ///< the first entry that it has not been sent
+    std::uint64_t gets_state = 0;  ///< the question that the state answers, while that is sent
     /// A far child is sent entries ahead of its next question: with the id of the last one, and at most so many.
     std::uint64_t answered = 0;
     std::size_t frames_left = 0, bytes_left = 0;

@@ -446,6 +446,21 @@ TEST_CASE("one that was away too long gets the state from its parent") {
       return ++chunks == 2;
     };
   }
+  SECTION("soon when the first one knows that it has broken off") {
+    std::optional<wire::snapshot_ack> refusal;
+    w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
+      const auto* chunk = std::get_if<wire::snapshot_chunk>(&m);
+      if (to != deep || chunk == nullptr || chunk->number != 1 || refusal) return false;
+      senders.insert(from);
+      refusal = wire::snapshot_ack{chunk->transfer, chunk->number, false, false};
+      return true;
+    };
+    w.cut(deep, false);
+    REQUIRE(w.run_until([&] { return refusal.has_value(); }));
+    w.lose = nullptr;
+    w.say(deep, *senders.begin(), *refusal);
+    CHECK(w.run_until([&] { return w.counted(deep, "snapshot.installed") > before; }, 2s));
+  }
   w.cut(deep, false);
   REQUIRE(w.run_until([&] { return w.settled() && w.counted(deep, "snapshot.installed") > before; }, 60s));
   REQUIRE(!senders.empty());
