@@ -1,6 +1,7 @@
 #include "engine/services/queues/queue_orders.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "engine/services/queues/queue_rows.hpp"
@@ -101,6 +102,8 @@ void queue_orders::retry() {
     ctx_.refuse(o.call, errc::timeout, "the entry was not found in time: nothing was done; try again");
     return true;
   });
+  // Where more come than are done, each of the oldest would run out of time while it is read.
+  if (!orders_.empty() && orders_.front().call != first) std::ranges::rotate(orders_, std::prev(orders_.end()));
   go_on();
 }
 
