@@ -112,6 +112,6 @@ foreach bug : [
   'short_memory',
 ]
   # The first seeds that come to these are long stories.
-  first = {'careless_heal': '83', 'short_memory': '26'}.get(bug, '1')
+  first = {'careless_heal': '83', 'short_memory': '680'}.get(bug, '1')
   test('sim_finds_' + bug, sim, args: ['--bug', bug, '--once', '--first', first, '--seeds', '2000'], suite: 'sim', timeout: 900)
 endforeach
