@@ -148,9 +148,14 @@ class site {
     if (key.size() > 200) return {400, "the key is too long\n"};
     const auto here = value(c, MHD_COOKIE_KIND, "node"), owner = node_.owner_of(session);
     if (here != owner) r.cookies.push_back("node=" + owner);
-    const auto count = adds                   ? counters_.add(session, key)
-                       : here == node_.name() ? counters_.get(session)
-                                              : counters_.get(session, 100ms);
+    // While the owner stood still another host may have added: the visitor's last count tells.
+    const auto last = value(c, MHD_COOKIE_KIND, "count");
+    auto count = adds ? counters_.add(session, key) : counters_.get(session);
+    if (!adds && here != node_.name())
+      count = counters_.get(session, 100ms);
+    else if (!adds && std::to_string(count) != last)
+      count = counters_.get(session, 400ms);
+    if (std::to_string(count) != last) r.cookies.push_back("count=" + std::to_string(count));
     r.body = std::to_string(count) + "\n";
     return r;
   }
