@@ -103,7 +103,8 @@ void queue_orders::retry() {
     return true;
   });
   // Where more come than are done, each of the oldest would run out of time while it is read.
-  if (!orders_.empty() && orders_.front().call != first) std::ranges::rotate(orders_, std::prev(orders_.end()));
+  if (!orders_.empty() && orders_.front().call != first)
+    std::rotate(orders_.begin(), std::prev(orders_.end()), orders_.end());
   go_on();
 }
 
