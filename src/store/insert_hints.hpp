@@ -1,5 +1,5 @@
 // Lets RocksDB look for a key's place in its memory table beside the last key of the same prefix, and not from the top.
-// The keys of a batch come sorted, so that halves the work of a write. Private to src/store.
+// The keys of a batch come sorted, so that place is usually near. Private to src/store.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +15,7 @@ class insert_hints final : public rocksdb::SliceTransform {
  public:
   explicit insert_hints(std::size_t prefix) : prefix_(prefix) {}
 
-  /// A batch that erases a range gets no hints. Before 9.2 RocksDB would use those of keys for its table of ranges,
+  /// A batch that erases a range gets no hints. RocksDB 7.8 would use those of keys for its table of ranges,
   /// and damage both (rocksdb#12558).
   rocksdb::Status write(rocksdb::DB& db, const rocksdb::WriteOptions& how, rocksdb::WriteBatch& batch) {
     given_ = !batch.HasDeleteRange();
