@@ -90,7 +90,8 @@ class job_table {
   /// Jobs with something to begin. Those that need no node for it, as their run before goes on, stand in line "".
   const job_lines& lines() const { return lines_; }
   static std::string line_of(const job_record&);
-  /// When it may begin something; nullopt = only after something else has happened.
+  /// Since when it may begin something, which is its place in its line; nullopt = only after something else has
+  /// happened.
   std::optional<wall_time> ready_from(const job_record&) const;
 
   /// Jobs whose last time did not end well.

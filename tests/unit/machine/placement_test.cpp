@@ -226,6 +226,23 @@ TEST_CASE("cut off: what the cluster interrupted is lost and repeated, what a pe
   }
 }
 
+TEST_CASE("cut off: the repetition does not wait for the newer times that another job makes up for") {
+  placed_world w;
+  auto a = w.open_with_runner(1);
+  w.ask(a, set_places{1, {}});
+  w.add_once("old", [](job_config& c) { c.rerun_if_lost = true; });
+  w.begin_due();
+  w.add("many", every(100ms), [](job_config& c) {
+    c.on_misfire = misfire_policy::fire_all;
+    c.on_overlap = overlap_policy::allow;
+  });
+  w.pass(3s);
+  w.end(a, "old", outcome::aborted, true);
+  w.begin_due();
+  CHECK(w.job("old").running.size() == 1);
+  CHECK(w.job("many").running.empty());
+}
+
 TEST_CASE("fire_all: each missed time runs, one behind the other, the oldest first") {
   placed_world w;
   const auto policy = GENERATE(overlap_policy::skip, overlap_policy::queue_one, overlap_policy::cancel_running);
