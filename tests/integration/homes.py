@@ -133,8 +133,8 @@ def differences(folder):
         late = when(differs[0]) - max(when(e) for e in back) if differs and back else None
         check("other plugins are an event within 2 s", late is not None and late <= 2 and differs[0]["differences"] == "search 2.0 (here 1.0)", (late, differs, back))
         check("and a warning that names node and plugin", "other plugins are on c: search 2.0 (here 1.0)" in warnings(c, "a"), warnings(c, "a"))
-        check("that node stays passive and says why", eventually(lambda: "stays passive" in warnings(c, "c"), 10)
-              and c.json("c", "status")["state"] == "passive", warnings(c, "c"))
+        check("that node stays passive and says why", eventually(lambda: "is active with search 1.0 (here 2.0)" in warnings(c, "c"), 10)
+              and "stays passive" in warnings(c, "c") and c.json("c", "status")["state"] == "passive", warnings(c, "c"))
         status, _, errors = c.run("c", "activate")
         check("it can't be activated", status == 1 and "search 1.0 (here 2.0)" in errors, (status, errors))
         status, out, _ = c.run("a", "plugin", "check")

@@ -212,11 +212,15 @@ void plugins::chore() {
 
 // ---- what people and other parts ask -------------------------------------------------------------------------------
 
+const wire::plugin_map* plugins::content_of(hash128_value digest) const {
+  const auto known = contents_.find(digest);
+  return known != contents_.end() && known->second.what ? &*known->second.what : nullptr;
+}
+
 std::string plugins::words_of(const told& t) const {
-  const auto known = contents_.find(t.plugins);
-  return known != contents_.end() && known->second.what
-             ? differences(ctx_.opt->plugins, *known->second.what)
-             : fmt::format("{} of them (here {}), not known yet which", t.count, ctx_.opt->plugins.size());
+  const auto* known = content_of(t.plugins);
+  return known != nullptr ? differences(ctx_.opt->plugins, *known)
+                          : fmt::format("{} of them (here {}), not known yet which", t.count, ctx_.opt->plugins.size());
 }
 
 void plugins::add_to(wire::status_info& s) const {
@@ -260,9 +264,8 @@ wire::plugins_info plugins::report() const {
     const auto digest = o->second.says.plugins;
     const auto [place, first] = places.try_emplace(digest, r.sets.size());
     if (first) {
-      const auto known = contents_.find(digest);
-      const bool is_known = known != contents_.end() && known->second.what;
-      r.sets.push_back({is_known ? *known->second.what : wire::plugin_map(), {}, is_known});
+      const auto* known = content_of(digest);
+      r.sets.push_back({known != nullptr ? *known : wire::plugin_map(), {}, known != nullptr});
     }
     r.sets[place->second].nodes.push_back(m.info.name);
   }
@@ -280,6 +283,7 @@ plugins::standing plugins::beside_active(const machine::machine& m) {
       s.known &= ctx_.now.steady - since >= silence;
     } else if (o->second.says.plugins != own_) {
       s.other = fmt::format("{} is active with {}", all_.names.of(session.node), words_of(o->second.says));
+      s.vague = content_of(o->second.says.plugins) == nullptr;
       return s;
     }
   }

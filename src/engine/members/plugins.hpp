@@ -48,8 +48,9 @@ class plugins {
 
   /// Whether this node may be active beside those that are, by the log.
   struct standing {
-    bool known = true;  ///< false: one of them may say yet what it has
-    std::string other;  ///< who has other plugins, and which; empty = nobody
+    bool known = true;   ///< false: one of them may say yet what it has
+    std::string other;   ///< who has other plugins, and which; empty = nobody
+    bool vague = false;  ///< that one has not said yet which
   };
   standing beside_active(const machine::machine&);
 
@@ -78,6 +79,7 @@ class plugins {
   /// Asks `who`, unless that is known or somebody was asked just now.
   const wire::plugin_map* ask_for(hash128_value, node_id who);
   bool counts(node_id, const told&) const;
+  const wire::plugin_map* content_of(hash128_value) const;
   std::string words_of(const told&) const;
   std::string home_trouble() const;
 

@@ -12,6 +12,7 @@ using enum wire::node_phase;
 constexpr std::size_t max_changes = 64;
 constexpr duration grace = 2s;  // from the request to stop until a run counts as aborted
 constexpr duration look_period = 50ms;
+constexpr duration words_patience = 1s;
 constexpr duration own_patience = 10s;                          // for an activation that nobody asked for
 constexpr duration shortest_retry = 100ms, longest_retry = 2s;  // of two that were in each other's way
 constexpr const char* why_passive = "this node is passive";
@@ -168,7 +169,7 @@ void activity::settle() {
   if (ctx_.opt->refuse_on_plugin_mismatch && !now_ && replica_) stand_by();
   if (!now_ && replica_) yield();
   if (now_ || next_.empty() || !told_phase_ || !answers_.empty()) return;
-  held_up_ = next_.front().active && !open_ && !knows_others();
+  held_up_ = next_.front().active && !open_ && (!knows_others() || lacks_words(next_.front()));
   if (held_up_) return;
   const auto c = next_.front();
   next_.pop_front();
@@ -189,6 +190,13 @@ bool activity::knows_others() {
   if (!replica_ || !session_.valid()) return false;  // its copy of the log may be an old one
   const auto s = plugins_.beside_active(replica_->machine());
   return s.known || !s.other.empty();
+}
+
+// A refusal names the plugins that differ, if the other node tells them soon.
+bool activity::lacks_words(change& c) {
+  if (!ctx_.opt->refuse_on_plugin_mismatch || !plugins_.beside_active(replica_->machine()).vague) return false;
+  c.words_until = std::min(c.words_until, ctx_.now.steady + words_patience);
+  return ctx_.now.steady < c.words_until && ctx_.now.steady + 2 * look_period < c.deadline;
 }
 
 std::optional<failure> activity::refusal() {

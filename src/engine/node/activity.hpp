@@ -60,8 +60,9 @@ class activity {
     bool active = false;
     duration drain{};
     instant deadline = never;
-    bool at_once = false;  // without a while in which it goes on as before
-    bool keeps = false;    // it is passive after a restart, too
+    bool at_once = false;         // without a while in which it goes on as before
+    bool keeps = false;           // it is passive after a restart, too
+    instant words_until = never;  // for the reason of a refusal
   };
   void begin(const change&);
   void end(wire::node_phase, std::optional<failure> = {});
@@ -73,6 +74,7 @@ class activity {
   void stand_by();
   void yield();
   bool knows_others();
+  bool lacks_words(change&);
   /// Why this node may not become active, where its plugins must fit those of the active nodes; nothing = they fit.
   std::optional<failure> refusal();
 

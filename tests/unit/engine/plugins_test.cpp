@@ -210,6 +210,22 @@ TEST_CASE("a node with other plugins stays passive, says why, and goes on when n
   }
 }
 
+TEST_CASE("a refusal to activate waits for the names of the plugins, but not for long") {
+  world w(3, with(old_ones, true));
+  REQUIRE(w.run_until([&] { return w.active_by_log(0).size() == 3; }));
+  w.lose = [](std::size_t, std::size_t to, const wire::peer_message& m) {
+    return to == 2 && std::holds_alternative<wire::plugins_report>(m);
+  };
+  w.equip(2, new_ones);
+  REQUIRE(w.run_until([&] { return w.warnings(2).find("not known yet which") != std::string::npos; }));
+  REQUIRE(w.run_until([&] { return w[2].look().session != session_epoch(); }));
+  const auto call = w.call(2, wire::activate_node{});
+  const bool told = GENERATE(true, false);
+  if (told) w.lose = nullptr;
+  REQUIRE(w.run_until([&] { return w.answers(call).over; }, 2s));
+  CHECK_THAT(reason(w.take_answer(call)), Contains(told ? "mail 1.0 (here none)" : "not known yet which"));
+}
+
 TEST_CASE("of two halves that differ one is active, and the other one when that is gone") {
   world w(5, with(old_ones, true));
   REQUIRE(w.run_until([&] { return w.active_by_log(0).size() == 5; }));
