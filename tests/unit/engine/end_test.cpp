@@ -37,6 +37,27 @@ TEST_CASE("a node that stops closes its session, hands over and keeps its place"
   REQUIRE(!m->member(w.id(leader))->removed);
 }
 
+TEST_CASE("voters that all stop do not hand the lead to and fro, though a standby might take a vote") {
+  ending_world w(4);
+  const auto raft = [&]() -> const raft::core& { return *w[w.leader().value_or(0)].look().raft; };
+  REQUIRE(w.run_until([&] { return raft().conf().voters.size() == 3 && raft().conf().learners.size() == 1; }, 60s));
+  const auto term = raft().current_term().value;
+  std::vector<std::size_t> voters;
+  for (std::size_t i = 0; i < w.size(); ++i)
+    if (raft().conf().is_voter(w.id(i))) voters.push_back(i);
+  // Their locks keep them, and each stops before it hears of another.
+  for (const auto i : voters) REQUIRE(is<wire::lock_granted>(w.ask(i, wire::acquire_lock{nodes::name(i), "", {}})));
+  w.lose = [](std::size_t, std::size_t, const wire::peer_message&) { return true; };
+  for (const auto i : voters) w.call(i, wire::stop_node{});
+  std::uint64_t last = term;
+  w.lose = [&](std::size_t from, std::size_t, const wire::peer_message&) {
+    if (!w.end_of(from)) last = std::max(last, w[from].look().raft->current_term().value);
+    return last > term + 20;  // else it would never end
+  };
+  for (const auto i : voters) REQUIRE(w.ended(i));
+  CHECK(last <= term + 3);
+}
+
 TEST_CASE("a node that was never let in stops at once, and can't leave") {
   nodes w(3);
   REQUIRE(refusal(w.ask(0, wire::leave_cluster{})) == errc::unavailable);
