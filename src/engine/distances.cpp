@@ -71,9 +71,4 @@ duration distances::to(node_id id) const {
   return std::min(way.value_or(duration()), farthest_way);
 }
 
-bool distances::lives(node_id id) const {
-  const auto* m = members_.find(id);
-  return m != nullptr && is_living(m->state);
-}
-
 }  // namespace coterie::engine

@@ -45,7 +45,7 @@ class distances {
   bool is_lossy(node_id) const;
   /// The best guess for any node, for time-outs: zero when nothing is known, and at most 2 s.
   duration to(node_id) const;
-  bool lives(node_id) const;
+  bool lives(node_id id) const { return members_.lives(id); }
 
  private:
   context& ctx_;

@@ -442,6 +442,11 @@ bool membership::views_agree() const {
 }
 
 unsigned membership::local_health() const { return health_.score(); }
+bool membership::lives(node_id id) const {
+  const auto* m = find(id);
+  return m != nullptr && is_living(m->state);
+}
+
 std::vector<user_datum> membership::user_of(node_id id) const { return user_.of(id); }
 
 std::string membership::text_of(node_id id, std::string_view key) const {

@@ -169,13 +169,14 @@ class membership {
   member_range everybody() const { return member_range(roster_.all()); }
   std::vector<member> members() const;                       ///< copies of these, sorted by name then id
   const member* find(node_id) const;                         ///< valid until the next input
+  bool lives(node_id) const;                                 ///< it is known, and alive or suspect
   std::optional<node_id> find_name(std::string_view) const;  ///< among those not left or unreachable
   std::size_t alive_count() const;                           ///< alive or suspect, self included
   std::uint64_t view_digest() const;
   /// True when everybody alive has last told the same digest as ours.
   bool views_agree() const;
   unsigned local_health() const;
-  std::vector<user_datum> user_of(node_id) const;
+  std::vector<user_datum> user_of(node_id) const;  ///< all that it has set
   /// What that member has set under the key; null = nothing. Valid until the next input.
   const user_datum* datum(node_id id, std::string_view key) const { return user_.find(id, std::string(key)); }
   std::string text_of(node_id, std::string_view key) const;  ///< the same as a text; empty = nothing

@@ -123,7 +123,7 @@ void key_changes::order_others(std::uint64_t id, change& c) {
   const auto now = ctx_.now.steady;
   for (auto& [who, p] : c.parts) {
     if (p.said || who == ctx_.self) continue;
-    if (const auto* m = members_.find(who); m == nullptr || !is_living(m->state)) {
+    if (!members_.lives(who)) {
       p.said = refused(away(c.what.step.what));
       continue;
     }

@@ -8,10 +8,8 @@ namespace coterie::engine {
 std::size_t member_waits::alive() const {
   auto n = members_.alive_count();
   if (!replica_) return n;
-  for (const auto& [id, x] : replica_->machine().members()) {
-    const auto* m = x.removed ? members_.find(id) : nullptr;
-    if (m && is_living(m->state)) --n;
-  }
+  for (const auto& [id, x] : replica_->machine().members())
+    if (x.removed && members_.lives(id)) --n;
   return n;
 }
 

@@ -27,9 +27,8 @@ result<node_id> names::find(std::string_view wanted) const {
   for (const auto& m : members_.everybody()) known[m.info.id] = m.info.name;
   // Among nodes with the same name a living one wins, then one that is in the registry.
   const auto rank = [&](node_id id) {
-    const auto* seen = members_.find(id);
     const auto* entered = replica_ ? replica_->machine().member(id) : nullptr;
-    return std::pair(seen && is_living(seen->state), entered && !entered->removed);
+    return std::pair(members_.lives(id), entered && !entered->removed);
   };
   std::optional<node_id> found;
   for (const auto& [id, name] : known)

@@ -102,10 +102,7 @@ bool ending::hands_vote_on() {
   const auto& conf = all_.replica->core().conf();
   if (!conf.is_voter(ctx_.self)) return false;
   const auto& log = all_.replica->machine();
-  const auto stays = [&](node_id id) {
-    const auto* seen = all_.members.find(id);
-    return seen != nullptr && is_living(seen->state);
-  };
+  const auto stays = [&](node_id id) { return all_.members.lives(id); };
   const bool taker = std::ranges::any_of(log.members(), [&](const auto& m) {
     return !m.second.removed && !conf.is_voter(m.first) && stays(m.first) && log.has_session(m.first);
   });

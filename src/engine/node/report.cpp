@@ -112,16 +112,10 @@ wire::status_info reporter::status() const {
     s.quorum = outbox::quorum_contact(&*all_.replica, ctx_.now.steady);
     s.read_lease_ms = static_cast<std::uint32_t>(c.conf().read_lease.count());
     s.quorum_size = static_cast<std::uint32_t>(c.conf().voters.size());
-    for (const auto v : c.conf().voters) {
-      const auto* m = all_.members.find(v);
-      s.quorum_alive += v == ctx_.self || (m && is_living(m->state));
-    }
+    const auto lives = [&](node_id id) { return id == ctx_.self || all_.members.lives(id); };
+    s.quorum_alive = static_cast<std::uint32_t>(std::ranges::count_if(c.conf().voters, lives));
     const auto votes = c.leader() ? told_by(c.leader(), all_.members) : std::nullopt;
-    if (c.leader())
-      s.may_fail = votes ? votes->may_fail : may_fail(c.conf(), [&](node_id id) {
-        const auto* m = all_.members.find(id);
-        return id == ctx_.self || (m != nullptr && is_living(m->state));
-      });
+    if (c.leader()) s.may_fail = votes ? votes->may_fail : may_fail(c.conf(), lives);
     if (votes && !votes->warning.empty()) s.warnings.push_back(votes->warning);
     s.place.role = all_.names.role_of(ctx_.self);
     if (const auto parent = all_.relay.parent()) {
