@@ -194,6 +194,9 @@ bool job_table::settles(const job_record& job, const schedule_job& c, const turn
   auto next = job.next;
   for (const auto& f : c.due) {
     if (!claimable(job, next, f, t.stamp)) continue;
+    // It stands for several times, and an entry between has accounted for some of them.
+    const bool moved = t.level >= level_with::job_places && c.retimed && c.retimed->next != job.next;
+    if (moved && next == job.next && f.coalesced > 1 && f.scheduled + delay_of(job) <= t.stamp) return false;
     const bool owner_is_right = f.owner == job.owner || is_free(job, t, who);
     if (!f.what && !is_owed(f, t) && !(owner_is_right && who.may_own(f.owner, job.config.runner))) {
       if (t.level >= level_with::owed_runs) return false;  // those behind it may do without an owner

@@ -75,8 +75,8 @@ void machine::prepare(command& c, const outlook& look) const {
     by_our_rules = *old;
     by_our_rules->next = job->retimed->next;
     by_our_rules->rules = job->retimed->rules;
-  } else if (globals_.level >= level_with::job_zones &&
-             old->rules != 0) {  // as it is: for other rules of an entry under way
+  } else if (globals_.level >= level_with::job_places || (globals_.level >= level_with::job_zones && old->rules != 0)) {
+    // As it is: for an entry under way that gives it other rules, or another next time.
     job->retimed = retimed_job{old->id, old->version, old->next, old->next, old->offset, old->rules};
   }
   if (by_our_rules) old = &*by_our_rules;

@@ -244,6 +244,27 @@ TEST_CASE("pause: one that ends and begins again while a resume is under way cou
   CHECK(w.history().back().coalesced == 1);
 }
 
+TEST_CASE("a replacement that is under way counts no time again that was paused or missed") {
+  job_world w;
+  const bool paused = GENERATE(true, false);
+  if (paused) w.order(job_order::pause);
+  w.pass(25s);
+  command first{{}, {}, {}, {}, order_job{"j", job_order::resume}};
+  if (!paused) first.body = w.duties(w.now, 1).at(0);
+  w.m.prepare(first, w.look(w.now));  // it sees two times
+  w.pass(18s);
+  auto config = w.j().config;
+  config.params["x"] = job_param(std::string("y"));
+  const schedule_job replace{"j", config, true, {}, {}};
+  command late{{}, {}, {}, {}, replace};
+  w.m.prepare(late, w.look(w.now));  // and this one four
+  if (paused) first.stamp = w.now;  // too late to end the pause
+  w.m.apply(++w.index, w.term, first);
+  CHECK(w.m.apply(++w.index, w.term, late).result.code == errc::unavailable);
+  REQUIRE(w.duty(replace).ok());
+  CHECK(w.history().back().coalesced == 2);
+}
+
 TEST_CASE("pause: what a paused job owes waits, also while it is replaced") {
   job_world w;
   w.fire();
