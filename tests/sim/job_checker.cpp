@@ -378,7 +378,10 @@ void job_checker::judge_record(const account& a, const machine::job_run_record& 
     if (a.config.on_overlap == machine::overlap_policy::skip && !a.running.empty()) return;
     if (a.running.size() >= most_at_once || a.lost.size() >= most_at_once) return;
     const auto now = log_.state().jobs().find(r.job);
-    if (replaces(item, r.job) && now != log_.state().jobs().end() && now->second.owed.size() >= most_at_once) return;
+    // Retries took places when the leader looked, and may have gone with this entry.
+    if (replaces(item, r.job) && now != log_.state().jobs().end() &&
+        now->second.owed.size() + a.most_failed >= most_at_once)
+      return;
     // By the policy of the moment when the leader looked: the job may have been replaced since.
     if (missed && (r.version != a.version || a.config.on_misfire == machine::misfire_policy::skip ||
                    r.scheduled <= stamp - a.config.catch_up))
@@ -444,6 +447,7 @@ void job_checker::finished(const machine::job_run_record& r, const std::set<sess
       std::ranges::any_of(a.lost, [](const auto& x) { return std::get<std::uint32_t>(x.first) == 0; });
   if (r.what == machine::outcome::failed && r.retry < a.config.retries && !(waits_for_end(a.config) && newer_waits))
     a.failed.emplace(owed_key_of(r, r.attempt), world_.now());
+  a.most_failed = std::max(a.most_failed, a.failed.size());
 }
 
 bool job_checker::makes_up(wall_time until) const {

@@ -59,7 +59,8 @@ class job_checker {
     std::map<owed_key, virtual_time> failed{};  ///< the same, of runs that failed just then
     virtual_time claimed{};                     ///< when a run of it was, the last time
     time claimed_time{};                        ///< and of what time it is
-    bool set_back = false;  ///< the log's time was: which of its times were claimed before, the machine knows
+    bool set_back = false;        ///< the log's time was: which of its times were claimed before, the machine knows
+    std::size_t most_failed = 0;  // that waited for a retry at a time
   };
   bool may_owe(const machine::job_run_record&, const account&) const;
   struct execution {
