@@ -120,7 +120,8 @@ void world::do_disk_work(std::size_t i) {
                    disk_done(i, engine::written{c.sequence}, 0ns);
                  },
                  [&](const engine::install_commit& c) {
-                   n.disk.install_commit(c.what);
+                   if (!n.disk.install_commit(c.what))
+                     return disk_done(i, engine::disk_failed{"fsync: input/output error"}, disk_latency(i));
                    if (dies_at(i, crash_point::at_install)) return;
                    disk_done(i, engine::written{c.sequence}, disk_latency(i));
                  },
