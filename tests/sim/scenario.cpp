@@ -264,9 +264,10 @@ class scenario {
   void replace(std::size_t i, const fault& f) {
     if (healed_ || world_.now() > end()) return;
     const auto again = [this, i, f] { world_.after(500ms, [this, i, f] { replace(i, f); }); };
-    // The gate reserves nothing: one after the other.
-    if (replacing_.value_or(i) != i) return again();
-    replacing_ = i;
+    // The gate reserves nothing: one after the other, also where two would replace the same machine.
+    const std::pair turn(i, f.at);
+    if (replacing_.value_or(turn) != turn) return again();
+    replacing_ = turn;
     std::size_t asked = 0;
     while (asked < world_.size() && (asked == i || !world_.running(asked))) ++asked;
     if (asked == world_.size()) return again();
@@ -651,7 +652,7 @@ class scenario {
   std::optional<saved> saved_;  ///< all that is left of this cluster in the end
   std::uint64_t side_hash_ = 0;
   std::uint64_t replaced_ = 0;
-  std::optional<std::size_t> replacing_;  ///< the machine that is to go next
+  std::optional<std::pair<std::size_t, virtual_time>> replacing_;  ///< the machine that is to go next, and since when
   bool healed_ = false, clocks_lie_ = false;
   report out_;
 };
