@@ -258,7 +258,7 @@ TEST_CASE("a replacement that is under way counts no time again that was paused 
   const schedule_job replace{"j", config, true, {}, {}};
   command late{{}, {}, {}, {}, replace};
   w.m.prepare(late, w.look(w.now));  // and this one four
-  if (paused) first.stamp = w.now;  // too late to end the pause
+  if (paused) first.stamp = w.now;   // too late to end the pause
   w.m.apply(++w.index, w.term, first);
   CHECK(w.m.apply(++w.index, w.term, late).result.code == errc::unavailable);
   REQUIRE(w.duty(replace).ok());
