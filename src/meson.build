@@ -8,9 +8,6 @@ layers = ['base', 'calendar', 'zones', 'raft', 'swim', 'machine', 'wire', 'engin
 # Several files of a folder compiled as one: a first build takes half the time, a later one more.
 merged = get_option('merged') ? ['unity=on', 'unity_size=26'] : []
 
-# The fuzz targets spend little time in what reads no bytes. Unoptimised it has the same checks, and compiles in half the time.
-hardly_fuzzed = get_option('fuzz') ? ['raft', 'swim', 'machine', 'engine'] : []
-
 src_include = include_directories('.', '../include')
 layer_libraries = []
 
@@ -26,7 +23,7 @@ foreach layer : layers
       dependencies: uses + uses_privately,
       gnu_symbol_visibility: 'hidden',
       pic: true,
-      override_options: merged + (layer in hardly_fuzzed ? ['optimization=0'] : []),
+      override_options: merged,
     )
     layer_libraries += link_with
   endif
