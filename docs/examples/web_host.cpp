@@ -150,11 +150,9 @@ class site {
     if (here != owner) r.cookies.push_back("node=" + owner);
     // While the owner stood still another host may have added: the visitor's last count tells.
     const auto last = value(c, MHD_COOKIE_KIND, "count");
-    auto count = adds ? counters_.add(session, key) : counters_.get(session);
-    if (!adds && here != node_.name())
-      count = counters_.get(session, 100ms);
-    else if (!adds && std::to_string(count) != last)
-      count = counters_.get(session, 400ms);
+    const bool at_home = here == node_.name();
+    auto count = adds ? counters_.add(session, key) : at_home ? counters_.get(session) : counters_.get(session, 100ms);
+    if (!adds && at_home && std::to_string(count) != last) count = counters_.get(session, 400ms);
     if (std::to_string(count) != last) r.cookies.push_back("count=" + std::to_string(count));
     r.body = std::to_string(count) + "\n";
     return r;
