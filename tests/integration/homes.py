@@ -113,7 +113,7 @@ def differences(folder):
     try:
         for name in "abc":
             c.start(name, "--shared-home", str(other if name == "c" else home), "--plugin", "mail=3")
-        check("the cluster forms", c.wait(3) == [0, 0, 0], warnings(c, "a"))
+        check("the cluster forms", c.wait(3) == [0, 0, 0] and c.all_ready(), warnings(c, "a"))
         status, out, _ = c.run("a", "home")
         check("coterie home has both", status == 0 and out.splitlines() == [str(folder / "a"), str(home)], out)
         check("also as JSON", c.json("a", "home") == {"local": str(folder / "a"), "shared": str(home)})
