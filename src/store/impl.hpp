@@ -24,6 +24,7 @@
 #include "store/rocks.hpp"
 #include "store/spare_descriptors.hpp"
 #include "store/store.hpp"
+#include "store/table_writer.hpp"
 #include "store/wal.hpp"
 
 namespace coterie {
@@ -94,10 +95,15 @@ struct store::impl {
     if (latch->closed()) return tl::unexpected(latch->why());
     return {};
   }
-  /// Before a call looks at the tables.
-  result<void> up_to_date() {
+  /// Before a call writes.
+  result<void> settled() {
     if (auto r = ready(); !r || !logged) return r;
     return settle();
+  }
+  /// Before a call looks at the tables.
+  result<void> up_to_date() {
+    auto r = settled();
+    return r ? drain() : r;
   }
   /// Turns a status into a result; an error closes the latch.
   result<void> checked(const rocksdb::Status& s) {
@@ -129,8 +135,10 @@ struct store::impl {
   /// Brings what was written last into the tables, and drops the part of the log that they have kept since.
   result<void> settle();
   result<void> sync();
-  /// They have everything up to this record then.
+  /// They have everything up to this record as soon as `writer` is drained.
   result<void> fill_tables(std::uint64_t position);
+  void insert(rocksdb::WriteBatch&) noexcept;
+  result<void> drain();
   result<void> flush_tables(bool wait);
   /// Brings what is in memory into the tables, so that the log can drop its part.
   result<void> begin_flush();
@@ -152,6 +160,8 @@ struct store::impl {
   options o;
   std::shared_ptr<failure_latch> latch;
   rocks database;
+  /// Drained before the tables are looked at.
+  table_writer writer{[this](rocksdb::WriteBatch& b) { insert(b); }, {}};
   std::optional<write_ahead_log> log;
   log_rows rows;                         ///< the rows of `log`: like `pending`, and where they stand
   std::optional<log_rows::table> found;  ///< rows that the start read, until load() takes them or more is written

@@ -10,7 +10,7 @@
 
 namespace coterie {
 
-/// Used by the one thread that writes.
+/// Used by one writing thread at a time.
 class insert_hints final : public rocksdb::SliceTransform {
  public:
   explicit insert_hints(std::size_t prefix) : prefix_(prefix) {}

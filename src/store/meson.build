@@ -14,6 +14,7 @@ sources = files(
   'rocks.cpp',
   'spare_descriptors.cpp',
   'store.cpp',
+  'table_writer.cpp',
   'wal.cpp',
 )
 uses = [base_dep]

@@ -97,6 +97,8 @@ result<void> store::impl::open_database(const std::string& path) {
 }
 
 result<std::optional<std::string>> store::impl::own_text(const std::string& key, rocksdb::ReadTier tier) {
+  if (tier != rocksdb::kPersistedTier)
+    if (auto r = drain(); !r) return tl::unexpected(r.error());
   rocksdb::ReadOptions read;
   read.read_tier = tier;
   std::string value;

@@ -1,6 +1,7 @@
 #include "store/store.hpp"
 
 #include <algorithm>
+#include <exception>
 
 #include "store/impl.hpp"
 
@@ -98,15 +99,30 @@ result<void> store::impl::begin_flush() {
 
 result<void> store::impl::fill_tables(std::uint64_t position) {
   pending.Put(database.families[rocks::own], position_key, encode(position));
+  writer.write(pending);
+  if (pending.Data().capacity() > keep_batch) pending = rocksdb::WriteBatch();
+  return ready();
+}
+
+/// On any thread.
+void store::impl::insert(rocksdb::WriteBatch& batch) noexcept {
+  if (latch->closed()) return;
   rocksdb::WriteOptions w;
   w.disableWAL = true;
-  const auto s = database.hints->write(*database.db, w, pending);
-  pending.Clear();
-  if (pending.Data().capacity() > keep_batch) pending = rocksdb::WriteBatch();
-  return checked(s);
+  try {
+    if (const auto s = database.hints->write(*database.db, w, batch); !s.ok()) latch->close(s);
+  } catch (const std::exception& e) {
+    latch->close(e.what());
+  }
+}
+
+result<void> store::impl::drain() {
+  writer.drain();
+  return ready();
 }
 
 result<void> store::impl::flush_tables(bool wait) {
+  if (auto r = drain(); !r) return r;
   rocksdb::FlushOptions f;
   f.wait = wait;
   f.allow_write_stall = true;
@@ -184,7 +200,7 @@ result<log_rows::table> store::impl::read_rows(const log_rows::names* only) {
     });
     if (!read) latch->close(read.error().message);
   }
-  if (auto r = ready(); !r) return tl::unexpected(r.error());
+  if (auto r = drain(); !r) return tl::unexpected(r.error());
   const std::unique_ptr<rocksdb::Iterator> it(
       database.db->NewIterator(rocksdb::ReadOptions(), database.families[rocks::own]));
   for (it->Seek(std::string(cut_key)); it->Valid() && it->key().starts_with(std::string(cut_key)); it->Next()) {
@@ -198,7 +214,7 @@ result<log_rows::table> store::impl::read_rows(const log_rows::names* only) {
 }
 
 result<void> store::write(std::span<const disk::batch* const> batches, bool sync) {
-  if (auto r = impl_->up_to_date(); !r) return r;
+  if (auto r = impl_->settled(); !r) return r;
   const auto erase_all = [&](disk::space in) {
     const auto does = [in](const disk::op& op) {
       return op.what == disk::op::kind::erase_range && op.in == in && op.key.empty() && op.end.empty();
@@ -215,14 +231,14 @@ result<void> store::write(std::span<const disk::batch* const> batches, bool sync
 }
 
 result<void> store::write_derived(std::span<const disk::batch* const> batches) {
-  if (batches.empty()) return impl_->up_to_date();
+  if (batches.empty()) return impl_->settled();
   if (auto r = impl_->ready(); !r) return r;
   for (const auto* b : batches) impl_->add(*b, impl_->generation, true);
   return impl_->settle();
 }
 
 result<void> store::prepare() {
-  if (auto r = impl_->up_to_date(); !r) return r;
+  if (auto r = impl_->settled(); !r) return r;
   (void)impl_->log->prepare();  // no room now is no harm: whoever needs it will see
   return {};
 }
@@ -343,6 +359,7 @@ result<disk::image> store::load(const bytes& state_begin, const bytes& state_end
 // ---- installing a snapshot -----------------------------------------------------------------------------------------
 
 result<bool> store::impl::any_generation(std::uint64_t from, std::uint64_t to) {
+  if (auto r = drain(); !r) return tl::unexpected(r.error());
   const auto low = encode(from), high = encode(to);
   const rocksdb::Slice lower = low, upper = high;
   rocksdb::ReadOptions read;

@@ -84,7 +84,8 @@ class store {
   /// The same for batches that can be computed again from earlier writes. They are not logged. A crash may lose the
   /// newest of them, synced or not, but none from before the last install_commit. Only these batches may remove the
   /// beginning of a log in `log`. A write returns when it is in the write-ahead log, and the next call brings it into
-  /// the tables. This call does so at once, for callers that have something to tell before.
+  /// the tables. This call does so at once, for callers that have something to tell before. Long batches go in on
+  /// another thread, and only calls that read wait for them.
   result<void> write_derived(std::span<const disk::batch* const>);
 
   /// Sees every write before it, or the view. An unknown view: errc::not_found.

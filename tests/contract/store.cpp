@@ -402,6 +402,41 @@ ON_BOTH_DISKS("what is derived is read at once, and a crash takes it back to som
   if (!left.empty()) CHECK(to_text(left.back().first) == number(static_cast<int>(left.size())));
 }
 
+// The store brings these into its tables on another thread.
+ON_BOTH_DISKS("a long batch is seen whole by whatever follows it, and is lost whole") {
+  constexpr std::size_t rows = 900;
+  TestType d;
+  const auto write_long = [&](int round) {
+    disk::batch b{put(space::meta, "applied", std::to_string(round))};
+    for (std::size_t i = 0; i < rows; ++i) b.push_back(put(space::state, std::to_string(i), std::to_string(round)));
+    d.write_derived(b);
+  };
+  const auto rows_of = [&](const std::string& round) {
+    const auto all = d.range(whole(space::state)).items;
+    return static_cast<std::size_t>(std::ranges::count(all, round, [](const auto& i) { return to_text(i.second); }));
+  };
+  for (int round = 1; round <= 40; ++round) {
+    write_long(round);
+    write(d, {put(space::local, "logged", std::to_string(round))}, true);
+    if (round % 4 == 0) REQUIRE(rows_of(std::to_string(round)) == rows);
+  }
+  write_long(41);
+  SECTION("a start") {
+    d.restart();
+    CHECK(text(d, space::local) == "logged=40");
+    const auto applied = text(d, space::meta);
+    CHECK(rows_of(applied.substr(applied.find('=') + 1)) == (applied.empty() ? 0 : rows));
+  }
+  SECTION("another state") {
+    d.install_begin();
+    d.install_chunk(std::vector{item("new", "1")});
+    d.install_commit({});
+    d.restart();
+    CHECK(text(d, space::state) == "new=1");
+    CHECK(text(d, space::meta) == "applied=41");
+  }
+}
+
 ON_BOTH_DISKS("an installed state keeps what was derived before it, and nothing of it comes behind") {
   TestType d;
   d.write_derived({put(space::state, "old", "1"), put(space::meta, "m", "1")});
