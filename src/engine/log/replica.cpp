@@ -15,9 +15,13 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t max_shared_bytes = 64 << 10;  // of commands in one entry
 constexpr std::size_t kept_for_others = 4;          // times the bytes at which a log is compacted
+// What changes again before the state is saved is written once. These limit what a start applies again, and the turn
+// that saves.
 constexpr duration save_period = 1s;
-constexpr std::size_t save_bytes = 64 << 10, save_cost = 64;  // of payload, and what an entry counts beside it
-constexpr std::size_t save_records = 500;                     // an entry may change hundreds
+constexpr std::size_t save_bytes = 4 << 20, save_cost = 64;     // of payload, and what an entry counts beside it
+constexpr std::size_t save_journal_bytes = 256 << 10;           // these never change again
+constexpr std::size_t many_records = 4'096, few_records = 500;  // an entry may change hundreds
+constexpr unsigned short_saves = 64;
 }  // namespace
 
 replica::replica(context& c, links& l, disk_queue& d, const recovered_state& r, machine::machine m)
@@ -276,10 +280,16 @@ void replica::apply(std::vector<raft::entry> entries) {
     applied_bytes_ += e.payload.size();
   }
   // Who syncs lazily would sync for each of these.
-  const auto& conf = core_.conf();
-  const auto bytes = conf.contains(ctx_.self) ? save_bytes : ctx_.opt->raft.lazy_sync_bytes;
-  if (unsaved_ >= bytes || machine_.unsaved() >= save_records) save_state();
+  const bool journals_due = unsaved_journal_bytes_ >= save_journal_bytes && core_.conf().contains(ctx_.self);
+  if (records_due() || journals_due || unsaved_ >= save_bytes) save_state();
   compact_if_long();
+}
+
+/// Where ever new records change, waiting gains nothing and makes turns long: they are saved few at a time for a while.
+bool replica::records_due() {
+  if (machine_.unsaved() < (short_saves_ > 0 ? few_records : many_records)) return false;
+  short_saves_ = short_saves_ > 0 ? short_saves_ - 1 : short_saves;
+  return true;
 }
 
 // Whoever left out what it can't read would go on with another state than the others.
@@ -300,6 +310,8 @@ bool replica::apply_commands(const raft::entry& e) {
     used_ = used_ || !is_routine(c.body);
     const bool raises = std::holds_alternative<machine::raise_level>(c.body);
     const bool orders_job = std::holds_alternative<machine::order_job>(c.body);
+    if (std::holds_alternative<machine::journal_append>(c.body))
+      unsaved_journal_bytes_ += machine::shared_size(c.body).value_or(0);
     applied_.push_back({c.session, c.seq, machine_.apply(e.index, e.term, std::move(c)), false, orders_job});
     if (auto format = raises ? format_of(machine_.globals().level) : std::nullopt)
       disk_.write({std::move(*format)}, true, nobody{});
@@ -321,7 +333,7 @@ void replica::save_state() {
   disk_.write({keeps ? mark_committed(*saved_, promises_.all()) : mark_committed(*saved_)}, false, nobody{});
   promises_.on_stored();
   if (!moved) return;
-  unsaved_ = 0;
+  unsaved_ = unsaved_journal_bytes_ = 0;
   auto b = state_writes(machine_);
   for (auto& [to, t] : transfers_) t.sender.note(b);
   b.push_back(disk::put(disk::space::meta, log_meta_key("applied"), big_endian(saved_->value)));

@@ -131,6 +131,7 @@ class replica {
   /// False when the entry is beyond this version.
   bool apply_commands(const raft::entry&);
   log_index wanted_from() const;
+  bool records_due();
   void compact_if_long();
   bool start_transfer(node_id, bool as_leader);
   void mark_pass(transfer&);
@@ -185,6 +186,8 @@ class replica {
   std::deque<timed_entry> coming_ends_;  ///< in entries that it has not applied; the first is the earliest
   std::optional<log_index> saved_;       ///< index of the state that the disk was told; none: the disk may have less
   std::size_t unsaved_ = 0;              ///< about so many bytes were applied since
+  std::size_t unsaved_journal_bytes_ = 0;
+  unsigned short_saves_ = 0;  ///< so many follow before it waits for many records again
   instant save_by_ = never;
   std::string beyond_;
   bool used_;

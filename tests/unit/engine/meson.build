@@ -33,6 +33,7 @@ sources = files(
   'relay_test.cpp',
   'relay_tree_test.cpp',
   'report_test.cpp',
+  'saving_test.cpp',
   'session_test.cpp',
   'snapshot_test.cpp',
   'transfer_test.cpp',
