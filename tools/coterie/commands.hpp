@@ -83,6 +83,7 @@ struct bench_options {
   unsigned contenders = 8;
   unsigned nodes = 3;            ///< of read
   unsigned jobs = 10'000;        ///< that are due at once
+  unsigned keys = 1'000;         ///< of kv
   bool keyed = false;            ///< append: also by nodes with a key, in turns
   bool hosted = false;           ///< append, read: by a host that has a node in its process
   std::optional<ms> read_lease;  ///< read again, with leases of that length

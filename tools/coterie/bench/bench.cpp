@@ -310,10 +310,10 @@ std::vector<row> read(subject& s, const bench_options& o) {
   return rows;
 }
 
-/// The kv store: puts of a thousand keys at the leader, and reads of them at a follower.
+/// The kv store: puts of some keys in turns at the leader, and reads of them at a follower.
 std::vector<row> put_and_get(subject& s, const bench_options& o) {
-  constexpr unsigned keys = 1'000;
-  auto key = [n = 0u]() mutable { return fmt::format("bench/{}", ++n % keys); };
+  constexpr std::uint64_t stride = 2'654'435'761;  // a prime: each key has its turn, far from the one before
+  auto key = [n = std::uint64_t{0}, keys = o.keys]() mutable { return fmt::format("bench/{}", ++n * stride % keys); };
   std::vector<row> rows;
   for (const auto n : o.in_flight)
     rows.push_back(load(s, s.leader(), "put", n, o.lasts, [&, key]() mutable {

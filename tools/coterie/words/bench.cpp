@@ -34,6 +34,9 @@ class bench_words : word_group {
     auto* appends = add_bench("append", "durable appends to a journal, acknowledged by a majority");
     appends->add_flag("--key", bench_.keyed, "the same by nodes with a key as well, in turns");
     auto* kv = add_bench("kv", "values put, durable on a majority, and read at a follower");
+    kv->add_option("--keys", bench_.keys, "how many are used in turns")
+        ->check(CLI::Range(1, 1'000'000))
+        ->capture_default_str();
     auto* gone = add_bench("invalidate", "from a client that invalidates a key to one of another node that hears it");
     auto* queue = add_bench("queue", "entries added, taken and done; how soon a free worker has one, beside an append");
     for (auto* b : {appends, reads, kv, gone, queue}) {
