@@ -22,6 +22,7 @@
 #include "base/overloaded.hpp"
 #include "net/control_place.hpp"
 #include "net/transport.hpp"
+#include "runtime/busy_wait.hpp"
 #include "runtime/clocks.hpp"
 #include "runtime/credential_thread.hpp"
 #include "runtime/credentials.hpp"
@@ -53,6 +54,8 @@ constexpr duration shortest_wait = std::chrono::microseconds(100);
 constexpr duration longest_wait = std::chrono::hours(1);
 constexpr std::chrono::milliseconds names_mended{10'000};  // of the control socket
 constexpr int looks_for_cluster = 3;                       // at these names, until it should have found one
+
+instant steady_now() { return read_lease_clocks().steady; }
 }  // namespace
 
 struct driver::impl {
@@ -74,6 +77,7 @@ struct driver::impl {
   void take_certificates(result<secure::certified>);
 
   void run() noexcept;
+  bool wait_busily(instant since);
   void gather_more();
   void turn();
   void take_inbox();
@@ -140,6 +144,7 @@ struct driver::impl {
   std::vector<engine::event> events, batch;         // of the next turn, and of this one: both keep their memory
   std::size_t gathered = 0;                         // what came for the next turn, in bytes
   turn_meter meter;
+  busy_wait busy;
   std::list<inbox::entry> taken;
   std::vector<engine::action> actions;
   std::vector<store_thread::task> disk_work;
@@ -372,16 +377,32 @@ driver::impl::~impl() {
 
 void driver::impl::run() noexcept {
   loop_id = std::this_thread::get_id();
-  while (!stopping) {
+  for (auto idle = steady_now(), woke = idle; !stopping;) {
     gathering = true;
-    guarded("the loop", [this] {
-      if (events.empty() && !more_calls) io.run_one();
+    guarded("the loop", [&] {
+      if (events.empty() && !more_calls && !wait_busily(idle)) io.run_one();
+      woke = steady_now();
       gather_more();
     });
     gathering = false;
     take_inbox();
     if (!stopping) guarded("a turn", [this] { turn(); });
+    const auto waited = woke - idle;
+    idle = steady_now();
+    busy.on_turn(waited, idle - woke);
   }
+}
+
+/// Under load work comes sooner than a sleeping thread would wake. True when something has come.
+bool driver::impl::wait_busily(instant since) {
+  if (opt.no_busy_wait || !busy.may_begin(since)) return false;
+  for (auto now = since; now - since < busy_wait::longest;) {
+    if (io.poll_one() != 0) return true;
+    std::this_thread::yield();
+    const auto before = std::exchange(now, steady_now());
+    busy.on_look(now, now - before);
+  }
+  return false;
 }
 
 /// What else is ready shares the turn. To see that nothing is costs a call to the kernel, as much as a small turn:

@@ -26,6 +26,7 @@ struct driver_options {
   address bind;                            ///< port 0 = any free one
   std::filesystem::path home;              ///< empty only with engine.gossip_only
   bool insecure = false;                   ///< allows a bind address that is not loopback, without keys
+  bool no_busy_wait = false;               ///< the loop sleeps whenever it has nothing to do
   std::filesystem::path key_file;          ///< empty = nothing is encrypted
   bool accept_unencrypted = false;         ///< with keys: nodes without are talked to as well
   secure::certificate_files certificates;  ///< for streams; empty = they go by the keys

@@ -110,6 +110,9 @@ constexpr setting rows[] = {
     {"relay-fan-out", "node_options::relay_fan_out", &values::relay_fan_out, range{1, 64}, "0.1.0",
      "one node feeds the log to so many of the others; the same on all nodes"},
     {"job-places", "", &values::job_places, range{1, 1'000}, "0.3.0", "runs of jobs that it takes at once"},
+    {"no-busy-wait", "start_terms::no_busy_wait", &values::no_busy_wait, any, "0.3.0",
+     "save processor time under load, where calls then take longer", "",
+     "Else the loop looks for the next call for up to 300 us before it sleeps."},
 };
 
 }  // namespace

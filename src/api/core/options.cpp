@@ -69,6 +69,7 @@ result<runtime::driver_options> driver_options_of(const node_options& o, const s
   d.home = o.local_home;
   d.rejoin = d.engine.rejoin = o.rejoin;
   d.insecure = o.insecure;
+  d.no_busy_wait = t.no_busy_wait;
   d.key_file = o.key_file;
   d.accept_unencrypted = o.accept_unencrypted;
   d.certificates = {o.authority_file, o.certificate_file, o.certificate_key_file};

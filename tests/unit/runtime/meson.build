@@ -1,4 +1,5 @@
 sources = files(
+  'busy_wait_test.cpp',
   'control_test.cpp',
   'credentials_test.cpp',
   'driver_test.cpp',
