@@ -97,7 +97,7 @@ struct start_terms {
   /// Errors and the log name settings as `coterie run` does (`--data`) instead of `node_options::local_home`.
   bool names_of_the_command = false;
   /// Under thousands of calls a second the node's loop looks for the next one for up to 300 us before it sleeps. Calls
-  /// are quicker then, and the loop takes up to three times the processor time. With this it sleeps at once.
+  /// are quicker then, and the loop takes up to about three times the processor time. With this it sleeps at once.
   bool no_busy_wait = false;
 
   // The HTTP API (docs/api.md). The node's own user always has it at `api.sock` in the local home.

@@ -13,6 +13,7 @@
 #include "runtime/clocks.hpp"
 #include "runtime/start.hpp"
 #include "store/store.hpp"
+#include "threads/threads.hpp"
 #include "wire/codec.hpp"
 
 namespace coterie {
@@ -36,6 +37,7 @@ class building {
     if (!at) return tl::unexpected(at.error());
     if (o.name.empty() || o.local_home.empty())
       return fail(errc::bad_argument, "the new cluster's first node needs a name and a directory");
+    const runtime::signals_blocked deaf;  // the store starts threads
     auto s = store::open(o.local_home);
     if (!s) return tl::unexpected(s.error());
     const auto there = (*s)->load(engine::state_memory_begin(), engine::state_memory_end());
@@ -70,6 +72,7 @@ class building {
     c.now = runtime::read_clocks().wall;
     auto b = engine::first_node(c, m);
     rest.insert(rest.end(), std::make_move_iterator(b.begin()), std::make_move_iterator(b.end()));
+    const runtime::signals_blocked deaf;
     if (auto ok = store_->install_commit(rest); !ok) return tl::unexpected(ok.error());
     if (auto ok = store_->mark_synced(); !ok) return tl::unexpected(ok.error());
     // As a start will read it: what was made must be something that a node can start with.

@@ -23,9 +23,9 @@
 #include "base/result.hpp"
 #include "local/cache_table.hpp"
 #include "local/eviction.hpp"
+#include "local/intrusive_queue.hpp"
 #include "local/lane_counts.hpp"
 #include "local/loans.hpp"
-#include "local/queue.hpp"
 #include "local/read_lanes.hpp"
 
 namespace coterie::local {

@@ -17,8 +17,8 @@
 #include "local/cache_key.hpp"
 #include "local/entry_marks.hpp"
 #include "local/eviction.hpp"
+#include "local/intrusive_queue.hpp"
 #include "local/lane_counts.hpp"
-#include "local/queue.hpp"
 
 namespace coterie::local {
 

@@ -15,7 +15,7 @@
 #include <optional>
 #include <vector>
 
-#include "local/queue.hpp"
+#include "local/intrusive_queue.hpp"
 #include "local/use_counts.hpp"
 
 namespace coterie::local {

@@ -59,6 +59,8 @@ class machine {
   std::vector<write> take_writes();
   /// How many it would give, about.
   std::size_t unsaved() const;
+  /// Those of them that are jobs: a small command changes one, and it is written with all its parameters.
+  std::size_t unsaved_jobs() const { return jobs_.unsaved(); }
 
   // ---- what stands there; references and pointers are valid until the next apply ----
   const global_record& globals() const;

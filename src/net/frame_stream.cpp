@@ -190,7 +190,7 @@ bool frame_stream::take_header(byte_view& in) {
     fail(stream_end::cause::bad_frame, "a kind of frame that has no business here");
     return false;
   }
-  if (h->body_size() > wire::max_body(h->kind)) {
+  if (h->body_size() > wire::max_frame_body(h->kind)) {
     fail(stream_end::cause::bad_frame, "a frame that is too long");
     return false;
   }

@@ -17,6 +17,7 @@ class busy_wait {
   /// The loop had nothing to do for `waited`, and then something for `worked`.
   void on_turn(duration waited, duration worked) {
     short_waits_ = waited < short_wait ? std::min(short_waits_ + 1, 4 * dense) : short_waits_ / 2;
+    if (waited >= idle) short_waits_ = 0;
     if (waited < short_wait) credit_ = std::min(credit_ + times_the_work * worked, 4 * longest);
   }
 
@@ -33,9 +34,9 @@ class busy_wait {
   }
 
  private:
-  static constexpr int dense = 32;  // short waits; a long one halves their count
+  static constexpr int dense = 32;  // short waits; a longer one halves their count
   static constexpr int times_the_work = 2;
-  static constexpr duration short_wait = 1ms;
+  static constexpr duration short_wait = 1ms, idle = 10ms;
   static constexpr duration longest_look = std::chrono::microseconds(5);  // the rest was another thread's time
   static constexpr duration crowded = 1ms;
   static constexpr duration first_pause = 10ms, longest_pause = 10s;

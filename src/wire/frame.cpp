@@ -20,12 +20,12 @@ std::uint32_t checksum_of(byte_view header, byte_view body) {
 }
 
 std::size_t max_body_of(frame_kind kind) {
-  return kind == datagram_kind ? (max_datagram_whole - header_size) / 8 * 8 : max_body(kind);
+  return kind == datagram_kind ? (max_datagram_whole - header_size) / 8 * 8 : max_frame_body(kind);
 }
 
 }  // namespace
 
-std::size_t max_body(frame_kind kind) {
+std::size_t max_frame_body(frame_kind kind) {
   switch (kind) {
     case frame_kind::peer:
     case frame_kind::response:

@@ -27,7 +27,7 @@ struct frame_header {
   std::size_t body_size() const { return std::size_t{body_words} * 8; }
 };
 /// Longest body of a frame of this kind; checked before memory is taken.
-std::size_t max_body(frame_kind);
+std::size_t max_frame_body(frame_kind);
 
 /// Reads and checks a header (magic, version, kind, length limit); `b` has header_size bytes.
 result<frame_header> parse_header(byte_view b);

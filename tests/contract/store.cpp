@@ -425,7 +425,10 @@ ON_BOTH_DISKS("a long batch is seen whole by whatever follows it, and is lost wh
     d.restart();
     CHECK(text(d, space::local) == "logged=40");
     const auto applied = text(d, space::meta);
-    CHECK(rows_of(applied.substr(applied.find('=') + 1)) == (applied.empty() ? 0 : rows));
+    if (applied.empty())
+      CHECK(d.range(whole(space::state)).items.empty());
+    else
+      CHECK(rows_of(applied.substr(applied.find('=') + 1)) == rows);
   }
   SECTION("another state") {
     d.install_begin();

@@ -287,6 +287,7 @@ void replica::apply(std::vector<raft::entry> entries) {
 
 /// Where ever new records change, waiting gains nothing and makes turns long: they are saved few at a time for a while.
 bool replica::records_due() {
+  if (machine_.unsaved_jobs() >= few_records) return true;
   if (machine_.unsaved() < (short_saves_ > 0 ? few_records : many_records)) return false;
   short_saves_ = short_saves_ > 0 ? short_saves_ - 1 : short_saves;
   return true;

@@ -53,6 +53,16 @@ TEST_CASE("the state is saved before its second is over when much has changed") 
   SECTION("many records") {
     for (int round = 0; round < 42; ++round) n.put(100 * round, "1");
   }
+  SECTION("fewer jobs, as each may be large") {
+    for (int round = 0; round < 5; ++round)
+      n.turn([&](int i) {
+        wire::add_job r;
+        r.job.id = std::to_string(100 * round + i);
+        r.job.config.runner = "backup";
+        r.job.config.when = calendar::interval_schedule{1h, {}};
+        return r;
+      });
+  }
   SECTION("many bytes") {
     for (int round = 0; round < 5; ++round) n.put(0, std::string(10'000, 'x'));
   }

@@ -43,7 +43,7 @@ TEST_CASE("a loop with little to do never waits busily") {
   SECTION("heartbeats and their answers") {
     for (int i = 0; i < 1'000; ++i) {
       l.run(1, 50ms, 100us);
-      l.run(12, 20us, 100us);
+      l.run(30, 20us, 100us);
     }
   }
   CHECK(l.looked == 0us);

@@ -75,7 +75,7 @@ TEST_CASE("a frame over its kind's limit is refused before its body is read") {
                                                        {frame_kind::response, 32u << 20},
                                                        {frame_kind::cancel, 64}};
   for (const auto& [kind, limit] : limits) {
-    CHECK(max_body(kind) == limit);
+    CHECK(max_frame_body(kind) == limit);
     CHECK(parse_header(header_of(header_with_words(kind, limit / 8))));
     CHECK_FALSE(parse_header(header_of(header_with_words(kind, limit / 8 + 1))));
     CHECK_FALSE(parse_header(header_of(header_with_words(kind, 0xffffffff))));

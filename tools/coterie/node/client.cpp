@@ -164,10 +164,10 @@ std::uint64_t client::send(const wire::request& r, std::optional<ms> timeout) {
 
 std::uint64_t client::queue(const wire::request& r, std::optional<ms> timeout) {
   const auto frame = wire::encode(++last_call_, r, timeout);
-  if (frame.size() > wire::header_size + wire::max_body(wire::frame_kind::request))
+  if (frame.size() > wire::header_size + wire::max_frame_body(wire::frame_kind::request))
     throw command_error(failed,
                         fmt::format("the request has {} bytes, which is over the limit of {}", frame.size(),
-                                    wire::max_body(wire::frame_kind::request)),
+                                    wire::max_frame_body(wire::frame_kind::request)),
                         errc::limit);
   out_.insert(out_.end(), frame.begin(), frame.end());
   return last_call_;
