@@ -16,9 +16,12 @@ class busy_wait {
 
   /// The loop had nothing to do for `waited`, and then something for `worked`.
   void on_turn(duration waited, duration worked) {
-    short_waits_ = waited < short_wait ? std::min(short_waits_ + 1, 4 * dense) : short_waits_ / 2;
-    if (waited >= idle) short_waits_ = 0;
-    if (waited < short_wait) credit_ = std::min(credit_ + times_the_work * worked, 4 * longest);
+    if (waited < short_wait) {
+      short_waits_ = std::min(short_waits_ + 1, 4 * dense);
+      credit_ = std::min(credit_ + times_the_work * worked, 4 * longest);
+    } else {
+      short_waits_ = waited < idle ? short_waits_ / 2 : 0;
+    }
   }
 
   /// Only with credit for a whole wait: one that is broken off has gained nothing.

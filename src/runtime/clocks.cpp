@@ -16,9 +16,9 @@ wall_time read_wall(clockid_t which) noexcept {
 }
 }  // namespace
 
-lease_clocks read_lease_clocks() noexcept {
-  return {instant(read_clock(CLOCK_MONOTONIC_RAW)), boot_instant(read_clock(CLOCK_BOOTTIME))};
-}
+instant read_steady() noexcept { return instant(read_clock(CLOCK_MONOTONIC_RAW)); }
+
+lease_clocks read_lease_clocks() noexcept { return {read_steady(), boot_instant(read_clock(CLOCK_BOOTTIME))}; }
 
 wall_time read_coarse_wall() noexcept { return read_wall(CLOCK_REALTIME_COARSE); }
 

@@ -54,8 +54,6 @@ constexpr duration shortest_wait = std::chrono::microseconds(100);
 constexpr duration longest_wait = std::chrono::hours(1);
 constexpr std::chrono::milliseconds names_mended{10'000};  // of the control socket
 constexpr int looks_for_cluster = 3;                       // at these names, until it should have found one
-
-instant steady_now() { return read_lease_clocks().steady; }
 }  // namespace
 
 struct driver::impl {
@@ -377,18 +375,18 @@ driver::impl::~impl() {
 
 void driver::impl::run() noexcept {
   loop_id = std::this_thread::get_id();
-  for (auto idle = steady_now(), woke = idle; !stopping;) {
+  for (auto idle = read_steady(), woke = idle; !stopping;) {
     gathering = true;
     guarded("the loop", [&] {
       if (events.empty() && !more_calls && !wait_busily(idle)) io.run_one();
-      woke = steady_now();
+      woke = read_steady();
       gather_more();
     });
     gathering = false;
     take_inbox();
     if (!stopping) guarded("a turn", [this] { turn(); });
     const auto waited = woke - idle;
-    idle = steady_now();
+    idle = read_steady();
     busy.on_turn(waited, idle - woke);
   }
 }
@@ -399,7 +397,7 @@ bool driver::impl::wait_busily(instant since) {
   for (auto now = since; now - since < busy_wait::longest;) {
     if (io.poll_one() != 0) return true;
     std::this_thread::yield();
-    const auto before = std::exchange(now, steady_now());
+    const auto before = std::exchange(now, read_steady());
     busy.on_look(now, now - before);
   }
   return false;
@@ -425,7 +423,7 @@ void driver::impl::turn() {
     perform(actions);
     // Caches have heard by now what they are to forget.
     if (const auto last = node->heard(); last - heard >= contact_step || last < heard)
-      contact->set(read_lease_clocks().steady - (heard = last));
+      contact->set(read_steady() - (heard = last));
   }
   // Those that wait for an answer first, then the peers, whose disks work while this one does.
   control->flush();
@@ -433,8 +431,7 @@ void driver::impl::turn() {
   network->flush();
   if (!disk_work.empty()) disk_thread->submit(std::exchange(disk_work, {}));
   if (!over) arm(now.steady);
-  if (const auto found = meter.ended(read_lease_clocks().steady - now.steady, batch, more_calls))
-    log(log_level::warn, *found);
+  if (const auto found = meter.ended(read_steady() - now.steady, batch, more_calls)) log(log_level::warn, *found);
 }
 
 /// Behind all else, and no more of it than a short turn has room for.

@@ -42,10 +42,6 @@ def append(c, name, *texts):
     return [int(x) for x in out.split()] if status == 0 else errors
 
 
-def ready(c):
-    return eventually(lambda: all((c.json(n, "status") or {}).get("ready") for n in "abc"), 60)
-
-
 def follow(c):
     ids = append(c, "a", "0", "1", "2")
     eventually(lambda: c.run("b", "journal", "count", "orders")[1] == "3\n")
@@ -73,7 +69,7 @@ def follow(c):
     check("all of them do", eventually(lambda: some.messages() == said[1:] and plain.lines and plain.lines[-1].endswith(said[-1]), 20), some.messages())
     for f in (every, some, plain):
         f.end()
-    check("all are ready", ready(c))
+    check("all are ready", c.all_ready(seconds=60))
     check("no cursor has moved", c.json("b", "journal", "count", "orders")["cursor"] == 0)
     bad = subprocess.run(c.command("b", "journal", "follow", "Bad"), capture_output=True, text=True, timeout=20)
     check("a bad name ends it", bad.returncode == 1 and "forbidden character" in bad.stderr, bad.stderr)
@@ -89,7 +85,7 @@ def consumers(c):
     check("reset --consumer", c.run("b", "journal", "reset", "orders", "--consumer", "index")[0] == 0 and count("--consumer", "index") == 0 and count() == total)
     c.stop("b")
     c.start("b")
-    check("ready again", ready(c))
+    check("ready again", c.all_ready(seconds=60))
     l = c.json("b", "journal", "consumers", "orders")
     check("consumers lists them, also after a restart", [(x["name"], x["count"]) for x in l] == [("index", 0), ("mail", total - 2)], l)
     check("another node has its own", c.json("a", "journal", "consumers", "orders") == [])
@@ -128,7 +124,7 @@ def main():
             for n in "abc":
                 c.start(n)
             check("a cluster of three", c.wait(3) == [0] * 3)
-            check("which is ready", ready(c))
+            check("which is ready", c.all_ready(seconds=60))
             check("and has its level", eventually(lambda: (c.json("a", "cluster", "level") or {}).get("level", 0) >= 3, 30), c.json("a", "cluster", "level"))
             follow(c)
             consumers(c)

@@ -41,7 +41,7 @@ def rotation(c, work, files, control):
     for n in "abc":
         c.start(n, "--key", str(link if n == "c" else files[n]), *(["--control", control] if n == "a" else []))
     check("a cluster forms", c.wait(3) == [0, 0, 0])
-    eventually(lambda: all((c.json(n, "status") or {}).get("ready") for n in "abc"), 30)
+    c.all_ready()
     work.start()
     eventually(lambda: len(work.appended) > 5)
     before, seen = c.json("a", "status"), troubles(c)

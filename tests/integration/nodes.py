@@ -92,9 +92,9 @@ class cluster:
     def wait(self, count, name=None, seconds="20s"):
         return [self.run(n, "members", "--wait", str(count), "--timeout", seconds)[0] for n in ([name] if name else self.running())]
 
-    def all_ready(self, seconds=30):
-        """All that run have their sessions. That can be half a second after they are members."""
-        return eventually(lambda: all((self.json(n, "status") or {}).get("ready") for n in self.running()), seconds)
+    def all_ready(self, names="abc", seconds=30):
+        """These have their sessions. That can be half a second after they are members."""
+        return eventually(lambda: all((self.json(n, "status") or {}).get("ready") for n in names), seconds)
 
     def running(self):
         return [n for n, p in self.nodes.items() if p.poll() is None]

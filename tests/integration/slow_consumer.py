@@ -56,7 +56,7 @@ def main():
             for n in NAMES:
                 c.start(n)
             check("a cluster of four", c.wait(4) == [0] * 4)
-            check("which is ready", eventually(lambda: all(s and s["ready"] for s in (c.json(n, "status") for n in NAMES)), 30))
+            check("which is ready", c.all_ready(NAMES))
             before = peak_memory(c, "a")
             blocked = subprocess.Popen(c.command("a", "events"), stdout=subprocess.PIPE, stderr=subprocess.PIPE)
             check("the consumer is connected", select.select([blocked.stdout], [], [], 20)[0])

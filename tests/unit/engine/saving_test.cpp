@@ -12,9 +12,8 @@ using namespace coterie;
 using namespace coterie::test;
 
 struct saving_node {
-  nodes w{1};
+  active_nodes w{1};
   saving_node() {
-    REQUIRE(w.run_until_active());
     w.run(2s);
     w.disk(0).flush();
   }
