@@ -58,6 +58,7 @@ inline constexpr std::array counter_names = std::to_array<std::string_view>({
     "link.no_hello",
     "link.no_stream",
     "log.compactions",
+    "loop.busy_waits",
     "loop.slow_turns",
     "message.duplicate",
     "message.no_listener",

@@ -143,6 +143,7 @@ struct driver::impl {
   std::size_t gathered = 0;                         // what came for the next turn, in bytes
   turn_meter meter;
   busy_wait busy;
+  std::uint64_t busy_waits = 0;
   std::list<inbox::entry> taken;
   std::vector<engine::action> actions;
   std::vector<store_thread::task> disk_work;
@@ -394,6 +395,7 @@ void driver::impl::run() noexcept {
 /// Under load work comes sooner than a sleeping thread would wake. True when something has come.
 bool driver::impl::wait_busily(instant since) {
   if (opt.no_busy_wait || !busy.may_begin(since)) return false;
+  ++busy_waits;
   for (auto now = since; now - since < busy_wait::longest;) {
     if (io.poll_one() != 0) return true;
     std::this_thread::yield();
@@ -544,6 +546,7 @@ void driver::impl::answer(engine::answer& a) {
       s->counters["loop.slow_turns"] = slow.turns;
       s->counters["loop.longest_turn_us"] = static_cast<std::uint64_t>(slow.longest / 1us);
     }
+    if (busy_waits > 0) s->counters["loop.busy_waits"] = busy_waits;
     if (const auto n = calls.refused_messages(); n > 0) s->counters["message.refused"] = n;
     for (const auto* trouble : {&key_trouble, &certificate_trouble})
       if (!trouble->empty()) s->warnings.push_back(*trouble);

@@ -7,6 +7,7 @@ scripts = [
   'backup.py',
   'bench.py',
   'bit_rot.py',
+  'busy_wait.py',
   'certificates.py',
   'cli_basics.py',
   'containers.py',
