@@ -1,49 +1,16 @@
-// What a node finds in its data directory: any contents give a node or a refusal. The input is a list of records: space
-// (1 byte), key (its length in 1 byte before it), value (length in 2 bytes, little endian).
+// What a node finds in its data directory: any contents give a node that starts, or a refusal.
 //
 // With libFuzzer this is a target. Without (COTERIE_STANDALONE) it is a program: `fuzz_home N FOLDER` damages the files
 // of the folder N times at random; `fuzz_home --corpus FOLDER` writes what the nodes of a simulated cluster leave on
 // their disks.
-#include <algorithm>
-#include <array>
-#include <map>
-
 #include "engine/engine.hpp"
+#include "fuzz/image.hpp"
 #include "fuzz/standalone.hpp"
-
-namespace {
 
 using namespace coterie;
 
-disk::image image_of(byte_view in) {
-  std::array<std::map<bytes, bytes>, 4> spaces;
-  while (in.size() >= 2) {
-    const auto space = static_cast<std::size_t>(in[0]) % spaces.size();
-    const auto key = std::min<std::size_t>(static_cast<std::size_t>(in[1]), in.size() - 2);
-    const auto k = in.subspan(2, key);
-    in = in.subspan(2 + key);
-    if (in.size() < 2) break;
-    const auto length = static_cast<std::size_t>(in[0]) | static_cast<std::size_t>(in[1]) << 8;
-    const auto v = in.subspan(2, std::min(length, in.size() - 2));
-    spaces[space][bytes(k.begin(), k.end())] = bytes(v.begin(), v.end());
-    in = in.subspan(2 + v.size());
-  }
-  disk::image image;
-  const auto list = [&](disk::space s) {
-    const auto& m = spaces[static_cast<std::size_t>(s)];
-    return std::vector<disk::item>(m.begin(), m.end());
-  };
-  image.meta = list(disk::space::meta);
-  image.log = list(disk::space::log);
-  image.state = list(disk::space::state);
-  image.local = list(disk::space::local);
-  return image;
-}
-
-}  // namespace
-
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  const auto image = image_of({reinterpret_cast<const std::byte*>(data), size});
+  const auto image = test::image_of({reinterpret_cast<const std::byte*>(data), size});
   auto found = engine::recover(image, 1, 1, size % 2 == 1);
   if (!found) return 0;
   // What was accepted has to be something that a node can start with.

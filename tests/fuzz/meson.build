@@ -9,20 +9,26 @@ targets = {
 }
 fuzz_targets = []
 if get_option('fuzz')
-  foreach name, dep : targets
+  # The engine takes longer to compile than all the rest: fuzz_recovery is tested, and fuzz_home is built when asked for.
+  recovery_dep = declare_dependency(sources: files('../../src/engine/log/recovery.cpp'), dependencies: wire_dep)
+  foreach name, dep : targets + {'recovery': recovery_dep}
     target = executable('fuzz_' + name, name + '.cpp',
       include_directories: tests_include,
       dependencies: dep,
       cpp_args: '-fsanitize=fuzzer',
       link_args: '-fsanitize=fuzzer',
     )
+    if name == 'home'
+      continue
+    endif
     fuzz_targets += target
+    corpus = meson.current_source_dir() / 'corpus' / {'recovery': 'home'}.get(name, name)
     # new inputs go to the first folder: keep what is worth it in corpus/
     found_inputs = meson.current_build_dir() / 'found_' + name
     run_command('mkdir', '-p', found_inputs, check: true)
     test('fuzz_' + name, target,
       args: ['-seed=1', '-runs=200000', '-max_total_time=10', '-rss_limit_mb=1024',
-        '-artifact_prefix=' + found_inputs + '/', found_inputs, meson.current_source_dir() / 'corpus' / name],
+        '-artifact_prefix=' + found_inputs + '/', found_inputs, corpus],
       suite: 'fuzz',
       timeout: 60,
     )
