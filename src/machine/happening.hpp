@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/wide_variant.hpp"
 #include "machine/types.hpp"
 
 namespace coterie::machine {
@@ -151,10 +152,12 @@ struct token_changed {
   bool removed = false;
 };
 
-using happening = std::variant<session_opened, session_ended, activity_changed, lock_granted, lock_waited, lock_freed,
-                               lock_broken, run_waits, run_claimed, run_cancelled, run_finished, job_changed,
-                               job_paused, job_retimed, job_assigned, journal_grew, journal_trimmed, kv_changed,
-                               member_changed, key_bound, level_raised, entry_taken, entry_put_aside, token_changed>;
+struct happening : wide_variant<session_opened, session_ended, activity_changed, lock_granted, lock_waited, lock_freed,
+                                lock_broken, run_waits, run_claimed, run_cancelled, run_finished, job_changed,
+                                job_paused, job_retimed, job_assigned, journal_grew, journal_trimmed, kv_changed,
+                                member_changed, key_bound, level_raised, entry_taken, entry_put_aside, token_changed> {
+  using compiled_once::compiled_once;
+};
 
 struct applied {
   answer result;

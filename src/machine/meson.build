@@ -21,5 +21,6 @@ sources = files(
   'registry.cpp',
   'tokens.cpp',
   'types.cpp',
+  'variants.cpp',
 )
 uses = [calendar_dep, base_dep]

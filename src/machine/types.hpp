@@ -16,6 +16,7 @@
 #include "base/notary.hpp"
 #include "base/result.hpp"
 #include "base/time.hpp"
+#include "base/wide_variant.hpp"
 #include "calendar/schedule.hpp"
 #include "machine/kv_types.hpp"
 #include "machine/queue_types.hpp"
@@ -316,14 +317,16 @@ struct journal_message_limit {
   std::uint32_t points = 0;
 };
 
-using command_body =
-    std::variant<add_member, remove_member, change_view, set_read_lease, open_session, expire_session, close_session,
-                 set_activity, register_runner, unregister_runner, lock_acquire, lock_release, lock_cancel,
-                 schedule_job, unschedule_job, assign_job, fire_job, finish_run, journal_append, journal_trim,
-                 journal_retention, raise_level, set_time, correct_jobs, retime_jobs, order_job, lock_end, change_kv,
-                 journal_message_limit, set_places, forget_jobs, queue_set, queue_drop, queue_add, queue_work,
-                 queue_end, queue_load, queue_order, queue_forget_keys, step_kv, end_kv, token_add, token_remove,
-                 set_lead_zone>;
+struct command_body
+    : wide_variant<add_member, remove_member, change_view, set_read_lease, open_session, expire_session, close_session,
+                   set_activity, register_runner, unregister_runner, lock_acquire, lock_release, lock_cancel,
+                   schedule_job, unschedule_job, assign_job, fire_job, finish_run, journal_append, journal_trim,
+                   journal_retention, raise_level, set_time, correct_jobs, retime_jobs, order_job, lock_end, change_kv,
+                   journal_message_limit, set_places, forget_jobs, queue_set, queue_drop, queue_add, queue_work,
+                   queue_end, queue_load, queue_order, queue_forget_keys, step_kv, end_kv, token_add, token_remove,
+                   set_lead_zone> {
+  using compiled_once::compiled_once;
+};
 
 /// From which level on a command may stand in the log.
 feature_level level_of(const command_body&);
@@ -537,9 +540,11 @@ struct journal_block {
   std::vector<journal_entry> entries;
 };
 
-using record = std::variant<global_record, member_record, session_record, lock_record, job_record, journal_record,
-                            journal_bucket, journal_key, journal_block, job_run_record, job_output_record, kv_record,
-                            queue_record, queue_group, queue_key, filed_card, entry_text, kv_text, token_record>;
+struct record : wide_variant<global_record, member_record, session_record, lock_record, job_record, journal_record,
+                             journal_bucket, journal_key, journal_block, job_run_record, job_output_record, kv_record,
+                             queue_record, queue_group, queue_key, filed_card, entry_text, kv_text, token_record> {
+  using compiled_once::compiled_once;
+};
 
 /// Key of a record in the state: a class letter, then the names (each followed by a zero byte) and big-endian numbers,
 /// so that ranges are in order.

@@ -10,6 +10,7 @@
 
 #include "base/disk.hpp"
 #include "base/ids.hpp"
+#include "base/wide_variant.hpp"
 #include "machine/types.hpp"
 #include "raft/types.hpp"
 #include "swim/genesis.hpp"
@@ -269,13 +270,15 @@ struct site_report {
   std::uint32_t usual_sync_us = 0, slow_sync_us = 0;
 };
 
-using peer_message =
-    std::variant<swim::hello, swim::genesis_message, swim::push_pull, swim::stream_ping, swim::stream_ack,
-                 raft::message, join_request, join_answer, forward, forward_refused, keepalives, keepalive_acks,
-                 snapshot_chunk, snapshot_ack, invalidations, invalidation_ack, invalidation_pull, invalidation_gone,
-                 user_message, hand_over, fetch, fetched, lock_question, lock_reply, services_question, services_report,
-                 plugins_question, plugins_report, key_order, key_report, user_question, user_answer, gate_question,
-                 gate_report, site_report>;
+struct peer_message
+    : wide_variant<swim::hello, swim::genesis_message, swim::push_pull, swim::stream_ping, swim::stream_ack,
+                   raft::message, join_request, join_answer, forward, forward_refused, keepalives, keepalive_acks,
+                   snapshot_chunk, snapshot_ack, invalidations, invalidation_ack, invalidation_pull, invalidation_gone,
+                   user_message, hand_over, fetch, fetched, lock_question, lock_reply, services_question,
+                   services_report, plugins_question, plugins_report, key_order, key_report, user_question, user_answer,
+                   gate_question, gate_report, site_report> {
+  using compiled_once::compiled_once;
+};
 
 /// Every frame between peers names the cluster it is meant for; zero before genesis.
 struct envelope {

@@ -15,6 +15,7 @@
 #include "base/result.hpp"
 #include "base/secret_text.hpp"
 #include "base/time.hpp"
+#include "base/wide_variant.hpp"
 #include "machine/types.hpp"
 #include "swim/types.hpp"
 #include "wire/kv_requests.hpp"
@@ -385,18 +386,20 @@ struct list_tokens {};
 /// Streams token_list, as this node has it: at once, and after each change.
 struct follow_tokens {};
 
-using request =
-    std::variant<get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without,
-                 discard_record, set_tags, leave_cluster, remove_node, transfer_leadership, set_read_lease,
-                 read_snapshot, stop_node, acquire_lock, release_lock, tell_lock, list_locks, add_job, remove_job,
-                 list_jobs, job_history, add_runner, finish_job, append_journal, peek_journal, count_journal,
-                 reset_journal, begin_process, end_process, wait_visible, watch_journal, keep_journal, register_cache,
-                 invalidate_cache, list_caches, publish, listen, hold_level, activate_node, passivate_node,
-                 get_services, get_plugins, order_job, job_output, change_keys, break_lock, set_kv, get_kv, watch_kv,
-                 limit_messages, read_journal, list_consumers, remove_consumer, ask_nodes, take_questions,
-                 answer_question, get_replaceable, set_places, set_queue, drop_queue, add_entries, work_queue, end_work,
-                 end_entry, tell_progress, list_queues, list_aside, order_entry, step_kv, page_kv, close_pages,
-                 get_successes, add_token, remove_token, list_tokens, follow_tokens, set_lead_zone>;
+struct request
+    : wide_variant<get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without,
+                   discard_record, set_tags, leave_cluster, remove_node, transfer_leadership, set_read_lease,
+                   read_snapshot, stop_node, acquire_lock, release_lock, tell_lock, list_locks, add_job, remove_job,
+                   list_jobs, job_history, add_runner, finish_job, append_journal, peek_journal, count_journal,
+                   reset_journal, begin_process, end_process, wait_visible, watch_journal, keep_journal, register_cache,
+                   invalidate_cache, list_caches, publish, listen, hold_level, activate_node, passivate_node,
+                   get_services, get_plugins, order_job, job_output, change_keys, break_lock, set_kv, get_kv, watch_kv,
+                   limit_messages, read_journal, list_consumers, remove_consumer, ask_nodes, take_questions,
+                   answer_question, get_replaceable, set_places, set_queue, drop_queue, add_entries, work_queue,
+                   end_work, end_entry, tell_progress, list_queues, list_aside, order_entry, step_kv, page_kv,
+                   close_pages, get_successes, add_token, remove_token, list_tokens, follow_tokens, set_lead_zone> {
+  using compiled_once::compiled_once;
+};
 
 // ---- answers -------------------------------------------------------------------------------------------------------
 struct done {};
@@ -773,12 +776,15 @@ struct token_list {
 };
 
 /// A failure is the answer of any request.
-using response =
-    std::variant<failure, done, status_info, member_list, explanation, round_trip, event_out, lock_granted,
-                 lock_renewed, lock_asked, lock_wanted, lock_list, job_added, job_list, run_list, run_job, stop_job,
-                 appended, entries, journal_counts, journal_ready, invalidation_out, cache_verified, cache_list,
-                 message_out, snapshot_page, services_info, plugins_info, job_ordered, job_output_text, keys_changed,
-                 kv_set, kv_list, kv_out, consumer_list, node_answer, question_out, replaceable_info, working,
-                 entry_given, stop_entry, queue_list, entry_list, queue_changed, kv_stepped, job_successes, token_list>;
+struct response
+    : wide_variant<failure, done, status_info, member_list, explanation, round_trip, event_out, lock_granted,
+                   lock_renewed, lock_asked, lock_wanted, lock_list, job_added, job_list, run_list, run_job, stop_job,
+                   appended, entries, journal_counts, journal_ready, invalidation_out, cache_verified, cache_list,
+                   message_out, snapshot_page, services_info, plugins_info, job_ordered, job_output_text, keys_changed,
+                   kv_set, kv_list, kv_out, consumer_list, node_answer, question_out, replaceable_info, working,
+                   entry_given, stop_entry, queue_list, entry_list, queue_changed, kv_stepped, job_successes,
+                   token_list> {
+  using compiled_once::compiled_once;
+};
 
 }  // namespace coterie::wire

@@ -16,8 +16,8 @@ using test::refusal;
 /// Calls f with a default value of every request there is.
 template <std::size_t I = 0, class F>
 void for_each_request(F f) {
-  if constexpr (I < std::variant_size_v<wire::request>) {
-    f(wire::request(std::in_place_index<I>));
+  if constexpr (I < std::variant_size_v<wire::request::alternatives>) {
+    f(wire::request(std::variant_alternative_t<I, wire::request::alternatives>()));
     for_each_request<I + 1>(f);
   }
 }

@@ -151,14 +151,30 @@ inline std::string random_text(rng& r) {
   return s;
 }
 
+/// Of a variant, wide or not.
+template <class... T>
+std::variant<T...> plain_variant(const std::variant<T...>&);
+template <class T>
+using alternatives_of = decltype(plain_variant(std::declval<T>()));
+template <class T>
+concept any_variant = requires {
+  typename alternatives_of<T>;
+};
+
+template <class T>
+T filled(rng& r) {
+  T v = T();
+  fill(v, r);
+  return v;
+}
 template <class T, std::size_t... I>
 void fill_alternative(T& v, std::size_t which, rng& r, std::index_sequence<I...>) {
-  ((I == which ? fill(v.template emplace<I>(), r) : void()), ...);
+  ((I == which ? void(v = T(filled<std::variant_alternative_t<I, alternatives_of<T>>>(r))) : void()), ...);
 }
 /// Makes `v` hold its alternative `which`, filled.
 template <class T>
 void fill_alternative(T& v, std::size_t which, rng& r) {
-  fill_alternative(v, which, r, std::make_index_sequence<std::variant_size_v<T>>());
+  fill_alternative(v, which, r, std::make_index_sequence<std::variant_size_v<alternatives_of<T>>>());
 }
 
 inline void fill_ids(std::vector<node_id>& ids, rng& r) {
@@ -232,8 +248,8 @@ void fill(T& v, rng& r) {
     }
   } else if constexpr (is_a<T, std::optional>) {
     if (r.chance(0.6)) fill(v.emplace(), r);
-  } else if constexpr (is_a<T, std::variant>) {
-    fill_alternative(v, r.below(std::variant_size_v<T>), r);
+  } else if constexpr (any_variant<T>) {
+    fill_alternative(v, r.below(std::variant_size_v<alternatives_of<T>>), r);
   } else if constexpr (is_a<T, std::pair>) {
     fill(v.first, r), fill(v.second, r);
   } else if constexpr (!std::is_empty_v<T>) {
@@ -251,7 +267,7 @@ bool same(const T& a, const T& b) {
     return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](const auto& x, const auto& y) { return same(x, y); });
   } else if constexpr (is_a<T, std::optional>) {
     return a.has_value() == b.has_value() && (!a || same(*a, *b));
-  } else if constexpr (is_a<T, std::variant>) {
+  } else if constexpr (any_variant<T>) {
     return a.index() == b.index() &&
            std::visit([&](const auto& x) { return same(x, *std::get_if<std::decay_t<decltype(x)>>(&b)); }, a);
   } else if constexpr (is_a<T, std::pair>) {

@@ -85,21 +85,21 @@ kind kind_of(const char* name) {
 
 struct peer_codec {
   using value = envelope;
-  static constexpr std::size_t variants = std::variant_size_v<peer_message>;
+  static constexpr std::size_t variants = std::variant_size_v<peer_message::alternatives>;
   static auto& body(value& v) { return v.body; }
   static bytes encode(const value& v) { return body_of(wire::encode(v)); }
   static auto decode(byte_view b) { return decode_peer(b); }
 };
 struct request_codec {
   using value = decoded_request;
-  static constexpr std::size_t variants = std::variant_size_v<request>;
+  static constexpr std::size_t variants = std::variant_size_v<request::alternatives>;
   static auto& body(value& v) { return v.what; }
   static bytes encode(const value& v) { return body_of(wire::encode(v.call, v.what, v.timeout)); }
   static auto decode(byte_view b) { return decode_request(b); }
 };
 struct response_codec {
   using value = decoded_response;
-  static constexpr std::size_t variants = std::variant_size_v<response>;
+  static constexpr std::size_t variants = std::variant_size_v<response::alternatives>;
   static auto& body(value& v) { return v.what; }
   static bytes encode(const value& v) { return body_of(wire::encode(v.call, v.what, v.last)); }
   static auto decode(byte_view b) { return decode_response(b); }
@@ -119,7 +119,7 @@ struct datagram_codec {
 };
 struct command_codec {
   using value = machine::command;
-  static constexpr std::size_t variants = std::variant_size_v<machine::command_body>;
+  static constexpr std::size_t variants = std::variant_size_v<machine::command_body::alternatives>;
   static auto& body(value& v) { return v.body; }
   static bytes encode(const value& v) { return copy_of(wire::encode(v)); }
   static auto decode(byte_view b) { return decode_command(b); }
@@ -147,7 +147,7 @@ struct log_entry_codec {
 inline constexpr std::string_view record_classes = "gmsljqbkEHOvupdtTVo";
 template <std::size_t I>
 struct record_codec {
-  using value = std::variant_alternative_t<I, machine::record>;
+  using value = std::variant_alternative_t<I, machine::record::alternatives>;
   static constexpr std::size_t variants = 1;
   static bytes encode(const value& v) { return copy_of(wire::encode(machine::record(v))); }
   static result<value> decode(byte_view b) {
@@ -189,11 +189,11 @@ std::vector<kind> list_kinds() {
                              kind_of<hard_state_codec, WithValues>("hard_state"),
                              kind_of<snapshot_codec, WithValues>("snapshot"),
                              kind_of<acceptor_codec, WithValues>("acceptor")};
-  static_assert(std::variant_size_v<machine::record> == record_classes.size());
+  static_assert(std::variant_size_v<machine::record::alternatives> == record_classes.size());
   [&]<std::size_t... I>(std::index_sequence<I...>) {
     (kinds.push_back(kind_of<record_codec<I>, WithValues>("record")), ...);
   }
-  (std::make_index_sequence<std::variant_size_v<machine::record>>());
+  (std::make_index_sequence<std::variant_size_v<machine::record::alternatives>>());
   return kinds;
 }
 
