@@ -6,6 +6,7 @@ sources = files(
   'erased_ranges.cpp',
   'erased_rows.cpp',
   'failure_latch.cpp',
+  'giving_way.cpp',
   'incoming.cpp',
   'log_rows.cpp',
   'manifest_end.cpp',

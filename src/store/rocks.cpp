@@ -9,6 +9,7 @@
 #include <rocksdb/sst_partitioner.h>
 #include <rocksdb/table.h>
 
+#include "store/giving_way.hpp"
 #include "store/rocksdb_log.hpp"
 
 namespace coterie {
@@ -99,6 +100,7 @@ std::vector<rocksdb::ColumnFamilyDescriptor> families_of(const store::options& o
       f.level0_stop_writes_trigger = 64;
       f.sst_partitioner_factory = rocksdb::NewSstPartitionerFixedPrefixFactory(state_class);
       f.memtable_insert_with_hint_prefix_extractor = hints;
+      f.table_properties_collector_factories = {giving_way()};
     }
     f.compression = name == "state" || name == "local" ? compression() : rocksdb::kNoCompression;
     r.emplace_back(name, f);

@@ -1,6 +1,7 @@
 #include "store/wal.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <charconv>
 #include <cstring>
@@ -41,6 +42,7 @@ constexpr std::size_t segment_header = 32, record_header = 36;
 constexpr std::size_t keep_buffer = 1 << 20;
 constexpr std::size_t fill_step = 16 << 10;  // what one call wrote the page cache keeps, and counts, as one piece
 constexpr std::size_t disk_block = 4'096;
+constexpr std::uint64_t most_ahead = 512 << 10, short_record = most_ahead / 8;  // longer ones are not worth the zeros
 
 tl::unexpected<failure> failed(const fs::path& file, int error) {
   return fail(errc::unavailable, fmt::format("{}: {}", file.string(), std::strerror(error)));
@@ -81,6 +83,22 @@ result<std::string> read_all(const fs::path& file) {
 
 fs::path name_of(const fs::path& directory, std::uint64_t first, std::string_view suffix) {
   return directory / fmt::format("{:020}{}", first, suffix);
+}
+
+bool fill_with_zeros(const file_descriptor& file, std::uint64_t from, std::uint64_t to) {
+  static const std::array<char, fill_step> zeros{};
+  while (from < to) {
+    const auto size = std::min<std::uint64_t>(fill_step - from % fill_step, to - from);
+    const auto n = ::pwrite(file.get(), zeros.data(), size, static_cast<off_t>(from));
+    if (n <= 0) return false;
+    from += static_cast<std::uint64_t>(n);
+  }
+  return true;
+}
+
+std::uint64_t length_of(const file_descriptor& file) {
+  struct stat s {};
+  return ::fstat(file.get(), &s) == 0 ? static_cast<std::uint64_t>(s.st_size) : 0;
 }
 
 std::uint64_t fresh_salt() {
@@ -239,6 +257,7 @@ result<void> write_ahead_log::open_last(std::string_view unsure) {
   const auto& last = segments_.back();
   file_ = file_descriptor(spare_descriptors::use([&] { return ::open(last.file.c_str(), O_RDWR | O_CLOEXEC); }));
   if (!file_) return failed(last.file, errno);
+  length_ = length_of(file_);
   if (auto r = write(unsure, last.used - unsure.size()); !r) return r;
   if (::fsync(file_.get()) != 0 || !sync_directory(directory_)) return failed(last.file, errno);
   return {};
@@ -274,10 +293,19 @@ result<void> write_ahead_log::append(std::string_view payload, std::string_view 
   auto& last = segments_.back();
   if (auto r = write(buffer_, last.used); !r) return r;
   last.used += size;
+  if (last.used > length_ && size <= short_record) grow_ahead();
   if (essential) essential_ = next_;
   ++next_;
   if (buffer_.capacity() > keep_buffer) buffer_ = {};
   return {};
+}
+
+/// A sync of a file that has grown takes twice as long. With zeros behind this record the next ones do not make it
+/// grow. Where there is no room for them, they do.
+void write_ahead_log::grow_ahead() {
+  const auto used = segments_.back().used;
+  length_ = std::min<std::uint64_t>(opt_.segment, (used + std::min(used, most_ahead)) / disk_block * disk_block);
+  fill_with_zeros(file_, used, length_);
 }
 
 result<void> write_ahead_log::sync() {
@@ -309,10 +337,7 @@ result<void> write_ahead_log::prepare() {
   const auto made = directory_ / "new";
   const file_descriptor fd(
       spare_descriptors::use([&] { return ::open(made.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600); }));
-  const std::string zeros(std::min(fill_step, opt_.segment), '\0');
-  bool ok = static_cast<bool>(fd);
-  for (std::size_t at = 0; ok && at < opt_.segment; at += zeros.size())
-    ok = ::pwrite(fd.get(), zeros.data(), std::min(zeros.size(), opt_.segment - at), static_cast<off_t>(at)) > 0;
+  const bool ok = fd && fill_with_zeros(fd, 0, opt_.segment);
   const auto spare = name_of(directory_, next_, spare_suffix);
   if (ok && ::fsync(fd.get()) == 0 && ::rename(made.c_str(), spare.c_str()) == 0) {
     spares_.push_back(spare);
@@ -336,6 +361,7 @@ result<void> write_ahead_log::begin_segment() {
   file_ =
       file_descriptor(spare_descriptors::use([&] { return ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600); }));
   if (!file_ || !sync_directory(directory_)) return failed(file, errno);
+  length_ = length_of(file_);
   salt_ = fresh_salt();
   std::string header(segment_magic);
   put(header, next_);

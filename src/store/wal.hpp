@@ -75,6 +75,7 @@ class write_ahead_log {
   write_ahead_log(std::filesystem::path directory, const options& o) : directory_(std::move(directory)), opt_(o) {}
   result<void> recover(const reached&, const finder&);
   result<void> begin_segment();
+  void grow_ahead();
   result<void> open_last(std::string_view unsure);
   result<void> write(std::string_view, std::uint64_t at);
 
@@ -83,6 +84,7 @@ class write_ahead_log {
   std::deque<segment> segments_;  ///< the last is written to, when file_ is open
   std::vector<std::filesystem::path> spares_;
   file_descriptor file_;
+  std::uint64_t length_ = 0;                              ///< up to here the file has been written before
   std::uint64_t salt_ = 0;                                ///< the last segment's salt
   std::uint64_t next_ = 1, durable_ = 0, essential_ = 0;  ///< the newest of each kind
   std::uint64_t whole_from_ = 0;                          ///< there is no gap from this record on

@@ -649,3 +649,20 @@ TEST_CASE("after any power loss there is a prefix, with all that was synced, and
     }
   }
 }
+
+TEST_CASE("a segment without a spare grows in few steps, and its zeros are neither records nor damage") {
+  log_world w;
+  w.o.segment = 200'000;
+  w.open();
+  std::set<std::uintmax_t> lengths;
+  for (std::uint64_t n = 1; n <= 190; ++n) {
+    w.fill(1, 1'000);
+    lengths.insert(fs::file_size(w.segments().at(0)));
+    if (n % 20 != 0) continue;
+    w.open();
+    w.expect(n);
+  }
+  CHECK(w.segments().size() == 1);
+  CHECK(lengths.size() < 15);
+  CHECK(*lengths.rbegin() == w.o.segment);
+}
