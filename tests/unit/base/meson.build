@@ -1,2 +1,3 @@
 sources = files(
+  'wide_variant_test.cpp',
 )
