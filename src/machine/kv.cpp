@@ -38,8 +38,8 @@ const kv_value* kv_table::find(std::string_view key, wall_time lived) const {
 // ---- changes -------------------------------------------------------------------------------------------------------
 
 answer kv_table::change(turn& t, change_kv&& c, std::uint64_t& revision) {
-  const auto it = values_.find(c.key);
-  const bool stored = it != values_.end(), over = stored && it->second.is_over(t.lived);
+  auto it = values_.lower_bound(c.key);
+  const bool stored = it != values_.end() && it->first == c.key, over = stored && it->second.is_over(t.lived);
   const auto now = stored && !over ? it->second.revision : 0;
   if (c.expected && *c.expected != now && t.max.bug != planted_bug::blind_write) return done(now, 0);
   if (!c.value) {
@@ -49,8 +49,8 @@ answer kv_table::change(turn& t, change_kv&& c, std::uint64_t& revision) {
   }
   const auto more = signed_size(c.value->size()) - signed_size(stored ? it->second.size() : 0);
   if (auto no = lacks_room(t, stored ? 0 : 1, stored ? 0 : signed_size(c.key.size()), more)) return *no;
-  if (over) remove(t, it, true, ++revision);
-  set(t, c.key, {std::move(*c.value), ++revision, c.ends ? t.session : session_epoch()});
+  if (over) remove(t, it++, true, ++revision);
+  set(t, it, c.key, {std::move(*c.value), ++revision, c.ends ? t.session : session_epoch()});
   return done(revision, 1);
 }
 
@@ -90,32 +90,43 @@ std::optional<answer> kv_table::lacks_room(const turn& t, std::int64_t keys, std
   return std::nullopt;
 }
 
-void kv_table::set(turn& t, const std::string& key, kv_value v) {
+kv_table::unsaved_text& kv_table::mark(map::iterator it) {
+  auto& unsaved = it->second.unsaved;
+  if (unsaved == nullptr) unsaved = &changed_[it->first];
+  return *unsaved;
+}
+
+void kv_table::mark(map::iterator it, unsaved_text text) {
+  if (std::holds_alternative<std::monostate>(std::exchange(mark(it), std::move(text)))) ++unsaved_texts_;
+}
+
+void kv_table::set(turn& t, map::iterator near, const std::string& key, kv_value v) {
   t.happened.emplace_back(kv_changed{key, v.value, v.revision, v.owner});
-  const auto [it, fresh] = values_.try_emplace(key);
-  if (!fresh) unlink(it);
+  const auto before = values_.size();
+  const auto it = values_.try_emplace(near, key);
+  if (values_.size() == before) unlink(it);
+  mark(it);
   if (t.level >= level_with::kv_on_disk && v.value.size() > short_value_bytes) {
     v.apart = static_cast<std::uint32_t>(v.value.size());
-    texts_.insert_or_assign(key, kv_text{key, std::exchange(v.value, {}), v.revision});
+    mark(it, std::exchange(v.value, {}));
   } else if (it->second.apart != 0) {
-    texts_.insert_or_assign(key, it->second.apart);
+    mark(it, it->second.apart);
   }
-  std::swap(it->second, v);  // an assignment would keep the memory of a long value
+  std::swap<kv_value>(it->second, v);  // an assignment would keep the memory of a long value
   link(it);
-  changed_.mark(key);
 }
 
 void kv_table::move_end(map::iterator it, wall_time ends) {
   unlink(it);
   it->second.ends = ends;
   link(it);
-  changed_.mark(it->first);
+  mark(it);
 }
 
 void kv_table::remove(turn& t, map::iterator it, bool ended, std::uint64_t revision) {
   t.happened.emplace_back(kv_changed{it->first, std::nullopt, revision, {}, ended});
-  changed_.mark(it->first);
-  if (it->second.apart != 0) texts_.insert_or_assign(it->first, it->second.apart);
+  mark(it);
+  if (it->second.apart != 0) mark(it, it->second.apart);
   unlink(it);
   values_.erase(it);
 }
@@ -166,28 +177,31 @@ std::vector<session_epoch> kv_table::owners() const {
 // Records come in the order of their keys.
 void kv_table::restore(const kv_record& r) {
   const auto before = values_.size();
-  const auto it = values_.emplace_hint(values_.end(), r.key, r.is);
+  const auto it = values_.emplace_hint(values_.end(), r.key, row{r.is});
   if (values_.size() > before) link(it);
 }
 
 void kv_table::collect(std::vector<write>& out) {
-  out.reserve(out.size() + 2 * texts_.size());
-  for (auto& [key, text] : std::exchange(texts_, {})) {
-    if (const auto* size = std::get_if<std::uint32_t>(&text))
-      out.emplace_back(erase{kv_text_key(key), *size});
-    else
-      out.emplace_back(put{std::get<kv_text>(std::move(text))});
-  }
-  changed_.drain([&](const std::string& key) {
-    if (const auto it = values_.find(key); it != values_.end())
-      out.emplace_back(put{kv_record{key, it->second}});
-    else
+  // Texts come before records.
+  auto next_text = out.size();
+  out.reserve(out.size() + unsaved());
+  out.resize(out.size() + std::exchange(unsaved_texts_, 0), erase{});
+  for (auto& [key, text] : std::exchange(changed_, {})) {
+    if (const auto* size = std::get_if<std::uint32_t>(&text)) out[next_text++] = erase{kv_text_key(key), *size};
+    const auto it = values_.find(key);
+    if (it == values_.end()) {
       out.emplace_back(erase{kv_record_key(key)});
-  });
+      continue;
+    }
+    if (auto* value = std::get_if<std::string>(&text))
+      out[next_text++] = put{kv_text{key, std::move(*value), it->second.revision}};
+    it->second.unsaved = nullptr;
+    out.emplace_back(put{kv_record{key, it->second}});
+  }
 }
 
 void kv_table::add_to(digest_builder& d) const {
-  for (const auto& [key, v] : values_) d.add(key, v);
+  for (const auto& [key, v] : values_) d.add(key, static_cast<const kv_value&>(v));
 }
 
 }  // namespace coterie::machine

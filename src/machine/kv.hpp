@@ -18,8 +18,14 @@
 namespace coterie::machine {
 
 class kv_table {
+  /// What the disk is still to be told of a key's long value: nothing, one to keep, or the size of one that goes.
+  using unsaved_text = std::variant<std::monostate, std::string, std::uint32_t>;
+  struct row : kv_value {
+    unsaved_text* unsaved = nullptr;  // its place in changed_, which saves a search; null = not known
+  };
+
  public:
-  using map = std::map<std::string, kv_value, std::less<>>;
+  using map = std::map<std::string, row, std::less<>>;
   /// With those that are over.
   const map& all() const { return values_; }
   /// Null when there is none, or when it is over.
@@ -46,7 +52,7 @@ class kv_table {
 
   void restore(const kv_record&);
   void collect(std::vector<write>&);
-  std::size_t unsaved() const { return changed_.size() + texts_.size(); }
+  std::size_t unsaved() const { return changed_.size() + unsaved_texts_; }
   void add_to(digest_builder&) const;
 
  private:
@@ -54,8 +60,10 @@ class kv_table {
   /// No answer: there is room for so many keys more, and so many bytes of them and of values.
   std::optional<answer> lacks_room(const turn&, std::int64_t keys, std::int64_t key_bytes,
                                    std::int64_t value_bytes) const;
-  /// The value is whole, whatever its length.
-  void set(turn&, const std::string& key, kv_value);
+  /// The value is whole, whatever its length. `near`: the key's lower bound.
+  void set(turn&, map::iterator near, const std::string& key, kv_value);
+  unsaved_text& mark(map::iterator);
+  void mark(map::iterator, unsaved_text);
   void move_end(map::iterator, wall_time ends);
   void remove(turn&, map::iterator, bool ended, std::uint64_t revision);
   void link(map::const_iterator);
@@ -66,9 +74,8 @@ class kv_table {
   std::uint64_t key_bytes_ = 0, value_bytes_ = 0;
   std::set<std::pair<session_epoch, std::string_view>> owned_;  // what ends with a session
   std::set<std::pair<wall_time, std::string_view>> timed_;      // what ends at a time
-  dirty_keys<std::string> changed_;
-  // What the disk is still to be told of long values: one to keep, or the size of one that goes.
-  std::map<std::string, std::variant<kv_text, std::uint32_t>> texts_;
+  std::map<std::string, unsaved_text> changed_;                 // since they were collected
+  std::size_t unsaved_texts_ = 0;                               // those of them with something to tell
 };
 
 }  // namespace coterie::machine

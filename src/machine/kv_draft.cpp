@@ -121,7 +121,7 @@ void kv_draft::carry_out(std::uint64_t& revision) {
       table_.move_end(all.find(key), v->ends);
     } else if (v) {
       revision = v->revision = shared;
-      table_.set(turn_, key, std::move(*v));
+      table_.set(turn_, all.lower_bound(key), key, std::move(*v));
     } else if (const auto it = all.find(key); it != all.end()) {
       revision = shared;
       table_.remove(turn_, it, false, shared);

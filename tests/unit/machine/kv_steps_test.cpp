@@ -1,6 +1,7 @@
 // Steps, counters, values that end, and long values on the disk (docs/kv.md).
 #include <limits>
 
+#include "base/random.hpp"
 #include "catch.hpp"
 #include "unit/machine/world.hpp"
 
@@ -186,6 +187,38 @@ TEST_CASE("long values are on the disk alone, and leave nothing there") {
   w.pass(6s);
   w.do_duties();
   CHECK(w.disk.all<kv_text>().empty());
+}
+
+TEST_CASE("whatever became of keys between two saves, the disk gets the last of it") {
+  step_world w;
+  rng r(1);
+  std::map<std::string, std::string> wanted;
+  for (int save = 0; save < 300; ++save) {
+    for (auto n = r.below(12); n > 0; --n) {
+      const auto key = std::to_string(r.below(4));
+      command_body change = change_kv{key};
+      if (r.chance(0.3)) {
+        wanted.erase(key);
+      } else if (r.chance(0.2)) {
+        change = step_kv{{}, {touching(key, 1h)}};
+      } else {
+        const auto& value = wanted[key] = std::string(r.chance(0.5) ? 40 : 0, 'x') + std::to_string(r.below(1'000));
+        change = r.chance(0.5) ? command_body(change_kv{key, value}) : step_kv{{}, {putting(key, value)}};
+      }
+      w.m.apply(++w.index, w.term, {{}, {}, {}, w.now, change});
+    }
+    w.disk.carry_out(w.m.take_writes());
+    REQUIRE(w.m.unsaved() == 0);
+    REQUIRE(w.m.kv().all().size() == wanted.size());
+    for (const auto& [key, value] : wanted) REQUIRE(w.value(key) == value);
+    for (const auto& text : w.disk.all<kv_text>()) {
+      REQUIRE(text.value == wanted.at(text.key));
+      REQUIRE(text.revision == w.m.kv().all().at(text.key).revision);
+    }
+    decltype(w.m) again;
+    again.restore(w.disk.in_memory_part());
+    REQUIRE(again.digest() == w.m.digest());
+  }
 }
 
 TEST_CASE("the disk is told how much room long values leave") {

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/hash.hpp"
 #include "machine/kv_types.hpp"
 
 namespace coterie::engine {
@@ -24,11 +25,18 @@ class recent_texts {
 
  private:
   using list = std::list<machine::kv_text>;
+  /// Ordered by the hash, so that a search compares few texts.
+  struct hashed_key {
+    explicit hashed_key(std::string_view k) : hash(hash64(k)), key(k) {}
+    bool operator<(const hashed_key& other) const { return hash != other.hash ? hash < other.hash : key < other.key; }
+    std::uint64_t hash;
+    std::string_view key;
+  };
   void drop(list::iterator);
 
   std::size_t most_bytes_, bytes_ = 0;
   list by_use_;  // the one that was used last is at the end
-  std::map<std::string_view, list::iterator> by_key_;
+  std::map<hashed_key, list::iterator> by_key_;
 };
 
 }  // namespace coterie::engine
