@@ -9,7 +9,7 @@ engine::engine(const options& o, recovered_state r, const times& now, std::uint6
 engine::~engine() = default;
 engine::engine(engine&&) noexcept = default;
 
-void engine::step(std::span<const event> turn, const times& now, std::vector<action>& out) {
+void engine::step(std::span<event> turn, const times& now, std::vector<action>& out) {
   node_->ctx.now = now;
   node_->ctx.out = &out;
   node_->step(turn);

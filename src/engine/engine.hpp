@@ -23,8 +23,8 @@ class engine {
   engine(engine&&) noexcept;
 
   /// One turn: handles the events in order, then appends what has to be done for all of them to `out`, in order. What
-  /// one turn brings shares its frames and its write to the disk. Never throws, never blocks.
-  void step(std::span<const event>, const times& now, std::vector<action>& out);
+  /// one turn brings shares its frames and its write to the disk. Calls may be moved from. Never throws, never blocks.
+  void step(std::span<event>, const times& now, std::vector<action>& out);
   /// When wake has to come at the latest.
   instant next_wake() const;
   /// When this node had contact with a majority, as its caches go by (services/cache_trust); while there are any.

@@ -68,6 +68,7 @@ answer journal_table::append(turn& t, journal_append&& c, std::uint64_t& last_id
   for (auto& item : c.items) {
     const auto size = item.type.size() + item.message.size() + entry_cost;
     if (size >= full_block) write_block(t.data, c.journal, d);  // who reads its neighbours need not read it
+    if (d.block.empty()) d.block.reserve(std::min(c.items.size(), full_block / size + 1));
     d.block_bytes += size;
     d.block.push_back({++last_id, ++j->total, created, std::move(item.type), std::move(item.message)});
     if (d.block_bytes >= full_block) write_block(t.data, c.journal, d);

@@ -199,14 +199,14 @@ applied machine::apply(log_index index, term_number term, command c) {
     out.result = execute(t, std::move(c.body));
   if (!out.result.ok()) stats_.add("refused");
   if (c.session)
-    if (auto* s = registry_.change(c.session)) s->used.emplace(c.seq, out.result);
+    if (auto* s = registry_.change(c.session)) s->used.emplace_hint(s->used.end(), c.seq, out.result);
   return out;
 }
 
 answer machine::execute(turn& t, command_body&& body) {
   const auto view = globals_.view, journal_id = globals_.last_journal_id, revision = globals_.revision,
              entry_id = globals_.last_entry_id;
-  const auto result =
+  auto result =
       std::visit(overloaded{
                      [&](const add_member& c) {
                        if (c.grants > log_index(t.grant().value)) {

@@ -89,7 +89,7 @@ struct driver::impl {
   void halt(const engine::halted&);
   void close_calls(const failure&);
 
-  engine::call_id submit(wire::request what, on_answer answer, inbox::options o) {
+  engine::call_id submit(wire::request&& what, on_answer answer, inbox::options o) {
     const auto added = calls.add(std::move(what), answer, o);
     if (added.refused && answer) answer(*added.refused, true);
     if (added.wake) wake_loop();
@@ -156,6 +156,7 @@ struct driver::impl {
   instant heard{};  // what `contact` was told
   instant armed = never;
   bool more_calls = false;  // in the inbox, and nobody will wake the loop for them
+  bool due = false;         // the engine wants a turn now, and no timer is set for it
   int alone = 0;            // turns since a look for more that found nothing; 0: the last one found something
   bool gathering = false;   // then it looks into the inbox before its turn
   bool stopping = false;
@@ -313,7 +314,7 @@ result<void> driver::impl::serve_control(const std::shared_ptr<const secure::key
   control_path = names->path();
   auto opened = control_doors::open(
       io, names->take(), {opt.control, opt.read_socket}, keys,
-      {[this](wire::request what, inbox::on_answer answer, std::optional<std::chrono::milliseconds> timeout) {
+      {[this](wire::request&& what, inbox::on_answer answer, std::optional<std::chrono::milliseconds> timeout) {
          gathered += event_bytes;
          return submit(std::move(what), std::move(answer), {.timeout = timeout});
        },
@@ -331,7 +332,7 @@ result<void> driver::impl::serve_api() {
   // What keeps this socket from being made was said of the control socket.
   api_names = control_names::open({opt.home, net::control_directory(), opt.engine.name, "api.sock", ".api"});
   auto started = api_server::start(
-      {[this](wire::request what, inbox::on_answer answer, std::optional<std::chrono::milliseconds> timeout) {
+      {[this](wire::request&& what, inbox::on_answer answer, std::optional<std::chrono::milliseconds> timeout) {
          return submit(std::move(what), std::move(answer), {.timeout = timeout});
        },
        [this](engine::call_id id) {
@@ -379,7 +380,7 @@ void driver::impl::run() noexcept {
   for (auto idle = read_steady(), woke = idle; !stopping;) {
     gathering = true;
     guarded("the loop", [&] {
-      if (events.empty() && !more_calls && !wait_busily(idle)) io.run_one();
+      if (events.empty() && !more_calls && !std::exchange(due, false) && !wait_busily(idle)) io.run_one();
       woke = read_steady();
       gather_more();
     });
@@ -443,7 +444,7 @@ void driver::impl::take_inbox() {
     if (auto* f = std::get_if<std::function<void()>>(&i)) {
       guarded("a posted function", *f);
     } else if (auto* c = std::get_if<engine::call>(&i)) {
-      events.push_back(std::move(*c));
+      events.emplace_back(std::move(*c));
     } else {
       events.push_back(std::get<engine::cancel_call>(i));
     }
@@ -455,7 +456,9 @@ void driver::impl::take_inbox() {
 /// cancelled one may still call, which does no harm for the same reason.
 void driver::impl::arm(instant now) {
   const auto next = node->next_wake();
-  if (next >= armed) return;
+  // What a turn has left until its answers are out follows at once, one time.
+  due = next <= now && !batch.empty();
+  if (due || next >= armed) return;
   const auto wait = next <= now ? shortest_wait : std::clamp(next - now, shortest_wait, longest_wait);
   armed = now + wait;
   timer.expires_after(duration_cast<asio::steady_timer::duration>(wait));

@@ -4,6 +4,7 @@
 #include <concepts>
 #include <utility>
 
+#include "base/oldest_first.hpp"
 #include "base/overloaded.hpp"
 
 namespace coterie::runtime {
@@ -90,9 +91,16 @@ auto* removal(Request& r, engine::call_id id) {
   return i != nullptr && !alone && (id.value & unheard) != 0 ? i : nullptr;
 }
 
+template <class Item>
+std::list<inbox::entry> make(Item&& what, std::size_t bytes = 0) {
+  std::list<inbox::entry> r;
+  r.emplace_back(std::forward<Item>(what), bytes);
+  return r;
+}
+
 }  // namespace
 
-inbox::added inbox::add(wire::request what, on_answer& answer, options o) {
+inbox::added inbox::add(wire::request&& what, on_answer& answer, options o) {
   const auto size = size_of(what);
   const bool heard = static_cast<bool>(answer), last_word = o.own || ends_something(what);
   const bool message = goes_with_messages(what);
@@ -179,7 +187,7 @@ void inbox::on_taken(const engine::call& c) {
 }
 
 bool inbox::cancel(engine::call_id id) {
-  auto next = make(engine::cancel_call{id}, 0);
+  auto next = make(engine::cancel_call{id});
   decltype(answers_)::node_type gone;
   const std::scoped_lock lock(mutex_);
   gone = answers_.extract(id.value);
@@ -187,21 +195,15 @@ bool inbox::cancel(engine::call_id id) {
 }
 
 bool inbox::end_runner(engine::call_id id) {
-  auto next = make(engine::cancel_call{id, true}, 0);
+  auto next = make(engine::cancel_call{id, true});
   const std::scoped_lock lock(mutex_);
   return answers_.contains(id.value) && push(calls_, next);
 }
 
 bool inbox::post(std::function<void()> f) {
-  auto next = make(std::move(f), 0);
+  auto next = make(std::move(f));
   const std::scoped_lock lock(mutex_);
   return push(calls_, next);
-}
-
-std::list<inbox::entry> inbox::make(item i, std::size_t bytes) {
-  std::list<entry> r;
-  r.push_back({std::move(i), bytes});
-  return r;
 }
 
 bool inbox::push(queue& to, std::list<entry>& next) {
@@ -240,11 +242,11 @@ inbox::handler inbox::find(engine::call_id id, bool last) {
   if ((id.value & unheard) != 0) return nullptr;
   decltype(answers_)::node_type gone;
   const std::scoped_lock lock(mutex_);
-  const auto it = answers_.find(id.value);
+  const auto it = find_oldest_first(answers_, id.value);
   if (it == answers_.end()) return nullptr;
-  auto f = it->second;
-  if (last) gone = answers_.extract(it);
-  return f;
+  if (!last) return it->second;
+  gone = answers_.extract(it);
+  return std::move(gone.mapped());
 }
 
 std::vector<inbox::handler> inbox::close(failure why) {

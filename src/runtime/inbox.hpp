@@ -51,7 +51,7 @@ class inbox {
 
   /// Takes the answer's handler unless the call is refused; with an empty one nobody waits for an answer. Never refused
   /// for a limit is what ends something that was taken before, and what makes other nodes forget a key without waiting.
-  added add(wire::request what, on_answer& answer, options o);
+  added add(wire::request&& what, on_answer& answer, options o);
   /// No answer of this call is delivered from now on (one may be under way on the loop). True: wake the loop.
   bool cancel(engine::call_id);
   /// Ends a runner's call: a last answer comes behind those under way. True: wake the loop.
@@ -59,6 +59,8 @@ class inbox {
   bool post(std::function<void()>);
 
   struct entry {
+    template <class Item>
+    entry(Item&& i, std::size_t size) : what(std::forward<Item>(i)), bytes(size) {}
     item what;
     std::size_t bytes = 0;
     std::uint64_t number = 0;  ///< order of arrival
@@ -87,7 +89,6 @@ class inbox {
     bool all = false;
   };
 
-  static std::list<entry> make(item, std::size_t bytes);
   bool has_room(bool message, std::size_t size) const;
   bool join(wire::invalidate_cache&, std::optional<std::string>& unsaid);
   void on_taken(const engine::call&);

@@ -443,7 +443,7 @@ void world::deliver(std::size_t i, engine::event e) {
 void world::take_turns(std::size_t i) {
   auto& n = *nodes_[i];
   const auto life = n.life;
-  const auto events = std::exchange(n.inbox, {});
+  auto events = std::exchange(n.inbox, {});
   const auto most = set_.turn_us == 0 ? 1 : events.size();
   std::size_t k = 0;
   for (; k < events.size() && n.life == life && !n.paused; k += most) step(i, std::span(events).subspan(k, most));
@@ -461,7 +461,7 @@ bool leaves_the_process(const engine::action& a) {
 }
 }  // namespace
 
-void world::step(std::size_t i, std::span<const engine::event> turn) {
+void world::step(std::size_t i, std::span<engine::event> turn) {
   auto& n = *nodes_[i];
   if (!n.engine) return;
   ++steps_;

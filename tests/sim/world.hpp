@@ -182,7 +182,7 @@ class world {
   void add_node(bool seed);
   void deliver(std::size_t, engine::event);  // queues while paused
   void take_turns(std::size_t);              // with all that is queued
-  void step(std::size_t, std::span<const engine::event>);
+  void step(std::size_t, std::span<engine::event>);
   void perform(std::size_t, std::vector<engine::action>&);
   void arm(std::size_t);
   bool dies_at(std::size_t, crash_point);

@@ -77,7 +77,7 @@ bool leadership::propose(std::vector<machine::command_body> bodies) {
     commands.emplace_back();
     commands.back().body = std::move(b);
   }
-  const auto last = replica_->propose(std::move(commands));
+  const auto last = replica_->propose(commands);
   if (last) last_duty_ = *last;
   return last.has_value();
 }

@@ -132,11 +132,11 @@ void replica::begin_to_lead() {
   time_.on_lead(core_.last_index(), g, ctx_.now);
 }
 
-result<log_index> replica::propose(std::vector<machine::command> commands) {
+result<log_index> replica::propose(std::span<machine::command> commands) {
   const auto time = correct_time();
   if (!time) return tl::unexpected(time.error());
   if (auto* x = std::get_if<machine::raise_level>(&commands.front().body)) x->leap = time->untold;
-  return append(std::move(commands), time->stamp);
+  return append(commands, time->stamp);
 }
 
 wall_time replica::lived() const {
@@ -150,15 +150,14 @@ result<log_time::reading> replica::correct_time() {
   if (!r.correction) return r;
   std::vector<machine::command> one(1);
   one[0].body = *r.correction;
-  if (const auto ok = append(std::move(one), r.stamp); !ok) return tl::unexpected(ok.error());
+  if (const auto ok = append(one, r.stamp); !ok) return tl::unexpected(ok.error());
   ctx_.stats.add("time.corrected");
   r.untold = std::chrono::milliseconds(0);
   return r;
 }
 
-result<log_index> replica::append(std::vector<machine::command> commands, wall_time stamp) {
+result<log_index> replica::append(std::span<machine::command> all, wall_time stamp) {
   std::vector<shared_bytes> payloads;
-  const std::span all = commands;
   std::size_t first = 0, size = 0;
   const auto end_entry = [&](std::size_t end) {
     if (first < end) payloads.push_back(wire::encode(all.subspan(first, end - first)));
@@ -281,7 +280,8 @@ void replica::apply(std::vector<raft::entry> entries) {
   }
   // Who syncs lazily would sync for each of these.
   const bool journals_due = unsaved_journal_bytes_ >= save_journal_bytes && core_.conf().contains(ctx_.self);
-  if (records_due() || journals_due || unsaved_ >= save_bytes) save_state();
+  if (journals_due) save_by_ = ctx_.now.steady;  // in the next turn: this one's answers do not wait for it
+  if (records_due() || unsaved_ >= save_bytes) save_state();
   compact_if_long();
 }
 
@@ -307,6 +307,7 @@ bool replica::apply_commands(const raft::entry& e) {
         e.index);
     return false;
   }
+  if (applied_.empty()) applied_.reserve(commands->size());
   for (auto& c : *commands) {
     used_ = used_ || !is_routine(c.body);
     const bool raises = std::holds_alternative<machine::raise_level>(c.body);

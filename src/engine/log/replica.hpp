@@ -57,8 +57,8 @@ class replica {
   void tick();
   instant next_wake() const;
   /// Appends commands (leader only), stamped with the time of the log, and gives the index of the last entry: those
-  /// that may share entries do.
-  result<log_index> propose(std::vector<machine::command>);
+  /// that may share entries do. They are completed where they are (machine::prepare).
+  result<log_index> propose(std::span<machine::command>);
   /// Leader only: what it knows of nodes when it completes commands, but for the time.
   void look(const machine::outlook& o) { look_ = o; }
   /// Leader only: what duties go by.
@@ -126,7 +126,7 @@ class replica {
   void note_promises();
   void save_promises();
   result<log_time::reading> correct_time();
-  result<log_index> append(std::vector<machine::command>, wall_time stamp);
+  result<log_index> append(std::span<machine::command>, wall_time stamp);
   void apply(std::vector<raft::entry>);
   /// False when the entry is beyond this version.
   bool apply_commands(const raft::entry&);

@@ -24,7 +24,7 @@ void replica::take_read(held_reads::read r) {
     std::vector<machine::command> one(1);
     one[0].body = machine::end_kv{};
     const auto now = lived();
-    if (const auto index = propose(std::move(one))) ending_ = {*index, now};
+    if (const auto index = propose(one)) ending_ = {*index, now};
   }
   held_.hold({std::move(r), is_under_way() ? std::optional(ending_.index) : std::nullopt},
              ctx_.opt->raft.max_pending_reads);

@@ -35,7 +35,13 @@ std::string node::no_state() const {
   return healer ? healer->situation() : "this node has no state yet: see coterie status";
 }
 
-void node::on_call(const call& c) {
+template <class Go>
+void node::from_level(feature_level needed, call_id id, duration timeout, Go&& go) {
+  early.pass(
+      id, timeout, [this, needed](bool& for_good) { return levels.has(needed, for_good); }, std::forward<Go>(go));
+}
+
+void node::on_call(call& c) {
   constexpr std::chrono::milliseconds longest = 24h * 365;  // what can be added to a clock
   const duration timeout = c.timeout ? duration(std::min(*c.timeout, longest)) : opt.call_timeout;
   const auto deadline = ctx.now.steady + timeout;
@@ -63,7 +69,7 @@ void node::on_call(const call& c) {
     else
       ctx.reply(id, r.error());
   };
-  const auto submit = [&](machine::command_body b) { submissions.submit(id, std::move(b), timeout); };
+  const auto submit = [&](machine::command_body&& b) { submissions.submit(id, std::move(b), timeout); };
   const auto submit_from = [&](feature_level needed, machine::command_body b) {
     from_level(needed, id, timeout,
                [this, id, b = std::move(b)](duration left) mutable { submissions.submit(id, std::move(b), left); });
@@ -162,9 +168,11 @@ void node::on_call(const call& c) {
                    read_own(id, x, deadline);
                  },
                  // Journals
-                 [&](const wire::append_journal& x) {
-                   if (!x.guard) return submit(machine::journal_append{x.journal, x.key, x.items});
-                   submit_guarded(id, machine::journal_append{x.journal, x.key, x.items, x.guard}, x.guard, timeout);
+                 [&](wire::append_journal& x) {
+                   machine::command_body b =
+                       machine::journal_append{std::move(x.journal), std::move(x.key), std::move(x.items), x.guard};
+                   if (!x.guard) return submit(std::move(b));
+                   submit_guarded(id, std::move(b), x.guard, timeout);
                  },
                  [&](const wire::keep_journal& x) {
                    submit(machine::journal_retention{x.journal, x.keep});
@@ -198,9 +206,10 @@ void node::on_call(const call& c) {
                  },
                  [&](const wire::wait_visible& x) { reads.wait(id, x, deadline); },
                  // The kv store
-                 [&](const wire::set_kv& x) {
+                 [&](wire::set_kv& x) {
                    if (const auto ok = fits_level(x.change, replica); !ok) return ctx.reply(id, ok.error());
-                   submit_guarded(id, x.change, x.change.guard, timeout);
+                   const auto guard = x.change.guard;
+                   submit_guarded(id, std::move(x.change), guard, timeout);
                  },
                  [&](const wire::step_kv& x) { submit_guarded(id, x.step, x.step.guard, timeout); },
                  [&](const wire::page_kv& x) { x.view == 0 ? read_from(level_with::kv, x) : kv_reads.page(id, x); },
@@ -218,8 +227,8 @@ void node::on_call(const call& c) {
                    submit_from(level_with::queues, machine::queue_set{x.queue, x.options});
                  },
                  [&](const wire::drop_queue& x) { submit_from(level_with::queues, machine::queue_drop{x.queue}); },
-                 [&](const wire::add_entries& x) {
-                   submit_from(level_with::queues, machine::queue_add{x.queue, x.items});
+                 [&](wire::add_entries& x) {
+                   submit_from(level_with::queues, machine::queue_add{std::move(x.queue), std::move(x.items)});
                  },
                  [&](const wire::work_queue& x) { queues.add_worker(id, x); },
                  [&](const wire::end_work& x) { queues.end_worker(id, x); },
@@ -249,22 +258,20 @@ void node::on_call(const call& c) {
              c.what);
 }
 
-void node::from_level(feature_level needed, call_id id, duration timeout, std::function<void(duration left)> go) {
-  early.pass(
-      id, timeout, [this, needed](bool& for_good) { return levels.has(needed, for_good); }, std::move(go));
-}
-
-void node::submit_guarded(call_id id, machine::command_body body, const std::optional<machine::lock_guard>& guard,
+void node::submit_guarded(call_id id, machine::command_body&& body, const std::optional<machine::lock_guard>& guard,
                           duration timeout) {
   const auto needed = machine::level_of(body);
-  auto submit = [this, id, body = std::move(body)](duration left) mutable {
-    const auto bytes = value_bytes_in(body);
-    kv_pace.pass(id, bytes, left, [this, id, paced = std::move(body)](duration rest) mutable {
-      submissions.submit(id, std::move(paced), rest);
-    });
-  };
+  auto submit = [this, id, body = std::move(body)](duration left) mutable { submit_paced(id, std::move(body), left); };
   if (!guard) return from_level(needed, id, timeout, std::move(submit));
   with_lock(id, *guard, timeout, std::move(submit), needed);
+}
+
+void node::submit_paced(call_id id, machine::command_body&& body, duration timeout) {
+  const auto bytes = value_bytes_in(body);
+  if (!kv_pace.holds_back(bytes)) return submissions.submit(id, std::move(body), timeout);
+  kv_pace.hold_back(id, bytes, timeout, [this, id, body = std::move(body)](duration left) mutable {
+    submissions.submit(id, std::move(body), left);
+  });
 }
 
 // The lock may have been got by a node that is ahead of this one.

@@ -15,8 +15,8 @@ struct node : parts {
   node(const options&, recovered_state, const times& now, std::uint64_t seed);
 
   // ---- turns.cpp: a turn, from its events to rest ----
-  void step(std::span<const event>);
-  void handle(const event&);
+  void step(std::span<event>);
+  void handle(event&);
   void settle();
   bool settle_once();
   void run_timers();
@@ -54,18 +54,20 @@ struct node : parts {
   void on_keepalive_ack(const wire::keepalive_ack&);
 
   // ---- calls.cpp: what clients ask ----
-  void on_call(const call&);
+  void on_call(call&);
   void on_cancel(const cancel_call&);
   template <class Read>
   void read_own(call_id, const Read&, instant deadline);
   void serve(call_id, const linearizable_read&, const std::optional<wire::as_of>& = {}, instant deadline = never);
   /// `go` gets the time that is left once the cluster has that level.
-  void from_level(feature_level, call_id, duration timeout, std::function<void(duration left)> go);
+  template <class Go>
+  void from_level(feature_level, call_id, duration timeout, Go&& go);
   /// The same for an effect that a lock guards.
   void with_lock(call_id, const machine::lock_guard&, duration timeout, std::function<void(duration left)> go,
                  feature_level = level_with::lock_guards);
   /// A command, once the cluster has its level, its lock is known here, and the disk has time for its values.
-  void submit_guarded(call_id, machine::command_body, const std::optional<machine::lock_guard>&, duration timeout);
+  void submit_guarded(call_id, machine::command_body&&, const std::optional<machine::lock_guard>&, duration timeout);
+  void submit_paced(call_id, machine::command_body&&, duration timeout);
   void discard(call_id, cluster_id record);
   result<void> set_tags(const wire::set_tags&);
   void remove(call_id, const std::string& node, duration timeout);

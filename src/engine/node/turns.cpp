@@ -25,14 +25,14 @@ node::node(const options& o, recovered_state r, const times& now, std::uint64_t 
 
 // ---- events --------------------------------------------------------------------------------------------------------
 
-void node::step(std::span<const event> turn) {
+void node::step(std::span<event> turn) {
   if (replica) replica->core().read_clocks(ctx.now);
   if (!ctx.over && !ctx.failed) bus.look_back();
-  for (const auto& e : turn) handle(e);
+  for (auto& e : turn) handle(e);
   if (!ctx.over && !ctx.failed) settle();
 }
 
-void node::handle(const event& e) {
+void node::handle(event& e) {
   if (ctx.over) return;
   if (ctx.failed) {
     // Nothing is promised any more; only that this is durable, or never will be, is waited for.
@@ -60,7 +60,7 @@ void node::handle(const event& e) {
                  [&](const zones_in& x) { zones.on_read(x); },
                  [&](const keys_in& x) { tell_keys(members, x.names, ctx.now); },
                  [&](const key_file_changed& x) { key_changes.on_changed(x); },
-                 [&](const call& x) { on_call(x); },
+                 [&](call& x) { on_call(x); },
                  [&](const cancel_call& x) { on_cancel(x); },
              },
              e);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/oldest_first.hpp"
+
 namespace coterie::engine {
 
 void barriers::add(wait w) {
@@ -38,9 +40,12 @@ void barriers::refuse(std::uint64_t number, instant again) {
 
 std::vector<barriers::wait> barriers::take_applied(log_index applied) {
   std::vector<wait> r;
-  for (auto it = confirmed_.begin(); it != confirmed_.end() && it->first <= applied; it = confirmed_.erase(it))
+  for (auto it = confirmed_.begin(); it != confirmed_.end() && it->first <= applied; it = confirmed_.erase(it)) {
+    if (r.empty()) r.reserve(it->second.size());
     for (const auto id : it->second)
-      if (auto w = waits_.extract(id)) r.push_back(std::move(w.mapped()));
+      if (const auto w = find_oldest_first(waits_, id); w != waits_.end())
+        r.push_back(std::move(waits_.extract(w).mapped()));
+  }
   return r;
 }
 

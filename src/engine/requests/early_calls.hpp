@@ -2,8 +2,10 @@
 // (docs/upgrading.md). They wait for it, as long as they were given.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <functional>
+#include <utility>
 #include <vector>
 
 #include "engine/context.hpp"
@@ -20,7 +22,11 @@ class early_calls {
   early_calls(context& c, std::size_t max) : ctx_(c), max_(max) {}
 
   /// Calls `go` with the time that is left, now or later; or the call fails.
-  void pass(call_id, duration timeout, readiness, std::function<void(duration left)> go);
+  template <class Ready, class Go>
+  void pass(call_id id, duration timeout, Ready&& ready, Go&& go) {
+    if (settle(id, timeout, ready, go)) return;
+    keep({id, ctx_.now.steady + timeout, std::forward<Ready>(ready), std::forward<Go>(go)});
+  }
   void retry();
   bool cancel(call_id);
   bool waits() const { return !waiting_.empty(); }
@@ -32,7 +38,19 @@ class early_calls {
     readiness ready;
     std::function<void(duration)> go;
   };
-  bool settle(const pending&);
+  template <class Ready, class Go>
+  bool settle(call_id id, duration left, const Ready& ready, Go& go) {
+    bool for_good = false;
+    const result<void> ok = ready(for_good);
+    if (ok)
+      go(std::max<duration>(left, 1ms));
+    else if (for_good || left <= 0ns)
+      ctx_.reply(id, ok.error());
+    else
+      return false;
+    return true;
+  }
+  void keep(pending);
 
   context& ctx_;
   const std::size_t max_;

@@ -42,7 +42,7 @@ void forwards::on_forward(node_id from, const wire::forward& f) {
   if (commands.empty()) return;
   for (const auto& c : commands) refused.requests.emplace_back(c.session, c.seq);
   if (replica_->leading()) {
-    auto ok = replica_->propose(std::move(commands));
+    auto ok = replica_->propose(commands);
     if (ok) return;
     refused.code = ok.error().code == errc::limit ? errc::timeout : ok.error().code;
   } else {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.hpp"
+#include "base/oldest_first.hpp"
 #include "wire/codec.hpp"
 
 namespace coterie::engine {
@@ -42,9 +43,8 @@ result<outbox::submitted> outbox::submit(machine::command_body body, instant dea
   const bool joins = !alone && is_plain(body);
   if (const auto shared = joins ? join(body, bytes, deadline) : std::nullopt) return *shared;
   const ticket id(++ctx_.last_ticket);
-  item mine{.deadline = deadline, .bytes = bytes, .joins = joins};
-  mine.body = std::move(body);
-  queue_.emplace_hint(queue_.end(), id, std::move(mine));
+  queue_.emplace_hint(queue_.end(), id,
+                      item{.body = std::move(body), .deadline = deadline, .bytes = bytes, .joins = joins});
   bytes_ += bytes;
   next_deadline_ = std::min(next_deadline_, deadline);
   return submitted{id};
@@ -113,7 +113,24 @@ duration outbox::patience_of(const item& i) const {
   return resend_after + ctx_.way_to_log + static_cast<duration::rep>(i.bytes) * 1us;
 }
 
-machine::command outbox::wrap(const item& i, session_epoch s) const { return {s, i.seq, acked_, {}, i.body}; }
+// Entries and values are lent, not copied. Other commands are short, and a leader completes some of them.
+machine::command outbox::lend(item& i) const {
+  if (i.bytes == 0) return {session_, i.seq, acked_, {}, i.body};
+  return {session_, i.seq, acked_, {}, std::move(i.body)};
+}
+
+void outbox::take_back(item& i, machine::command& lent) {
+  if (i.bytes != 0) i.body = std::move(lent.body);
+}
+
+bool outbox::propose(const std::vector<item*>& batch, replica& r) const {
+  std::vector<machine::command> commands;
+  commands.reserve(batch.size());
+  for (auto* i : batch) commands.push_back(lend(*i));
+  const bool ok = r.propose(commands).has_value();
+  for (std::size_t k = 0; k < batch.size(); ++k) take_back(*batch[k], commands[k]);
+  return ok;
+}
 
 void outbox::pump(session_epoch session, replica* r, relay_up& up, node_id parent) {
   flows_ = false;
@@ -159,17 +176,14 @@ void outbox::pump(session_epoch session, replica* r, relay_up& up, node_id paren
   for (auto it = queue_.upper_bound(numbered_); it != queue_.end() && has_room(); ++it) {
     numbered_ = it->first;
     it->second.seq = ++last_seq_;
-    by_seq_[last_seq_] = it->first;
+    by_seq_.emplace_hint(by_seq_.end(), last_seq_, it->first);
     sent_bytes_ += it->second.bytes;
     batch.push_back(&it->second);
   }
   flows_ = has_room();
   if (batch.empty()) return;
   if (here) {
-    std::vector<machine::command> commands;
-    commands.reserve(batch.size());
-    for (auto* i : batch) commands.push_back(wrap(*i, session_));
-    const bool ok = r->propose(std::move(commands)).has_value();
+    const bool ok = propose(batch, *r);
     for (auto* i : batch) {
       i->last_sent = now;
       if (ok) ++i->unanswered_sends;
@@ -185,7 +199,9 @@ void outbox::pump(session_epoch session, replica* r, relay_up& up, node_id paren
       resend_at_ = now;
       continue;
     }
-    (first ? to_parent : to_leader).push_back(wire::encode(wrap(*i, session_)));
+    auto command = lend(*i);
+    (first ? to_parent : to_leader).push_back(wire::encode(command));
+    take_back(*i, command);
     i->last_sent = now;
     ++i->unanswered_sends;
   }
@@ -245,9 +261,9 @@ void outbox::repeat(std::map<ticket, item>::iterator it, duration later) {
 
 bool outbox::on_applied(session_epoch session, request_seq seq, const machine::answer& a) {
   if (!session_ || session != session_) return false;
-  const auto it = by_seq_.find(seq);
+  const auto it = find_oldest_first(by_seq_, seq);
   if (it == by_seq_.end()) return false;
-  settle(queue_.find(it->second), a);
+  settle(find_oldest_first(queue_, it->second), a);
   return true;
 }
 

@@ -83,7 +83,9 @@ class outbox {
   void repeat(std::map<ticket, item>::iterator, duration later);
   void erase(std::map<ticket, item>::iterator);
   duration patience_of(const item&) const;
-  machine::command wrap(const item&, session_epoch) const;
+  machine::command lend(item&) const;
+  static void take_back(item&, machine::command& lent);
+  bool propose(const std::vector<item*>&, replica&) const;
 
   context& ctx_;
   links& links_;

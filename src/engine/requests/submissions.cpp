@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/oldest_first.hpp"
 #include "engine/requests/admission.hpp"
 #include "machine/check.hpp"
 
@@ -26,7 +27,7 @@ bool may_fill_queue(const machine::command_body& body, const machine::machine& m
 }
 }  // namespace
 
-void submissions::submit(call_id id, machine::command_body body, duration timeout) {
+void submissions::submit(call_id id, machine::command_body&& body, duration timeout) {
   if (ctx_.low_disk && grows_data(body))
     return ctx_.refuse(id, errc::limit, "the disk of this node is nearly full: free space, then try again");
   const auto ok = replica_ ? replica_->machine().allows(body) : machine::check(body, ctx_.opt->limits);
@@ -40,15 +41,15 @@ void submissions::submit(call_id id, machine::command_body body, duration timeou
   const auto t = outbox_.submit(std::move(body), ctx_.now.steady + timeout, alone);
   if (!t) return ctx_.reply(id, t.error());
   if (auto* ids = std::get_if<expects_ids>(&expected)) ids->first = t->first;
-  waiting_.emplace(t->id, pending{id, std::move(expected)});
-  by_call_.emplace(id, t->id);
+  waiting_.emplace_hint(waiting_.end(), t->id, pending{id, std::move(expected)});
+  by_call_.emplace_hint(by_call_.end(), id, t->id);
 }
 
 void submissions::on_answer(const outbox::answered& a) {
   const auto [first, last] = waiting_.equal_range(a.id);
   for (auto it = first; it != last; ++it) {
     const auto& call = it->second;
-    by_call_.erase(call.call);
+    by_call_.erase(find_oldest_first(by_call_, call.call));
     if (a.what.ok())
       ctx_.reply(call.call, response_to(call.expected, a.what, replica_->machine(), ctx_.zones.get()));
     else

@@ -15,7 +15,7 @@ class submissions {
  public:
   submissions(context& c, outbox& o, const std::optional<replica>& r) : ctx_(c), outbox_(o), replica_(r) {}
 
-  void submit(call_id, machine::command_body, duration timeout);
+  void submit(call_id, machine::command_body&&, duration timeout);
   void on_answer(const outbox::answered&);
   bool cancel(call_id);
 

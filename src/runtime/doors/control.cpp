@@ -13,6 +13,7 @@
 #include <asio/local/stream_protocol.hpp>
 #include <asio/steady_timer.hpp>
 
+#include "base/oldest_first.hpp"
 #include "engine/requests/admission.hpp"
 #include "net/frame_stream.hpp"
 #include "net/sockets.hpp"
@@ -34,6 +35,12 @@ struct control_server::impl : std::enable_shared_from_this<control_server::impl>
     std::shared_ptr<net::frame_stream> stream;
     std::map<std::uint64_t, engine::call_id> calls;  // by the client's numbers; zero while it is being submitted
     std::unique_ptr<asio::steady_timer> proof;       // until it has shown a key
+
+    /// As calls.find(): most clients count their calls upwards.
+    auto newest_first(std::uint64_t call) {
+      if (calls.empty() || calls.rbegin()->first < call) return calls.end();
+      return calls.rbegin()->first == call ? std::prev(calls.end()) : calls.find(call);
+    }
   };
 
   impl(asio::io_context& io, int listening, handlers h, control_options o)
@@ -187,7 +194,7 @@ void control_server::impl::on_request(std::uint64_t id, client& c, const bytes& 
     c.stream->send(wire::encode(r.error().first, failure{r.error().code, r.error().message}, true));
     return;
   }
-  if (!r || c.calls.contains(r->call)) return end(id, "control.bad_frame");
+  if (!r || c.newest_first(r->call) != c.calls.end()) return end(id, "control.bad_frame");
   const auto call = r->call;
   const auto surplus = surplus_.find(id);
   if (surplus != surplus_.end() && !is_full(surplus->second)) {  // others have left
@@ -211,22 +218,24 @@ void control_server::impl::on_request(std::uint64_t id, client& c, const bytes& 
         call, failure{errc::bad_argument, "this socket only shows things: use the node's control socket"}, true));
     return;
   }
-  c.calls[call] = {};
-  std::weak_ptr<impl> weak = weak_from_this();
+  c.calls.try_emplace(c.calls.end(), call);
   const auto ours = on_.submit(
       std::move(r->what),
-      [weak, id, call](const wire::response& what, bool last) {
+      [weak = weak_from_this(), id, call](const wire::response& what, bool last) {
         if (const auto self = weak.lock()) self->on_answer(id, call, what, last);
       },
       r->timeout);
   // Unless it is answered already.
-  if (const auto it = c.calls.find(call); it != c.calls.end()) it->second = ours;
+  if (const auto it = c.newest_first(call); it != c.calls.end()) it->second = ours;
 }
 
 void control_server::impl::on_answer(std::uint64_t id, std::uint64_t call, const wire::response& what, bool last) {
   const auto it = clients_.find(id);
-  if (stopped_ || it == clients_.end() || !it->second.calls.contains(call)) return;
-  if (last) it->second.calls.erase(call);
+  if (stopped_ || it == clients_.end()) return;
+  auto& calls = it->second.calls;
+  const auto open = find_oldest_first(calls, call);
+  if (open == calls.end()) return;
+  if (last) calls.erase(open);
   it->second.stream->send(wire::encode(call, what, last));
 }
 

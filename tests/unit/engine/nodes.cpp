@@ -258,7 +258,7 @@ engine::frame_in nodes::frame(engine::stream_id there, const wire::envelope& e) 
   return {there, {whole.begin() + wire::header_size, whole.end()}};
 }
 
-void nodes::turn(std::size_t i, std::span<const engine::event> events) {
+void nodes::turn(std::size_t i, std::span<engine::event> events) {
   std::vector<engine::action> actions;
   const auto before = took ? processor_time() : duration();
   list_[i].engine->step(events, clocks(i), actions);

@@ -178,7 +178,7 @@ class nodes {
 
   std::optional<std::size_t> at(const address& a) const;
   static engine::frame_in frame(engine::stream_id there, const wire::envelope& e);
-  void turn(std::size_t i, std::span<const engine::event> events);
+  void turn(std::size_t i, std::span<engine::event> events);
   void forward(std::size_t i, const engine::send_frame& x);
   void disk_done(std::size_t i, engine::event e);
   void perform(std::size_t i, engine::action& action);

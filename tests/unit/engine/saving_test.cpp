@@ -65,9 +65,11 @@ TEST_CASE("the state is saved before its second is over when much has changed") 
   SECTION("many bytes") {
     for (int round = 0; round < 5; ++round) n.put(0, std::string(10'000, 'x'));
   }
-  SECTION("entries of a journal") {
+  SECTION("entries of a journal, behind the answers") {
     for (int round = 0; round < 14; ++round)
       n.turn([](int) { return wire::append_journal{"j", "", {{"t", std::string(200, 'x')}}}; });
+    CHECK(n.saves() == 0);
+    n.w.run(10ms);
   }
   CHECK(n.saves() == 1);
 }

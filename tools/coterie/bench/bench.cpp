@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "base/oldest_first.hpp"
 #include "bench/bench_cluster.hpp"
 #include "bench/measure.hpp"
 #include "commands.hpp"
@@ -42,12 +43,12 @@ class flow {
     while (!over()) {
       while (pending_.size() < in_flight_) {
         const auto t = clock::now();
-        pending_[client_.queue(make_())] = t;
+        pending_.emplace_hint(pending_.end(), client_.queue(make_()), t);
       }
       client_.flush();
       for (auto a = client_.next(in(50ms)); a; a = pending_.empty() ? std::nullopt : client_.poll()) {
         if (const auto* f = std::get_if<failure>(&a->what)) raise(*f);
-        const auto it = pending_.find(a->call);
+        const auto it = find_oldest_first(pending_, a->call);
         if (it == pending_.end()) continue;
         if (us) us->push_back(us_since(it->second));
         pending_.erase(it);

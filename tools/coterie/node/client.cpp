@@ -231,8 +231,7 @@ std::optional<client::answer> client::take_frame() {
   if (all.size() < wire::header_size + h->body_size()) return std::nullopt;
   const auto body = all.subspan(wire::header_size, h->body_size());
   if (!wire::verify(*h, header, body)) throw strange();
-  // Decoders want their input aligned.
-  auto r = wire::decode_response(copy(body));
+  auto r = wire::decode_response(body);
   if (!r) throw strange();
   taken_ += wire::header_size + h->body_size();
   return answer{r->call, r->last, std::move(r->what)};

@@ -17,8 +17,11 @@ duration kv_pace::time_for(std::size_t bytes) const {
   return bytes_a_second_ == 0 ? duration::zero() : duration(duration(1s) * bytes / bytes_a_second_);
 }
 
-void kv_pace::pass(call_id id, std::size_t bytes, duration timeout, std::function<void(duration)> go) {
-  if (bytes <= machine::short_value_bytes || (bytes_a_second_ == 0 && waiting_.empty())) return go(timeout);
+bool kv_pace::holds_back(std::size_t bytes) const {
+  return bytes > machine::short_value_bytes && (bytes_a_second_ != 0 || !waiting_.empty());
+}
+
+void kv_pace::hold_back(call_id id, std::size_t bytes, duration timeout, std::function<void(duration)> go) {
   if (time_for(waiting_bytes_) >= timeout || waiting_bytes_ >= most_paced_bytes ||
       waiting_.size() >= ctx_.opt->max_calls)
     return ctx_.refuse(id, errc::timeout, disk_is_behind);

@@ -15,8 +15,9 @@ class kv_pace {
   explicit kv_pace(context& c) : ctx_(c) {}
 
   void on_pace(const disk_pace& p) { bytes_a_second_ = p.bytes_a_second; }
-  /// `go` gets the time that is left, at once or when it is the call's turn. A call that would have none is refused.
-  void pass(call_id, std::size_t bytes, duration timeout, std::function<void(duration left)> go);
+  bool holds_back(std::size_t bytes) const;
+  /// `go` gets the time that is left when it is the call's turn. A call that would have none is refused.
+  void hold_back(call_id, std::size_t bytes, duration timeout, std::function<void(duration left)> go);
   void tick();
   instant next_wake() const { return waiting_.empty() ? never : bytes_a_second_ == 0 ? ctx_.now.steady : next_; }
   bool cancel(call_id);

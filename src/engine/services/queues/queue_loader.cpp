@@ -89,7 +89,7 @@ void queue_loader::propose() {
     lanes.emplace_back(load.queue, load.lane);
     commands.emplace_back().body = std::move(load);
   }
-  const auto last = replica_->propose(std::move(commands));
+  const auto last = replica_->propose(commands);
   for (const auto& l : lanes)
     if (last)
       under_way_[l] = *last;
