@@ -41,6 +41,11 @@ endforeach
 add_project_arguments('-fstack-protector-strong', language: 'cpp')
 add_project_link_arguments('-Wl,-z,relro', '-Wl,-z,now', language: 'cpp')
 
+# With merged files g++ spends up to a tenth of its time on collecting garbage, and finds little.
+if get_option('merged') and cpp.get_id() == 'gcc'
+  add_project_arguments('--param=ggc-min-heapsize=1048576', language: 'cpp')
+endif
+
 # Dependencies. A library that ships no pkg-config file on Debian 12 is looked for as a header before its wrap is tried.
 # The error message is the only thing that most people ever read of this file: it names the package.
 build_tests = get_option('tests').disable_auto_if(meson.is_subproject()).allowed()

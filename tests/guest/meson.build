@@ -5,6 +5,7 @@ if have_libcoterie
   guest_host = executable('guest_host', 'host.cpp',
     dependencies: [coterie_dep, asio_dep, dependency('threads'), cpp.find_library('dl', required: false)],
     cpp_args: ['-DASIO_DISABLE_EPOLL'],
+    override_options: quickly_compiled,
     export_dynamic: true, # its functions come before those of libraries
   )
   test('guest_host', guest_host, args: [plugin], suite: 'contract', timeout: 300, priority: 1)

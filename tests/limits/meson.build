@@ -7,7 +7,8 @@ test('limits_engine',
   timeout: 300,
 )
 if have_libcoterie
-  host = executable('limits_host', 'host.cpp', include_directories: tests_include, dependencies: coterie_dep)
+  host = executable('limits_host', 'host.cpp', include_directories: tests_include, dependencies: coterie_dep,
+    override_options: quickly_compiled)
   test('limits_host', host, suite: 'integration', args: ['--part', '0.1', 'locks', 'listeners', 'jobs', 'journals'], timeout: 300)
   # Less of these: all of it takes a quarter of an hour, and 35 GiB of the disk.
   test('limits_values', host, suite: 'integration', args: ['--part', '0.01', 'keys', 'mebibytes', 'room'], timeout: 300,

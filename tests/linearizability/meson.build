@@ -10,7 +10,7 @@ linearizability_dep = declare_dependency(
     files('checker.cpp', 'history.cpp', 'journal.cpp', 'models.cpp', 'recorded.cpp', 'timeline.cpp'),
     include_directories: tests_include,
     dependencies: [base_dep, nlohmann_json_for_tests_dep],
-    override_options: merged,
+    override_options: quickly_compiled + merged,
   ),
   dependencies: [base_dep, nlohmann_json_for_tests_dep],
 )

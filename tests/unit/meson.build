@@ -3,6 +3,7 @@
 #   apart    other .cpp files, and cases that can't stand in a namespace (tools/merge_tests)
 #   uses     what the tests need beside the layer of that name
 #   common   a header that all of them include, where it takes long to read
+computing = ['api', 'linearizability', 'local', 'net', 'raft', 'runtime', 'store', 'swim']
 foreach folder : layers + ['command', 'linearizability']
   sources = []
   apart = []
@@ -20,7 +21,7 @@ foreach folder : layers + ['command', 'linearizability']
       include_directories: tests_include,
       cpp_pch: common,
       dependencies: [get_variable(folder + '_dep', []), catch_dep] + uses,
-      override_options: folder in ['engine', 'machine', 'wire'] ? hardly_run : quickly_compiled,
+      override_options: folder in computing ? quickly_compiled : hardly_run,
     ),
     suite: 'unit',
     timeout: 180,
