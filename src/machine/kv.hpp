@@ -25,6 +25,11 @@ class kv_table {
   };
 
  public:
+  // Its members point into each other, so it has no copy.
+  kv_table() = default;
+  kv_table(kv_table&&) = default;
+  kv_table& operator=(kv_table&&) = default;
+
   using map = std::map<std::string, row, std::less<>>;
   /// With those that are over.
   const map& all() const { return values_; }

@@ -7,7 +7,7 @@
 namespace coterie {
 namespace {
 
-/// RocksDB tells a collector of each row. This one adds nothing to the table.
+/// RocksDB tells a collector of each block, and of each row, which it has to accept. This one adds nothing to a table.
 class yielding_collector final : public rocksdb::TablePropertiesCollector {
  public:
   rocksdb::Status AddUserKey(const rocksdb::Slice&, const rocksdb::Slice&, rocksdb::EntryType, rocksdb::SequenceNumber,

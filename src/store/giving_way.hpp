@@ -8,6 +8,7 @@
 
 namespace coterie {
 
+/// For the options of a column family with large tables.
 std::shared_ptr<rocksdb::TablePropertiesCollectorFactory> giving_way();
 
 }  // namespace coterie

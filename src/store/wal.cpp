@@ -348,7 +348,7 @@ result<void> write_ahead_log::prepare() {
   return failed(made, error);
 }
 
-/// In a spare file, or else in one that grows: filling it now would keep somebody waiting.
+/// In a spare file, or else in one that grows: filling all of it now would keep somebody waiting.
 result<void> write_ahead_log::begin_segment() {
   if (durable_ + 1 < next_)
     if (auto r = sync(); !r) return r;

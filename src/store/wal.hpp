@@ -1,6 +1,6 @@
-// The write-ahead log: numbered records in segment files that were filled before, by old records or in an idle moment,
-// so that a sync has no metadata to write (docs/decisions/0007-a-log-file-of-our-own.md). Knows files and bytes;
-// nothing of RocksDB nor of what a record says. The format is in wal.cpp. Private to src/store.
+// The write-ahead log: numbered records in segment files that were filled before, by old records or with zeros, so that
+// a sync has no metadata to write (docs/decisions/0007-a-log-file-of-our-own.md). Knows files and bytes; nothing of
+// RocksDB nor of what a record says. The format is in wal.cpp. Private to src/store.
 #pragma once
 
 #include <cstddef>
@@ -84,7 +84,7 @@ class write_ahead_log {
   std::deque<segment> segments_;  ///< the last is written to, when file_ is open
   std::vector<std::filesystem::path> spares_;
   file_descriptor file_;
-  std::uint64_t length_ = 0;                              ///< up to here the file has been written before
+  std::uint64_t length_ = 0;                              ///< a record that ends behind it makes the file grow ahead
   std::uint64_t salt_ = 0;                                ///< the last segment's salt
   std::uint64_t next_ = 1, durable_ = 0, essential_ = 0;  ///< the newest of each kind
   std::uint64_t whole_from_ = 0;                          ///< there is no gap from this record on

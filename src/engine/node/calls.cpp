@@ -211,7 +211,10 @@ void node::on_call(call& c) {
                    const auto guard = x.change.guard;
                    submit_guarded(id, std::move(x.change), guard, timeout);
                  },
-                 [&](const wire::step_kv& x) { submit_guarded(id, x.step, x.step.guard, timeout); },
+                 [&](wire::step_kv& x) {
+                   const auto guard = x.step.guard;
+                   submit_guarded(id, std::move(x.step), guard, timeout);
+                 },
                  [&](const wire::page_kv& x) { x.view == 0 ? read_from(level_with::kv, x) : kv_reads.page(id, x); },
                  [&](const wire::close_pages& x) {
                    kv_reads.close(x.view);

@@ -49,7 +49,7 @@ void submissions::on_answer(const outbox::answered& a) {
   const auto [first, last] = waiting_.equal_range(a.id);
   for (auto it = first; it != last; ++it) {
     const auto& call = it->second;
-    by_call_.erase(find_oldest_first(by_call_, call.call));
+    if (const auto by = find_oldest_first(by_call_, call.call); by != by_call_.end()) by_call_.erase(by);
     if (a.what.ok())
       ctx_.reply(call.call, response_to(call.expected, a.what, replica_->machine(), ctx_.zones.get()));
     else

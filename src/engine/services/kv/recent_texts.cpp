@@ -23,8 +23,10 @@ void recent_texts::keep(const std::string& key, const std::string& value, std::u
   auto& text = *it->second;
   if (text.revision >= revision) return;
   bytes_ = bytes_ - text.value.size() + value.size();
-  text.value = value;
-  text.value.shrink_to_fit();
+  if (text.value.size() == value.size())
+    text.value = value;
+  else
+    text.value = std::string(value);  // an assignment of the characters would keep the memory of a longer one
   text.revision = revision;
   by_use_.splice(by_use_.end(), by_use_, it->second);
   while (bytes_ > most_bytes_) drop(by_use_.begin());
