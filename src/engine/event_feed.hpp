@@ -2,10 +2,13 @@
 // come from. Not the events of the seam, which are what the engine is told.
 #pragma once
 
-#include <algorithm>
 #include <deque>
+#include <initializer_list>
 #include <map>
+#include <span>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "engine/context.hpp"
@@ -16,42 +19,29 @@ class event_feed {
  public:
   explicit event_feed(context& c) : ctx_(c) {}
 
-  void say(std::string kind, std::map<std::string, std::string> fields) {
-    ring_.push_back({++last_, ctx_.now.wall, std::move(kind), std::move(fields)});
-    bytes_ += size_of(ring_.back());
-    while (ring_.size() > ctx_.opt->max_events || (bytes_ > max_bytes && ring_.size() > 1)) {
-      bytes_ -= size_of(ring_.front());
-      ring_.pop_front();
-    }
-    for (const auto& [id, since] : followers_)
-      if (last_ > since) ctx_.reply(id, ring_.back(), false);
-  }
-  void follow(call_id id, const wire::follow_events& f) {
-    for (const auto& e : ring_)
-      if (e.index > f.since) ctx_.reply(id, e, false);
-    if (f.follow)
-      followers_[id] = f.since;
-    else
-      ctx_.reply(id, wire::done{});
-  }
+  using field = std::pair<std::string_view, std::string_view>;
+  void say(std::string_view kind, std::initializer_list<field> fields) { add(kind, fields); }
+  void say(std::string_view kind, const std::map<std::string, std::string>& fields);
+  void follow(call_id, const wire::follow_events&);
   /// The last so many, oldest first.
-  std::vector<wire::event_out> last(std::size_t max) const {
-    return {ring_.end() - static_cast<std::ptrdiff_t>(std::min(max, ring_.size())), ring_.end()};
-  }
+  std::vector<wire::event_out> last(std::size_t max) const;
   void cancel(call_id id) { followers_.erase(id); }
 
  private:
-  static constexpr std::size_t max_bytes = 4u << 20;  // some events have a key of a user's in them
-  static std::size_t size_of(const wire::event_out& e) {
-    std::size_t n = sizeof e + e.kind.size();
-    for (const auto& [key, value] : e.fields) n += key.size() + value.size();
-    return n;
-  }
+  /// Each invalidation is an event, and most are never read: so each is kept in one piece.
+  struct packed_event {
+    std::uint64_t index = 0;
+    wall_time at;
+    std::string texts;  // its kind, then names and values in turns, each behind its length
+
+    wire::event_out unpacked() const;
+  };
+  void add(std::string_view kind, std::span<const field>);
 
   context& ctx_;
   std::uint64_t last_ = 0;
   std::size_t bytes_ = 0;
-  std::deque<wire::event_out> ring_;
+  std::deque<packed_event> ring_;
   std::map<call_id, std::uint64_t> followers_;
 };
 

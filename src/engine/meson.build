@@ -1,5 +1,6 @@
 sources = files(
   'engine.cpp',
+  'event_feed.cpp',
   'distances.cpp',
   'links.cpp',
   'leader/clock_watch.cpp',

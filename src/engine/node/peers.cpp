@@ -285,7 +285,7 @@ bool node::settle_members() {
     });
   for (const auto& s : bus.take_seen())
     events.say("cache.invalidated", {{"cache", s.cache},
-                                     {"key", s.key.value_or("")},
+                                     {"key", s.key ? std::string_view(*s.key) : ""},
                                      {"all", s.key ? "false" : "true"},
                                      {"origin", names.of(s.origin)}});
   return !out.actions.empty() || !out.events.empty();

@@ -275,7 +275,7 @@ void reporter::say(const swim::event& e) {
                                                {"address", e.who.info.at.str()},
                                                {"evidence", e.evidence}};
   if (e.accuser) fields["by"] = all_.names.of(e.accuser);
-  events_.say("member." + what, std::move(fields));
+  events_.say("member." + what, fields);
   if (e.kind == swim::event_kind::unreachable)
     ctx_.log(log_level::warn, fmt::format("{} is unreachable: {}", e.who.info.name, e.evidence));
   if (e.kind == swim::event_kind::joined)
@@ -337,7 +337,7 @@ void reporter::on_happening(const machine::happening& h) {
                                                         {"message", x.run.message},
                                                         {"node", x.run.node ? all_.names.of(x.run.node) : ""}};
                    if (x.run.took) f["took_ms"] = number(static_cast<std::uint64_t>(x.run.took->count()));
-                   events_.say("job.finished", std::move(f));
+                   events_.say("job.finished", f);
                  },
                  [&](const machine::job_changed& x) {
                    events_.say(x.removed ? "job.removed" : "job.changed", {{"job", x.id}});

@@ -96,7 +96,7 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
   if (!members_.set_user(std::string(digest_prefix) + i.cache, big_endian(mine.last), ctx_.now))
     ctx_.stats.add("cache.digest_refused");
   const auto& others = live();
-  for (const auto n : others) links_.send(n, wire::invalidations{ctx_.boot, {v}});
+  for (const auto n : others) links_.send(n, wire::invalidations{ctx_.boot, std::vector(1, v)});
   deliver(i.cache, i.key, ctx_.self, i.except, i.copy, i.mark);
   if (!i.wait || others.empty()) return ctx_.reply(id, wire::done{});
   waits_[i.cache].open.emplace(v.seq, waiting{id, {others.begin(), others.end()}, deadline});

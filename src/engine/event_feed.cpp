@@ -1,0 +1,74 @@
+#include "engine/event_feed.hpp"
+
+#include <algorithm>
+#include <cstring>
+
+namespace coterie::engine {
+
+namespace {
+constexpr std::size_t max_event_bytes = 4u << 20;  // some events have a key of a user's in them
+
+void pack_text(std::string& to, std::string_view text) {
+  const auto length = text.size();
+  to.append(as_text(std::as_bytes(std::span(&length, 1)))).append(text);
+}
+
+std::string unpack_text(std::string_view& from) {
+  std::size_t length = 0;
+  std::memcpy(&length, from.data(), sizeof length);
+  std::string text(from.substr(sizeof length, length));
+  from.remove_prefix(sizeof length + length);
+  return text;
+}
+}  // namespace
+
+wire::event_out event_feed::packed_event::unpacked() const {
+  std::string_view left = texts;
+  wire::event_out e{index, at, unpack_text(left), {}};
+  while (!left.empty()) {
+    auto name = unpack_text(left);
+    e.fields.emplace(std::move(name), unpack_text(left));
+  }
+  return e;
+}
+
+void event_feed::say(std::string_view kind, const std::map<std::string, std::string>& fields) {
+  add(kind, std::vector<field>(fields.begin(), fields.end()));
+}
+
+void event_feed::add(std::string_view kind, std::span<const field> fields) {
+  auto size = kind.size() + (1 + 2 * fields.size()) * sizeof(std::size_t);
+  for (const auto& [name, value] : fields) size += name.size() + value.size();
+  std::string texts;
+  texts.reserve(size);
+  pack_text(texts, kind);
+  for (const auto& [name, value] : fields) {
+    pack_text(texts, name);
+    pack_text(texts, value);
+  }
+  bytes_ += texts.size();
+  ring_.push_back({++last_, ctx_.now.wall, std::move(texts)});
+  for (const auto& [id, since] : followers_)
+    if (last_ > since) ctx_.reply(id, ring_.back().unpacked(), false);
+  while (ring_.size() > ctx_.opt->max_events || (bytes_ > max_event_bytes && ring_.size() > 1)) {
+    bytes_ -= ring_.front().texts.size();
+    ring_.pop_front();
+  }
+}
+
+void event_feed::follow(call_id id, const wire::follow_events& f) {
+  for (const auto& e : ring_)
+    if (e.index > f.since) ctx_.reply(id, e.unpacked(), false);
+  if (f.follow)
+    followers_[id] = f.since;
+  else
+    ctx_.reply(id, wire::done{});
+}
+
+std::vector<wire::event_out> event_feed::last(std::size_t max) const {
+  std::vector<wire::event_out> r;
+  for (auto i = ring_.size() - std::min(max, ring_.size()); i < ring_.size(); ++i) r.push_back(ring_[i].unpacked());
+  return r;
+}
+
+}  // namespace coterie::engine
