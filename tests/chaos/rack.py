@@ -97,6 +97,7 @@ class rack(loaded):
         super().__init__(folder, names, options, network.network(names))
         self.new = set()  # nodes whose identity the others may not know yet
         self.stopped, self.asked, self.cannot = set(), [], {}
+        self.troubled = set()  # at the last look
         self.shims = {n: shim.control(self.folder / f"{n}.shim") for n in names}
         if why := self.network.can_shape("netem", "delay", "1ms"):
             self.cannot["netem"] = f"this kernel has no netem ({why}); loss by iptables and a slow queue take its place"
@@ -123,16 +124,20 @@ class rack(loaded):
     def pause(self, name):
         self.signal(name, signal.SIGSTOP)
         self.state[name] = "stopped"
+        self.note_trouble()
 
     def pause_client(self, name):
         self.clients[name].send_signal(signal.SIGSTOP)
         self.stopped.add(self.clients[name])
+        self.note_trouble()
 
     def resume_client(self, name):
+        self.note_trouble()
         self.clients[name].send_signal(signal.SIGCONT)
         self.stopped.discard(self.clients[name])
 
     def resume(self, name):
+        self.note_trouble()
         if self.state[name] == "stopped":
             self.signal(name, signal.SIGCONT)
             self.state[name] = "up"
@@ -156,14 +161,20 @@ class rack(loaded):
     def ask(self, name, words, judge):
         self.asked.append((subprocess.Popen(self.command(name, *words), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True), judge))
 
-    def turn(self):
+    def note_trouble(self):
+        """Only the rack ends a trouble, so one lasts from look to look, however long the rack was busy in between."""
         now = time.monotonic_ns()
-        for n, spans in self.trouble.items():
-            if self.state[n] != "up" or self.shims[n].get("sync_stall_ms") or self.clients[n] in self.stopped:
-                if spans and now - spans[-1][1] < 500_000_000:
-                    spans[-1][1] = now
-                else:
-                    spans.append([now - 500_000_000, now])
+        before = self.troubled
+        self.troubled = {n for n in self.names
+                         if self.state[n] != "up" or self.shims[n].get("sync_stall_ms") or self.clients.get(n) in self.stopped}
+        for n in self.troubled:
+            if n in before:
+                self.trouble[n][-1][1] = now
+            else:
+                self.trouble[n].append([now - 500_000_000, now])
+
+    def turn(self):
+        self.note_trouble()
         for process, judge in list(self.asked):
             if process.poll() is not None:
                 self.asked.remove((process, judge))
