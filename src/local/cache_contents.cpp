@@ -385,11 +385,13 @@ void cache_contents::tidy() {
 cache_contents::time cache_contents::drop_expired(time now) {
   const guard lock(*this);
   sweep(now, swept_at_once);
+  // Never `now`, which says that more is to be dropped.
+  const auto end_of_next = [now](auto life) { return std::max<time>(now + life, now + std::chrono::milliseconds(1)); };
   auto next = time::max();
   if (const auto& life = opt_.expire_after_write)
-    next = (has_.by_write.empty() ? now : has_.by_write.front()->written) + *life;
+    next = has_.by_write.empty() ? end_of_next(*life) : has_.by_write.front()->written + *life;
   if (const auto& life = opt_.expire_after_access)
-    next = std::min(next, (has_.by_use.empty() ? now : has_.by_use.front()->queued) + *life);
+    next = std::min(next, has_.by_use.empty() ? end_of_next(*life) : has_.by_use.front()->queued + *life);
   if (opt_.terms_of) {  // the next one that is put may end at once
     const auto* first = has_.marks.first_to_end();
     next = std::min({next, now + std::chrono::seconds(1), first != nullptr ? first->own->ends : time::max()});

@@ -290,6 +290,16 @@ TEST_CASE("what has expired goes in parts, also when nobody writes or reads") {
   CHECK(w.cache.keys(w.now).empty());
 }
 
+TEST_CASE("a cache whose entries expire at once has nothing to drop while it is empty") {
+  cache_contents::options o;
+  (GENERATE(true, false) ? o.expire_after_write : o.expire_after_access) = 0ms;
+  world w(o);
+  CHECK(w.cache.drop_expired(w.now) > w.now);
+  w.cache.put("a", world::make(1), w.now);
+  CHECK(w.cache.drop_expired(w.now) > w.now);
+  CHECK(w.cache.keys(w.now).empty());
+}
+
 TEST_CASE("while nothing is kept each get loads, and what was there or under way before does not come back") {
   world w;
   w.cache.put("a", world::make(1), w.now);
