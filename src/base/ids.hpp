@@ -1,6 +1,7 @@
 // Strong ids: numbers that can't be mistaken for one another. Text and JSON forms are the shortest that are exact.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <compare>
 #include <cstdint>
@@ -81,7 +82,8 @@ struct incarnation {
 
 }  // namespace coterie
 
-// Without format specifications on purpose: ids are printed as they are.
+// Without format specifications on purpose: ids are printed as they are. With fmt::format_to each file that prints an
+// id would compile all of fmt anew.
 template <class Tag, class Rep>
 struct fmt::formatter<coterie::strong<Tag, Rep>> {
   template <class P>
@@ -90,7 +92,8 @@ struct fmt::formatter<coterie::strong<Tag, Rep>> {
   }
   template <class C>
   auto format(coterie::strong<Tag, Rep> v, C& ctx) const {
-    return fmt::format_to(ctx.out(), "{}", v.value);
+    const fmt::format_int digits(v.value);
+    return std::copy_n(digits.data(), digits.size(), ctx.out());
   }
 };
 template <class Tag>
@@ -101,6 +104,7 @@ struct fmt::formatter<coterie::id128<Tag>> {
   }
   template <class C>
   auto format(coterie::id128<Tag> v, C& ctx) const {
-    return fmt::format_to(ctx.out(), "{}", v.short_str());
+    const auto text = v.short_str();
+    return std::copy_n(text.data(), text.size(), ctx.out());
   }
 };

@@ -25,8 +25,15 @@ compiled_once<Variant>::compiled_once(std::size_t index, void* value) noexcept
 
 template <class Variant>
 compiled_once<Variant>::compiled_once() = default;
+/// The copy of the alternative is moved in: each way into a variant costs the compiler the same again.
 template <class Variant>
-compiled_once<Variant>::compiled_once(const compiled_once&) = default;
+compiled_once<Variant>::compiled_once(const compiled_once& other)
+    : Variant(std::visit(
+          []<class T>(const T& value) {
+            T copy = value;
+            return moved_into_variant<Variant, index_of<T>>(&copy);
+          },
+          other)) {}
 template <class Variant>
 compiled_once<Variant>::compiled_once(compiled_once&&) noexcept = default;
 template <class Variant>
