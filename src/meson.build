@@ -5,8 +5,10 @@
 #   uses_privately  what only its .cpp files need
 layers = ['base', 'calendar', 'zones', 'raft', 'swim', 'machine', 'wire', 'engine', 'local', 'store', 'secure', 'net', 'http', 'gateway', 'threads', 'settings', 'runtime', 'api']
 
-# Several files of a folder compiled as one: a first build takes half the time, a later one more.
-merged = get_option('merged') ? ['unity=on', 'unity_size=26'] : []
+# Several files of a folder compiled as one: a first build takes half the time, a later one more. With the tests it is
+# the whole folder, which is quicker still and needs more memory than a small machine has.
+files_at_once = build_tests ? '128' : '26'
+merged = get_option('merged') ? ['unity=on', 'unity_size=' + files_at_once] : []
 
 src_include = include_directories('.', '../include')
 layer_libraries = []

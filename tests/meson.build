@@ -1,7 +1,14 @@
+# Cases are long functions with thousands of temporaries: g++ spends a quarter of its time on arranging them.
+long_functions = ['-fno-stack-protector']
+if get_option('merged') and cpp.get_id() == 'gcc' # clang does not know these, so tools/tidy leaves them out
+  long_functions += ['-fstack-reuse=none', '-fno-lifetime-dse', '-fno-forward-propagate', '-fira-algorithm=priority']
+endif
+
 # Catch2 is compiled once; everything with Catch2 tests uses catch_dep and has no main of its own.
 catch_main = static_library('catch_main', 'support/catch_main.cpp', dependencies: catch2_dep,
   override_options: ['werror=false', 'optimization=g'])
 catch_dep = declare_dependency(
+  compile_args: long_functions,
   link_with: catch_main,
   include_directories: include_directories('support'),
   dependencies: catch2_dep,
@@ -30,7 +37,7 @@ nodes_dep = declare_dependency(
 # A random valid value of everything that has an encoding.
 samples_dep = declare_dependency(
   link_with: static_library('test_samples', 'unit/wire/samples.cpp', include_directories: tests_include, dependencies: wire_dep,
-    override_options: hardly_run),
+    cpp_args: long_functions, override_options: hardly_run),
   dependencies: wire_dep,
 )
 

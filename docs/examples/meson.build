@@ -6,7 +6,7 @@ examples = [
 ]
 if have_libcoterie
   foreach name : examples
-    test('example_' + name, executable('example_' + name, name + '.cpp', dependencies: coterie_dep),
+    test('example_' + name, executable('example_' + name, name + '.cpp', dependencies: coterie_dep, override_options: hardly_run),
       suite: 'examples',
       timeout: 60,
     )

@@ -10,8 +10,19 @@ targets = {
 fuzz_targets = []
 if get_option('fuzz')
   # The engine takes longer to compile than all the rest: fuzz_recovery is tested, and fuzz_home is built when asked for.
-  recovery_dep = declare_dependency(sources: files('../../src/engine/log/recovery.cpp'), dependencies: wire_dep)
-  foreach name, dep : targets + {'recovery': recovery_dep}
+  # Nor do decoders run Raft or gossip, so they get only the types of these layers.
+  objects = []
+  foreach library : layer_libraries
+    if library.name().split('_')[1] in ['machine', 'schemas', 'wire', 'secure', 'http', 'gateway']
+      objects += library.extract_all_objects(recursive: false)
+    endif
+  endforeach
+  decoders_dep = declare_dependency(
+    link_with: static_library('decoders', '../../src/raft/types.cpp', '../../src/swim/genesis_record.cpp',
+      '../../src/engine/log/recovery.cpp', objects: objects, dependencies: calendar_dep),
+    dependencies: [calendar_dep, capnp_dep, kj_dep, openssl_dep, libmicrohttpd_dep, prometheus_cpp_core_dep, nlohmann_json_dep],
+  )
+  foreach name, dep : targets + {'api': decoders_dep, 'decode': decoders_dep, 'recovery': decoders_dep}
     target = executable('fuzz_' + name, name + '.cpp',
       include_directories: tests_include,
       dependencies: dep,

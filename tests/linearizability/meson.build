@@ -16,11 +16,12 @@ linearizability_dep = declare_dependency(
 )
 # Random histories, for the checker's own tests.
 histories_dep = declare_dependency(
-  link_with: static_library('linearizability_histories', 'generate.cpp', dependencies: linearizability_dep),
+  link_with: static_library('linearizability_histories', 'generate.cpp', dependencies: linearizability_dep,
+    override_options: quickly_compiled),
   dependencies: linearizability_dep,
 )
 
-check_history = executable('check_history', 'main.cpp', dependencies: linearizability_dep)
+check_history = executable('check_history', 'main.cpp', dependencies: linearizability_dep, override_options: quickly_compiled)
 test('linearizability_verdicts', check_history,
   args: ['--expect', files('histories/verdicts.tsv')],
   suite: 'unit',

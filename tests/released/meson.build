@@ -6,7 +6,7 @@ test('released_headers', files('headers.py'), suite: 'contract', timeout: 120)
 if have_libcoterie
   test('released_host',
     executable('released_host', 'host.cpp', include_directories: public_include, link_with: libcoterie,
-      dependencies: dependency('threads')),
+      dependencies: dependency('threads'), override_options: hardly_run),
     suite: 'contract',
     timeout: 120,
   )

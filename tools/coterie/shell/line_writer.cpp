@@ -18,7 +18,7 @@ namespace coterie::command {
 using namespace std::chrono_literals;
 
 namespace {
-constexpr auto moment = 100ms, longest_end = 5'000ms;
+constexpr auto short_wait = 100ms, longest_end = 5'000ms;
 constexpr std::size_t written_at_once = 4'096;  // a pipe takes that as a whole or not at all
 }  // namespace
 
@@ -132,7 +132,7 @@ void line_writer::wait_for_room() {
   const auto has_room = [&] { return s.waiting() < s.o.most_minor / 2; };
   if (has_room() || s.stuck_at == s.moves) return;
   const auto before = s.moves;
-  if (!s.changed.wait_for(lock, moment, has_room) && s.moves == before) s.stuck_at = before;
+  if (!s.changed.wait_for(lock, short_wait, has_room) && s.moves == before) s.stuck_at = before;
 }
 
 }  // namespace coterie::command
