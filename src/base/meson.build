@@ -7,6 +7,7 @@ sources = files(
   'error.cpp',
   'hash.cpp',
   'secret_text.cpp',
+  'time_text.cpp',
 )
 uses = [fmt_dep, tl_expected_dep]
 uses_privately = [libxxhash_dep]

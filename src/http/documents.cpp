@@ -10,17 +10,6 @@
 
 namespace coterie::http {
 
-std::string rfc3339(wall_time t) {
-  const auto day = std::chrono::floor<std::chrono::days>(t);
-  const auto second = std::chrono::floor<std::chrono::seconds>(t);
-  const std::chrono::year_month_day d(day);
-  const std::chrono::hh_mm_ss h(second - day);
-  const auto part = (t - second).count();
-  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}{}Z", int(d.year()), unsigned(d.month()), unsigned(d.day()),
-                     h.hours().count(), h.minutes().count(), h.seconds().count(),
-                     part == 0 ? "" : fmt::format(".{:03}", part));
-}
-
 std::optional<wall_time> parse_rfc3339(std::string_view s) {
   const auto number = [&](std::size_t at, std::size_t n) -> int {
     int v = -1;

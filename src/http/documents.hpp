@@ -9,14 +9,13 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/time_text.hpp"
 #include "wire/request.hpp"
 
 namespace coterie::http {
 
 using json = nlohmann::ordered_json;
 
-/// RFC 3339, UTC.
-std::string rfc3339(wall_time);
 std::optional<wall_time> parse_rfc3339(std::string_view);
 json json_of(const std::optional<wall_time>&);
 /// What is not there, and an empty text, is null.

@@ -2,10 +2,10 @@
 
 #include <utility>
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/time_text.hpp"
 #include "secure/certificate_files.hpp"
 #include "secure/key_file.hpp"
 
@@ -13,16 +13,6 @@ namespace coterie::runtime {
 
 namespace {
 constexpr auto warned_before = std::chrono::days(30);
-
-std::string day_of(wall_time t) {
-  return fmt::format("{:%Y-%m-%d}",
-                     fmt::gmtime(std::chrono::floor<std::chrono::seconds>(t).time_since_epoch().count()));
-}
-
-std::string minute_of(wall_time t) {
-  return fmt::format("{:%Y-%m-%d %H:%M} UTC",
-                     fmt::gmtime(std::chrono::floor<std::chrono::seconds>(t).time_since_epoch().count()));
-}
 }  // namespace
 
 result<std::shared_ptr<const secure::keyring>> load_keys(const driver_options& o) {
@@ -60,7 +50,7 @@ std::string in_words(const credentials& c) {
   auto text = fmt::format("encrypts with the key {}{}{}", names.front(), names.size() > 1 ? "; knows also " : "",
                           fmt::join(names.begin() + 1, names.end(), ", "));
   if (const auto& own = c.certificates.own)
-    text += fmt::format("; has a certificate for {} until {}", fmt::join(own->names(), ", "), day_of(own->ends()));
+    text += fmt::format("; has a certificate for {} until {}", fmt::join(own->names(), ", "), utc_day(own->ends()));
   return text;
 }
 
@@ -70,7 +60,7 @@ std::string why_kept(const secure::certified& present, const secure::certified& 
   const bool over = found.own->ends() <= now;
   return fmt::format("the certificate in {} {} {}", secure::full(o.certificates.certificate),
                      over ? "ended on" : "is not valid before",
-                     over ? day_of(found.own->ends()) : minute_of(found.own->begins()));
+                     over ? utc_day(found.own->ends()) : utc_minute(found.own->begins()));
 }
 
 std::vector<std::string> warnings_of(const credentials& c, const driver_options& o, wall_time now) {
@@ -80,11 +70,11 @@ std::vector<std::string> warnings_of(const credentials& c, const driver_options&
     out.push_back(fmt::format(
         "the certificate of this node is not valid before {}, so others refuse it: put another one into {}, "
         "or set the clock of this machine",
-        minute_of(own->begins()), secure::full(o.certificates.certificate)));
+        utc_minute(own->begins()), secure::full(o.certificates.certificate)));
   if (own && own->ends() <= now + warned_before) {
     const bool over = own->ends() <= now;
     out.push_back(fmt::format("the certificate of this node {} on {}{}: put a new one into {}", over ? "ended" : "ends",
-                              day_of(own->ends()), over ? ", so others refuse it" : "",
+                              utc_day(own->ends()), over ? ", so others refuse it" : "",
                               secure::full(o.certificates.certificate)));
   }
   if (c.certificates.keys_too)

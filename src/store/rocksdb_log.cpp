@@ -4,7 +4,7 @@
 #include <filesystem>
 #include <system_error>
 
-#include <fmt/chrono.h>
+#include "base/time_text.hpp"
 
 namespace coterie {
 
@@ -33,8 +33,8 @@ void rocksdb_log::Logv(const char* format, std::va_list arguments) {
     open();
   }
   if (!out_) return;
-  const auto now = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
-  const auto stamp = fmt::format("{:%Y-%m-%dT%H:%M:%S}Z ", fmt::gmtime(now));
+  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  const auto stamp = rfc3339(now) + ' ';
   std::fputs(stamp.c_str(), out_.get());
   const int length = std::vfprintf(out_.get(), format, arguments);
   std::fputc('\n', out_.get());

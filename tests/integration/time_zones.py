@@ -14,6 +14,7 @@ import subprocess
 import tempfile
 import zoneinfo
 
+from background import background
 from nodes import COTERIE, check, cluster, eventually, finish
 
 
@@ -78,7 +79,7 @@ def without_a_node(folder):
 
 class zoned(cluster):
     def environment(self, name):
-        return {**os.environ, "TZDIR": str(self.folder / f"zones-{name}")}
+        return {**os.environ, "TZDIR": str(self.folder / f"zones-{name}"), "TZ": "FAR-9"}
 
 
 def with_nodes(folder):
@@ -109,9 +110,13 @@ def with_nodes(folder):
         check("where there is no database it says that it shows UTC", "10:00:00 +00:00" in out, out)
 
         leader = nodes.leader()
+        events = background(nodes, "a", "events", "--json")
+        check("events are followed", eventually(lambda: nodes.run("a", "cache", "invalidate", "prices", "k") and "prices" in events.out()))
         zones[leader].update("2026b", Here=5)
         check("an update counts without a restart", eventually(
             lambda: nodes.json("a", "job", "show", "noon")["next"].endswith("T07:00:00Z"), 25), nodes.json("a", "job", "show", "noon"))
+        check("their times are UTC, whatever zone the machine has", eventually(lambda: "T07:00:00Z" in events.out()), events.out())
+        events.end()
         warned = [lambda n=n: any("time zone rules differ" in w for w in nodes.json(n, "status")["warnings"]) for n in "abc"]
         check("all are told that versions differ", all(eventually(w, 20) for w in warned), nodes.json("a", "status")["warnings"])
         for name in "abc":

@@ -4,10 +4,10 @@
 #include <map>
 #include <utility>
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include "base/overloaded.hpp"
+#include "base/time_text.hpp"
 #include "engine/leader/lead_placement.hpp"
 #include "engine/leader/vote_report.hpp"
 #include "engine/members/key_names.hpp"
@@ -19,7 +19,7 @@ namespace coterie::engine {
 namespace {
 constexpr duration tolerated_lag = 1s;
 constexpr std::size_t named_jobs = 3;  // in a warning
-std::string text(wall_time t) { return fmt::format("{:%FT%T}Z", t); }
+std::string text(wall_time t) { return rfc3339(std::chrono::floor<std::chrono::seconds>(t)); }
 
 std::string how_old(std::optional<duration> age) {
   return age ? fmt::format("{} s old", std::chrono::ceil<std::chrono::seconds>(*age).count()) : "of any age";

@@ -78,7 +78,7 @@ class job_runner final : public work {
                                   {result_kind::back, "the runner went away"}));
     give(run.fence, {.of = run.job}, "run",
          {{"job", run.job},
-          {"scheduled", http::rfc3339(run.scheduled)},
+          {"scheduled", rfc3339(run.scheduled)},
           {"attempt", run.attempt},
           {"fence", std::to_string(run.fence)},
           {"params", json_of_params(due->params)}},

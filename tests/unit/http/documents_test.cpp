@@ -27,9 +27,9 @@ wire::status_info status() {
 TEST_CASE("times are RFC 3339, with milliseconds when there are any") {
   using namespace std::chrono;
   const wall_time t = sys_days(2026y / 2 / 3) + 4h + 5min + 6s;
-  CHECK(http::rfc3339(t) == "2026-02-03T04:05:06Z");
-  CHECK(http::rfc3339(t + 7ms) == "2026-02-03T04:05:06.007Z");
-  CHECK(http::rfc3339(wall_time(-1ms)) == "1969-12-31T23:59:59.999Z");
+  CHECK(rfc3339(t) == "2026-02-03T04:05:06Z");
+  CHECK(rfc3339(t + 7ms) == "2026-02-03T04:05:06.007Z");
+  CHECK(rfc3339(wall_time(-1ms)) == "1969-12-31T23:59:59.999Z");
 }
 
 TEST_CASE("counters have names that say their part, beside those of the first releases") {

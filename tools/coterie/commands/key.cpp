@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "base/time_text.hpp"
 #include "commands.hpp"
 #include "node/client.hpp"
 #include "secure/algorithms.hpp"
@@ -77,9 +77,9 @@ int change_all(const common& c, const wire::change_keys& what, const char* so) {
 int key_generate(const common&, const std::string& file) {
   if (const auto able = secure::check_algorithms(); !able)
     throw command_error(failed, able.error().message, able.error().code);
-  const auto text = fmt::format(
-      "# A key of a coterie cluster, made on {:%Y-%m-%d}. Every node needs it, and nobody else may have it.\n{}\n",
-      fmt::gmtime(std::time(nullptr)), secure::new_key());
+  const auto text =
+      fmt::format("# A key of a coterie cluster, made on {}. Every node needs it, and nobody else may have it.\n{}\n",
+                  utc_day(wall_now()), secure::new_key());
   if (!file.empty()) {
     const auto path = expand_home(file);
     const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);

@@ -12,7 +12,7 @@ local_times::local_times(std::string_view zone)
 
 std::string local_times::rfc3339(wall_time t) const {
   const auto offset = rules_.offset_at(std::chrono::floor<std::chrono::seconds>(t));
-  auto text = http::rfc3339(t + offset);
+  auto text = coterie::rfc3339(t + offset);
   text.pop_back();
   const auto minutes = std::chrono::abs(std::chrono::floor<std::chrono::minutes>(offset)).count();
   return text + fmt::format("{}{:02}:{:02}", offset < offset.zero() ? '-' : '+', minutes / 60, minutes % 60);

@@ -9,7 +9,6 @@
 
 #include <unistd.h>
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 namespace coterie::command {

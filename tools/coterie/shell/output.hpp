@@ -21,7 +21,6 @@ using http::json_of;
 using http::or_null;
 using http::parse_rfc3339;
 using http::put_bytes;
-using http::rfc3339;
 using http::to_json;
 using milliseconds = std::chrono::milliseconds;
 
