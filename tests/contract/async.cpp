@@ -168,6 +168,8 @@ TEST_CASE("a grant that crosses with a cancel is not kept for the next owner") {
   for (int i = 0; i < names; ++i) {
     const auto began = std::chrono::steady_clock::now();
     begun call(lock_of(0, i).async_lock());
+    // A sleep ends too late to aim by, so the last part is a spin.
+    std::this_thread::sleep_until(began + wait - 200us);
     while (std::chrono::steady_clock::now() < began + wait) continue;
     call.call.cancel();
     wait += call.result() ? -wait / 50 : wait / 50;

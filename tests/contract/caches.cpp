@@ -66,6 +66,8 @@ TEST_CASE("once an invalidation has returned, no node gives a value whose load b
           const int least = known[k];
           old += *c.get(static_cast<int>(k)) < least;
           old += c.visit(static_cast<int>(k), [&](int v) { return v < least; });
+          // With more readers than processors, each hop of an invalidation would wait for a time slice to end.
+          if (i % 61 == 60) std::this_thread::yield();
         }
       });
     for (int version = 1; version <= versions; ++version)

@@ -1,6 +1,7 @@
 // Real nodes on loopback for tests of the public API.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <list>
@@ -47,6 +48,20 @@ class mailbox {
   std::list<T> list_;
 };
 
+/// Asks again and again, for states that another node reaches in its own time. The pauses leave the processors to the
+/// nodes. They grow with the wait, so what comes soon is seen soon.
+template <class F>
+bool eventually(F f) {
+  using clock = std::chrono::steady_clock;
+  const auto began = clock::now();
+  while (!f()) {
+    const auto waited = clock::now() - began;
+    if (waited > patience) return false;
+    std::this_thread::sleep_for(std::min<clock::duration>(waited / 10, 5ms));
+  }
+  return true;
+}
+
 inline node start_node(const std::string& name, const std::filesystem::path& home, std::vector<std::string> seeds,
                        node_options o = {}) {
   o.name = name;
@@ -80,31 +95,14 @@ struct three_nodes {
     for (std::size_t i = 0; i < 3; ++i)
       list.push_back(
           start_node({static_cast<char>('a' + i)}, home, seeds, {.bind = seeds[i], .session_ttl = session_ttl}));
-    const auto until = std::chrono::steady_clock::now() + patience;
     for (auto& n : list) {
       if (!n.wait_ready(patience)) throw std::runtime_error(n.name() + " is not ready");
-      for (;;) {
-        const auto all = n.members();
-        const auto alive = std::count_if(all.begin(), all.end(), [](const auto& m) { return m.state == "alive"; });
-        if (alive == 3) break;
-        if (std::chrono::steady_clock::now() > until) throw std::runtime_error(n.name() + " does not see all members");
-        std::this_thread::yield();
-      }
+      if (!eventually([&] { return std::ranges::count(n.members(), "alive", &member::state) == 3; }))
+        throw std::runtime_error(n.name() + " does not see all members");
     }
   }
   node& operator[](std::size_t i) { return list[i]; }
 };
-
-/// Asks again and again, for states that another node reaches in its own time.
-template <class F>
-bool eventually(F f) {
-  const auto until = std::chrono::steady_clock::now() + patience;
-  while (!f()) {
-    if (std::chrono::steady_clock::now() > until) return false;
-    std::this_thread::yield();
-  }
-  return true;
-}
 
 inline std::error_code code_of(const auto& f) {
   try {
