@@ -11,3 +11,5 @@ sources = files(
   'membership_rules.cpp',
   'membership_scenarios.cpp',
 )
+# The simulated boots spend a fifth of their time in glibc's allocator.
+uses = [get_variable('jemalloc_dep', [])]
