@@ -341,9 +341,11 @@ std::string journal_checker::missing(const std::vector<std::size_t>& nodes) cons
     for (const auto n : nodes)
       for (const std::string consumer : consumers) {
         const auto p = seen_.find({n, journal, consumer});
+        if (p != seen_.end() && p->second.complete_at == entries.size()) continue;
         for (const auto& [id, message] : entries)
           if (p == seen_.end() || !p->second.ids.contains(id))
             return fmt::format("{} {} on {} {}", journal, id, world_.name(n), consumer);
+        if (p != seen_.end()) p->second.complete_at = entries.size();
       }
   return {};
 }

@@ -179,6 +179,8 @@ class journal_checker {
   struct progress {
     std::uint64_t cursor = 0;
     std::set<std::uint64_t> ids;
+    /// How many entries were acknowledged when `ids` was last found to have them all. Both only grow.
+    mutable std::size_t complete_at = 0;
   };
   void learn(const std::string& journal, std::uint64_t id, const std::string& message);
   world& world_;
