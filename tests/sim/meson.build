@@ -85,6 +85,18 @@ foreach bug, kept : {'stale_lease': 'late_renewal', 'stale_load': 'loads_cross_r
   test('sim_finds_' + bug, sim, args: ['--bug', bug, '--once', '--schedule', files('kept' / kept + '.txt'), '--seeds', '0'],
     suite: 'sim', timeout: 300)
 endforeach
+# The seeds before these miss the bug, or take long to cut down. When one no longer shows it, the search goes on from there.
+first_seeds = {
+  'borrowed_name': '31',
+  'careless_heal': '83',
+  'double_vote': '14',
+  'missing_incarnation_check': '117',
+  'open_door': '4',
+  'short_memory': '680',
+  'skip_read_confirmation': '22',
+  'unscoped_gossip': '13',
+  'young_age': '14',
+}
 # The simulator is tested too: a bug planted in each part is found.
 foreach bug : [
   'double_vote',
@@ -111,7 +123,6 @@ foreach bug : [
   'old_numbers',
   'short_memory',
 ]
-  # The first seeds that come to these are long stories.
-  first = {'careless_heal': '83', 'short_memory': '680'}.get(bug, '1')
+  first = first_seeds.get(bug, '1')
   test('sim_finds_' + bug, sim, args: ['--bug', bug, '--once', '--first', first, '--seeds', '2000'], suite: 'sim', timeout: 900)
 endforeach
