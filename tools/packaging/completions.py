@@ -114,21 +114,32 @@ _coterie "$@"
 
 FISH = """# fish completion for coterie, made from its --help.
 
-function __coterie_at --argument-names wanted --description 'whether the words so far lead to this command'
+function __coterie_walk --description 'the command that these words lead to; -- when it is one of the user'
     set -l at
     set -l value no
-    for word in (commandline -opc)[2..]
+    for word in $argv[2..]
         if test $value = yes
             set value no
         else if test "$word" = --
-            return 1
+            set at --
+            break
         else if contains -- "$at $word" %(values)s
             set value yes
         else if contains -- "$at $word" %(commands)s
             set at "$at $word"
         end
     end
-    test "$at" = "$wanted"
+    printf '%%s\\n' "$at"
+end
+
+# fish asks this for every command at each tab, so the last walk is kept.
+function __coterie_at --argument-names wanted --description 'whether the words so far lead to this command'
+    set -l typed (commandline -pc)
+    if test "$typed" != "$__coterie_typed"
+        set -g __coterie_typed $typed
+        set -g __coterie_command (__coterie_walk (commandline -opc))
+    end
+    test "$__coterie_command" = "$wanted"
 end
 
 complete -c coterie -f
