@@ -14,13 +14,14 @@ import tempfile
 TOOL = pathlib.Path(__file__).resolve().parents[2] / "tools/bench_compare"
 
 # It notes each call, and gives the next of its answers: rows, or a text that is no JSON, or an exit status.
+# It starts hundreds of times, so it imports only what is built in.
 STAND_IN = """#!{python} -S
-import json, os, sys
-name, answers = {name!r}, json.loads({answers!r})
+import sys
+name, answers = {name!r}, {answers!r}
 if sys.argv[2] == "--help":
     print("Subcommands:", *answers, sep="\\n  ")
     sys.exit()
-with open(os.environ["CALLS"], "a+") as calls:
+with open({calls!r}, "a+") as calls:
     calls.seek(0)
     before = sum(line.split()[:3] == [name, *sys.argv[1:3]] for line in calls)
     print(name, *sys.argv[1:], file=calls)
@@ -28,7 +29,7 @@ answer = answers[sys.argv[2]][before] if sys.argv[2] in answers else 2
 if isinstance(answer, int):
     print("it went wrong", file=sys.stderr)
     sys.exit(answer)
-print(answer if isinstance(answer, str) else json.dumps(dict(rows=answer)))
+print(answer)
 """
 results = []
 
@@ -46,7 +47,8 @@ def script(path, text):
 
 
 def stand_in(folder, name, **answers):
-    return script(folder / name / "coterie", STAND_IN.format(python=sys.executable, name=name, answers=json.dumps(answers)))
+    printed = {what: [json.dumps({"rows": a}) if isinstance(a, list) else a for a in some] for what, some in answers.items()}
+    return script(folder / name / "coterie", STAND_IN.format(python=sys.executable, name=name, answers=printed, calls=str(folder / "calls")))
 
 
 def row(in_flight, p50=1, rate=None, p99=1):

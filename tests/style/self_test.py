@@ -4,8 +4,11 @@
 usage: self_test.py REPOSITORY
 """
 
-import concurrent.futures
+import contextlib
+import functools
+import io
 import pathlib
+import runpy
 import subprocess
 import sys
 import tempfile
@@ -87,7 +90,23 @@ CLEAN = {
 }
 
 
-def check(repository, files):
+def as_command(tool, root):
+    run = subprocess.run([sys.executable, tool, "--root", root], capture_output=True, text=True, check=False)
+    return run.returncode, run.stdout + run.stderr
+
+
+@functools.cache
+def loaded(tool):
+    return runpy.run_path(str(tool))
+
+
+def as_function(tool, root):
+    """To start the tool takes longer than to check a small tree."""
+    with contextlib.redirect_stdout(io.StringIO()) as output:
+        return loaded(tool)["main"](["--root", str(root)]), output.getvalue()
+
+
+def check(repository, files, run):
     with tempfile.TemporaryDirectory() as folder:
         root = pathlib.Path(folder)
         (root / "src").mkdir()
@@ -95,14 +114,14 @@ def check(repository, files):
             path = root / name
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text)
-        run = subprocess.run([sys.executable, repository / "tools/check", "--root", root], capture_output=True, text=True, check=False)
-        return run.returncode, run.stdout + run.stderr
+        return run(repository / "tools/check", root)
 
 
 def main(repository):
     passed, failures = 0, []
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        outcomes = list(pool.map(lambda files: check(repository, files), [CLEAN, *(files for files, _ in PLANTED)]))
+    trees = [CLEAN, *(files for files, _ in PLANTED)]
+    # The first two show both exit statuses of the command.
+    outcomes = [check(repository, files, as_command if number < 2 else as_function) for number, files in enumerate(trees)]
     for (status, output), expected in zip(outcomes, [None, *(expected for _, expected in PLANTED)]):
         if expected and expected.endswith("has it") and "format skipped" in output:
             continue
