@@ -85,9 +85,8 @@ class clean_root:
                 (path / name).symlink_to("usr/" + name)
         packages = with_dependencies(wanted)
         files = {"usr/bin/sh"}
+        files |= {f"var/lib/dpkg/info/{name}" for name in os.listdir("/var/lib/dpkg/info") if name.rpartition(".")[0] in packages}
         for package in packages:
-            for info in pathlib.Path("/var/lib/dpkg/info").glob(package.replace("[", "") + ".*"):
-                shutil.copy(info, path / "var/lib/dpkg/info")
             for file in pathlib.Path(f"/var/lib/dpkg/info/{package}.list").read_text().split("\n"):
                 file = file.strip("/")
                 if file.split("/")[0] in USR_MERGED:
@@ -340,6 +339,8 @@ def as_subproject(folder):
     origin, host = folder / "origin", folder / "host"
     (host / "subprojects").mkdir(parents=True)
     must("git", "init", "-q", origin)
+    must("git", "-C", origin, "config", "core.compression", "0")
+    must("git", "-C", origin, "config", "pack.window", "0")
     must("sh", "-c", 'git -C "$0" ls-files -z --cached --others --exclude-standard | tar -C "$0" -c --null -T - | tar -x -C "$1"', SOURCE, origin)
     must("git", "-C", origin, "add", "-A")
     must("git", "-C", origin, "-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "-qm", "as it stands")

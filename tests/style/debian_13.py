@@ -22,6 +22,8 @@ RENAMED = {"libboost1.81-dev": "libboost-dev"}
 KEYS = "/usr/share/keyrings/debian-archive-keyring.gpg"
 # Layers with libraries of their own, and the command. The others use the standard library and fmt, or no more than these.
 LOOKED_AT = re.compile(r"(^|/)(libcoterie_(wire|store|secure|net|http|gateway)\.a\.p|coterie\.p)/")
+# The compiler's package depends on these, which only sanitizers and profilers use.
+NOT_UNPACKED = re.compile(r"lib((a|hwa|l|t|ub)san|gprofng)\d+_")
 
 
 def skip(why):
@@ -55,12 +57,14 @@ def get_packages(folder, names):
     (folder / "status").touch()
     apt = ["apt-get", "-q", "-y", f"-oDir::Etc::sourcelist={folder}/sources", "-oDir::Etc::sourceparts=/dev/null",
            f"-oDir::State::lists={folder}/lists", f"-oDir::State::status={folder}/status", f"-oDir::Cache={folder}/cache",
-           "-oAcquire::Languages=none", "-oAcquire::Retries=2", "-oAPT::Sandbox::User=root"]
+           "-oAcquire::Languages=none", "-oAcquire::Retries=2", "-oAPT::Sandbox::User=root",
+           # Images for containers compress the lists and keep no index of them, so that each order would parse them again.
+           "-oAcquire::GzipIndexes=false", "-oDir::Cache::pkgcache=pkgcache.bin"]
     for order in (["update", "--error-on=any"], ["install", "--no-install-recommends", "--download-only", *names], ["autoclean"]):
         status, out = run(*apt, *order)
         if status != 0:
             skip(f"the packages of Debian 13 can't be had: {last_line(out)}")
-    return sorted((folder / "cache/archives").glob("*.deb"))
+    return sorted(p for p in (folder / "cache/archives").glob("*.deb") if not NOT_UNPACKED.match(p.name))
 
 
 def unpack(packages, root):
@@ -75,7 +79,8 @@ def unpack(packages, root):
     for name in ("dev", "proc", "source", "build"):
         (root / name).mkdir()
     for package in packages:
-        status, out = run("sh", "-c", 'dpkg-deb --fsys-tarfile "$0" | tar -x -C "$1" --keep-directory-symlink', package, root)
+        status, out = run("bash", "-c", 'dpkg-deb --fsys-tarfile "$0" | tar -x -C "$1" --keep-directory-symlink "${@:2}"', package, root,
+                          *(f"--exclude=./usr/share/{name}" for name in ("doc", "info", "locale", "man")))
         if status != 0:
             skip(f"{package.name} can't be unpacked: {last_line(out)}")
     stamp.write_text(names)
