@@ -11,6 +11,7 @@ import os
 import pathlib
 import re
 import secrets
+import shlex
 import shutil
 import signal
 import subprocess
@@ -26,8 +27,10 @@ from nodes import check, cluster, eventually, finish  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 SOURCE = HERE.parent.parent / "src/clients/typescript"
-NODE = os.environ.get("NODE", "node")
+NODE = os.environ.get("NODE", shutil.which("node") or "node")
 NPM = ["--no-audit", "--no-fund", "--no-update-notifier"]
+# npm, tsc and eslint end before V8's optimizer pays, and make much garbage. The client itself runs without these.
+QUICK = ["--no-opt", "--min-semi-space-size=64", "--max-semi-space-size=64", "--single-threaded-gc"]
 PATIENCE = 280
 TOKEN = "cot_tests_" + secrets.token_hex(32)
 printing = threading.Lock()
@@ -47,6 +50,16 @@ def run(folder: pathlib.Path, *words: object, **environment: str) -> tuple[bool,
     done = subprocess.run([str(w) for w in words], cwd=folder, env=os.environ | environment, stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE)
     return done.returncode == 0, done.stdout
+
+
+def quicken_tools(folder: pathlib.Path) -> None:
+    """By a `node` on the PATH, since NODE_OPTIONS takes few of V8's options."""
+    words = [str(shutil.which("node")), *QUICK]
+    if run(HERE, *words, "-e", "0")[0]:
+        folder.mkdir()
+        (folder / "node").write_text(f'#!/bin/sh\nexec {shlex.join(words)} "$@"\n')
+        (folder / "node").chmod(0o755)
+        os.environ["PATH"] = f"{folder}:{os.environ['PATH']}"
 
 
 class served(cluster):
@@ -188,6 +201,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="coterie-test-") as name:
         top = pathlib.Path(name).resolve()
         os.environ["TMPDIR"] = str(top)
+        quicken_tools(top / "bin")
         # No load makes the single node lose a lease. Tests with the three expect that it may happen.
         one = served(top, "one", "s", "--bootstrap", "single", "--session-ttl", "120s")
         three = served(top, "three", "abc", "--session-ttl", "3s")
