@@ -81,6 +81,8 @@ class load:
             status, out, _ = self.cluster.run(node, "journal", "append", "orders", "t", f"{self.prefix}{i}", "--timeout", "3s")
             if status == 0:
                 self.acknowledged[f"{self.prefix}{i}"] = int(out)
+            elif self.cluster.nodes[node].returncode is not None:
+                self.stop.wait(0.05)  # calls to a node that has ended fail at once, and show nothing
 
     def more(self, count):
         """So many acknowledged from now on."""

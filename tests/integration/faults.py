@@ -155,7 +155,7 @@ def renamed(folder):
         before = said()
         lead()
         bad = lambda: [m for m in c.json("a", "members") or [] if m["state"] != "alive"]
-        check("nobody is lost while no name resolves", not eventually(bad, 8), bad())
+        check("nobody is lost while no name resolves", not eventually(bad, 8, closely=True), bad())
         check("nor does anybody lack datagrams", said() == before, said())
         lead(a="127.0.0.1", b="127.0.0.1", c="127.0.0.2")
         c.kill("c")
@@ -164,7 +164,7 @@ def renamed(folder):
         c.hosts["c"] = "127.0.0.2"
         begin("c")
         check("a node that moved is found under its name", c.wait(3, seconds="40s") == [0, 0, 0], c.run("a", "status"))
-        check("and stays, also when what was known of the name is old", not eventually(bad, 8), bad())
+        check("and stays, also when what was known of the name is old", not eventually(bad, 8, closely=True), bad())
     finally:
         c.end()
 
@@ -386,7 +386,7 @@ def jobs(c):
     watcher = next(n for n in "abc" if n != owner)
     c.kill(owner)
     began = time.monotonic()
-    moved = eventually(lambda: (c.json(watcher, "job", "show", "tick") or {}).get("owner") not in (None, "", owner), TTL + 4)
+    moved = eventually(lambda: (c.json(watcher, "job", "show", "tick") or {}).get("owner") not in (None, "", owner), TTL + 4, closely=True)
     check("a new owner within TTL + 2 s", moved and time.monotonic() - began <= TTL + 2, time.monotonic() - began)
     c.start(owner)
     c.wait(3)

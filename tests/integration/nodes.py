@@ -25,14 +25,18 @@ def finish():
     sys.exit(1 if results["failed"] else 0)
 
 
-def eventually(condition, seconds=10.0):
-    """The first true value of condition(), or its last one when the deadline has passed."""
-    end = time.monotonic() + seconds
+def eventually(condition, seconds=10.0, closely=False):
+    """The first true value of condition(), or its last one when the deadline has passed.
+
+    Most conditions start a process, so in a long wait it looks less often. closely: it does not, for what must never be seen or is timed.
+    """
+    began = time.monotonic()
     while True:
         value = condition()
-        if value or time.monotonic() >= end:
+        waited = time.monotonic() - began
+        if value or waited >= seconds:
             return value
-        time.sleep(0.05)
+        time.sleep(0.05 if closely else max(0.05, min(waited / 10, 0.25, seconds - waited)))
 
 
 def alive(pid):
