@@ -82,7 +82,7 @@ class tested(cluster):
 
     def __init__(self, folder: pathlib.Path) -> None:
         super().__init__(folder)
-        tls, plain = eventually(lambda: (two := free_ports(2)) and not set(two) & set(self.ports.values()) and two)
+        tls, plain = free_ports(2)
         self.doors = {"TLS": f"https://localhost:{tls}", "PLAIN": f"http://127.0.0.1:{plain}"}
         self.more = {"a": [], "c": ["--api", f"127.0.0.1:{plain}"],
                      "b": ["--api", f"127.0.0.1:{tls}", "--api-certificate", str(folder / "api.pem"), "--api-certificate-key", str(folder / "api.key")]}

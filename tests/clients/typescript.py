@@ -70,8 +70,6 @@ class served(cluster):
         super().__init__(top / folder, names)
         self.top, self.options = top, options
         self.api = dict(zip(names, free_ports(len(names))))
-        while set(self.api.values()) & set(self.ports.values()):
-            self.api = dict(zip(names, free_ports(len(names))))
 
     def environment(self, name: str) -> dict[str, str]:
         return os.environ | {"XDG_RUNTIME_DIR": str(self.folder / "run")}

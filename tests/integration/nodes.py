@@ -94,7 +94,12 @@ class cluster:
         return self.nodes[name].wait(seconds)
 
     def wait(self, count, name=None, seconds="20s"):
-        return [self.run(n, "members", "--wait", str(count), "--timeout", seconds)[0] for n in ([name] if name else self.running())]
+        words = ["members", "--wait", str(count), "--timeout", seconds]
+        statuses = [self.run(n, *words, seconds=150)[0] for n in ([name] if name else self.running())]
+        if any(statuses):  # the logs go with the folder
+            for log in sorted(self.folder.glob("*.log")):
+                print(f"the end of {log.name}:", log.read_text(errors="replace")[-1000:], file=sys.stderr, flush=True)
+        return statuses
 
     def all_ready(self, names="abc", seconds=30):
         """These have their sessions. That can be half a second after they are members."""

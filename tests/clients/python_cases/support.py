@@ -31,7 +31,7 @@ class live(cluster):
                         "ec_paramgen_curve:P-256", "-nodes", "-days", "2", "-subj", "/CN=test",
                         "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", self.pem],
                        check=True, capture_output=True)
-        port = next(port for port in free_ports(4) if port not in self.ports.values())
+        port = free_ports(1)[0]
         self.url = f"https://127.0.0.1:{port}"
         self.launch("a", "60s", "--api", f"127.0.0.1:{port}", "--api-certificate", str(self.pem),
                     "--api-certificate-key", str(key))
