@@ -10,7 +10,7 @@ namespace coterie {
 /// Also the protocol version that nodes tell each other (docs/protocol.md, Versions).
 using feature_level = std::uint16_t;
 
-inline constexpr feature_level first_level = 1, newest_level = 4;
+inline constexpr feature_level first_level = 1, newest_level = 5;
 
 /// The first level that has each feature. Code compares with these names, never with a number.
 namespace level_with {
@@ -74,6 +74,19 @@ inline constexpr feature_level job_outcomes = 4;
 inline constexpr feature_level tokens = 4;
 /// Voters tell their leader how far the others are, and an operator may name the zone that leads.
 inline constexpr feature_level lead_by_distance = 4;
+
+/// Data directories have stored format 8.
+inline constexpr feature_level format_8 = 5;
+/// A lock's delay applies whenever its holder did not release it, even if the holder's node survives.
+inline constexpr feature_level strict_lock_delays = 5;
+/// A member can declare that it never votes.
+inline constexpr feature_level non_voters = 5;
+/// A dropped queue disappears in one log entry, and its idempotency keys are removed afterwards.
+inline constexpr feature_level atomic_queue_drops = 5;
+/// One queue cannot use up a table that all queues share.
+inline constexpr feature_level queue_quotas = 5;
+/// A due run waits for a runner that was registered recently.
+inline constexpr feature_level runner_grace = 5;
 }  // namespace level_with
 
 }  // namespace coterie

@@ -42,9 +42,10 @@ enum class planted_bug : std::uint8_t {
   late_end,         ///< engine: a read is confirmed though the log does not say yet that a value's end has come
   half_step,        ///< machine: a step that fails keeps the changes before the one that could not be made
   forgotten_erase,  ///< engine: what was erased while a state was sent stays in it
+  skipped_delay,    ///< machine: a lock that its holder did not release is granted again without its delay
 };
 
-inline constexpr std::array<std::string_view, 32> planted_bug_names{"none",
+inline constexpr std::array<std::string_view, 33> planted_bug_names{"none",
                                                                     "double_vote",
                                                                     "commit_old_term",
                                                                     "early_ack",
@@ -75,6 +76,7 @@ inline constexpr std::array<std::string_view, 32> planted_bug_names{"none",
                                                                     "eager_worker",
                                                                     "late_end",
                                                                     "half_step",
-                                                                    "forgotten_erase"};
+                                                                    "forgotten_erase",
+                                                                    "skipped_delay"};
 
 }  // namespace coterie

@@ -284,7 +284,8 @@ bytes state_memory_end() { return machine::memory_end(); }
 
 std::optional<disk::op> format_of(feature_level level) {
   if (level == first_level) return std::nullopt;
-  return disk::need_format(level < level_with::format_7 ? 6 : disk::newest_format);
+  if (level >= level_with::format_8) return disk::need_format(8);
+  return disk::need_format(level >= level_with::format_7 ? 7 : 6);
 }
 
 disk::batch installed_writes(const raft::snapshot_meta& meta, hash128_value chain, bool kept,
