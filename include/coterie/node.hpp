@@ -89,8 +89,8 @@ struct node_options {
   std::size_t messages_per_second = 0;  ///< that this node sends, questions included; 0 = as many as go
 };
 
-/// What else a start may say. Apart from node_options, whose size programs have that were built before.
-struct start_terms {
+/// Further options for node::start(). They are separate because released programs fix the size of node_options.
+struct [[gnu::abi_tag("since_0_4")]] start_terms {
   /// With node_options::rejoin: the id of the cluster to give up for that of the seeds, or its beginning. Needed where
   /// the cluster has other members.
   std::string give_up{};
@@ -108,6 +108,12 @@ struct start_terms {
   std::filesystem::path api_socket{};     ///< a Unix socket for the process's group; empty = none
   std::string api_socket_role = "write";  ///< what that group may do: "read", "write" or "operate"
   bool api_audit = false;                 ///< each change by the API is logged
+
+  /// The node never votes or leads, so stopping it cannot cost the cluster its quorum. Use it for short-lived nodes.
+  bool non_voter = false;
+  /// The memory, in MiB, that requests, responses and watches may occupy at once. Work beyond it waits or is refused.
+  /// 0 selects the default.
+  std::size_t memory_budget_mib = 0;
 };
 
 /// What belongs where in the shared home.

@@ -25,6 +25,7 @@ sources = files(
   'questions.cpp',
   'queue.cpp',
   'queue_worker.cpp',
+  'released_0_3.cpp',
   'shared_home.cpp',
 )
 uses = [runtime_dep, local_dep, settings_dep, base_dep]

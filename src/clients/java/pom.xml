@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>coterie</groupId>
   <artifactId>coterie-client</artifactId>
-  <version>0.3.0</version>
+  <version>0.4.0</version>
   <name>coterie client</name>
   <description>Locks, values, queues, journals, messages, caches and jobs of coterie</description>
   <licenses>

@@ -14,7 +14,7 @@ from .records import (
     PastRun, Put, QueueEntry, QueueInfo, QueueOptions, Remove, RemovePrefix, Removed, Reset,
     Scheduled, Status, Step, Touch, Value, Verified)
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 __all__ = [
     "Add", "Answer", "Asked", "BadArgument", "Batch", "Busy", "Cache", "Change", "Channel",
     "Closed", "Cluster", "Committed", "DueRun", "Entries", "Entry", "Error", "Exists", "Gap",
