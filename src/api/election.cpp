@@ -104,12 +104,6 @@ class leader_watch : public std::enable_shared_from_this<leader_watch> {
       : calls_(c), name_(std::move(name)), strand_(std::move(s)), f_(std::move(f)) {}
 
   // All below runs on the loop, whose own calls are never refused.
-  void on_event(const wire::event_out& e) {
-    const auto lock = e.fields.find("lock");
-    if (!told_ || e.kind == "state.received" || (lock != e.fields.end() && lock->second == name_)) look();
-  }
-
- private:
   void look() {
     is_outdated_ = is_looking_;
     if (std::exchange(is_looking_, true)) return;
@@ -120,6 +114,8 @@ class leader_watch : public std::enable_shared_from_this<leader_watch> {
                     if (self->is_outdated_) self->look();
                   });
   }
+
+ private:
   void tell(wire::lock_list list) {
     auto leader = detail::only_lock(std::move(list));
     const auto fence = leader ? leader->fence : 0;
@@ -158,11 +154,11 @@ subscription election::watch(std::function<void(const std::optional<lock_info>&)
   const auto& node = locks_->node();
   if (node->life.over()) runtime::raise(detail::node_closed(node->calls.here()));
   auto strand = node->host->make_strand(std::move(e));
-  // The events that the node still has come first, and cause the first look.
+  // The stream begins with an event, which causes the first look.
   const auto id = node->calls.submit(
-      wire::follow_events{0, true},
+      wire::follow_events{.lock = name_},
       [w = std::make_shared<leader_watch>(node->calls, name_, strand, std::move(f))](const wire::response& r, bool) {
-        if (const auto* event = std::get_if<wire::event_out>(&r)) w->on_event(*event);
+        if (std::holds_alternative<wire::event_out>(r)) w->look();
       });
   if (!id) runtime::raise({errc::limit, "the node has too much to do: watch again later"});
   return detail::made<subscription>(

@@ -50,13 +50,37 @@ void event_feed::add(std::string_view kind, std::span<const field> fields) {
   ring_.push_back({++last_, ctx_.now.wall, std::move(texts)});
   for (const auto& [id, since] : followers_)
     if (last_ > since) ctx_.reply(id, ring_.back().unpacked(), false);
+  if (!watched_locks_.empty()) notify_lock_watchers(kind, fields);
   while (ring_.size() > ctx_.opt->max_events || (bytes_ > max_event_bytes && ring_.size() > 1)) {
     bytes_ -= ring_.front().texts.size();
     ring_.pop_front();
   }
 }
 
+void event_feed::notify_lock_watchers(std::string_view kind, std::span<const field> fields) {
+  // A node that has just joined or installed a snapshot may see any lock differently.
+  if (kind == "state.received" || kind == "node.state")
+    for (const auto& [id, name] : watched_locks_) ctx_.reply(id, ring_.back().unpacked(), false);
+  for (const auto& [name, value] : fields)
+    if (const auto it = name == "lock" ? lock_watchers_.find(value) : lock_watchers_.end(); it != lock_watchers_.end())
+      for (const auto id : it->second) ctx_.reply(id, ring_.back().unpacked(), false);
+}
+
+void event_feed::cancel(call_id id) {
+  followers_.erase(id);
+  const auto watched = watched_locks_.extract(id);
+  if (!watched) return;
+  const auto it = lock_watchers_.find(watched.mapped());
+  it->second.erase(id);
+  if (it->second.empty()) lock_watchers_.erase(it);
+}
+
 void event_feed::follow(call_id id, const wire::follow_events& f) {
+  if (!f.lock.empty()) {
+    watched_locks_.emplace(id, f.lock);
+    lock_watchers_[f.lock].insert(id);
+    return ctx_.reply(id, wire::event_out{last_, ctx_.now.wall, "lock.watched", {{"lock", f.lock}}}, false);
+  }
   for (const auto& e : ring_)
     if (e.index > f.since) ctx_.reply(id, e.unpacked(), false);
   if (f.follow)

@@ -5,6 +5,7 @@
 #include <deque>
 #include <initializer_list>
 #include <map>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -25,7 +26,7 @@ class event_feed {
   void follow(call_id, const wire::follow_events&);
   /// The last so many, oldest first.
   std::vector<wire::event_out> last(std::size_t max) const;
-  void cancel(call_id id) { followers_.erase(id); }
+  void cancel(call_id);
 
  private:
   /// Each invalidation is an event, and most are never read: so each is kept in one piece.
@@ -37,12 +38,15 @@ class event_feed {
     wire::event_out unpacked() const;
   };
   void add(std::string_view kind, std::span<const field>);
+  void notify_lock_watchers(std::string_view kind, std::span<const field>);
 
   context& ctx_;
   std::uint64_t last_ = 0;
   std::size_t bytes_ = 0;
   std::deque<packed_event> ring_;
   std::map<call_id, std::uint64_t> followers_;
+  std::map<call_id, std::string> watched_locks_;
+  std::map<std::string, std::set<call_id>, std::less<>> lock_watchers_;  // the inverse of watched_locks_
 };
 
 }  // namespace coterie::engine

@@ -40,6 +40,7 @@ struct put_request {
     auto q = b.initFollowEvents();
     q.setSince(v.since);
     q.setFollow(v.follow);
+    if (!v.lock.empty()) q.setLock(text(v.lock));
   }
   void operator()(const explain_member& v) { b.initExplainMember().setNode(text(v.node)); }
   void operator()(const get_round_trip& v) {
@@ -321,7 +322,7 @@ request get_request(Request::Reader r) {
       return wait_members{r.getWaitMembers().getCount()};
     case Request::FOLLOW_EVENTS: {
       const auto q = r.getFollowEvents();
-      return follow_events{q.getSince(), q.getFollow()};
+      return follow_events{q.getSince(), q.getFollow(), get_name(q.getLock())};
     }
     case Request::EXPLAIN_MEMBER:
       return explain_member{get_name(r.getExplainMember().getNode())};

@@ -41,6 +41,9 @@ struct wait_members {
 struct follow_events {
   std::uint64_t since = 0;
   bool follow = true;
+  /// If not empty, the stream has no past events. It begins with one `lock.watched`, and then has only the events that
+  /// may have changed this lock's holders.
+  std::string lock{};
 };
 
 /// What this node knows of a member, and the evidence behind its last changes. By name, or by the beginning of its id.

@@ -106,13 +106,10 @@ class hold final : public activity {
 class leader_lines final : public activity {
  public:
   explicit leader_lines(exchange& of) : activity(of) {
-    x.follow(wire::follow_events{0, true}, [this](const wire::response& r, bool) {
+    x.follow(wire::follow_events{.lock = x.name}, [this](const wire::response& r, bool) {
       if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
-      const auto& e = std::get<wire::event_out>(r);
-      const auto lock = e.fields.find("lock");
-      if (e.kind == "state.received" || (lock != e.fields.end() && lock->second == x.name)) look();
+      look();
     });
-    look();
   }
 
  private:

@@ -41,6 +41,7 @@ struct Request {
     followEvents :group {
       since @4 :UInt64;
       follow @5 :Bool;
+      lock @159 :Text;
     }
     leaveCluster @6 :Void;
     stopNode @7 :Void;

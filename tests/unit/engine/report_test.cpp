@@ -388,6 +388,27 @@ TEST_CASE("what happens to jobs is told to who follows") {
   REQUIRE(w.last(news, "job.removed").fields.at("job") == "nightly");
 }
 
+TEST_CASE("a watcher of one lock gets no past events and no events of other locks") {
+  report_world w(1);
+  REQUIRE(w.run_until_active());
+  const auto acquire = [&](const char* name) {
+    const auto id = w.call(0, wire::acquire_lock{name, "test", std::nullopt, false, true, 3});
+    REQUIRE(w.run_until([&] { return !w.answers(id).list.empty(); }));
+  };
+  acquire("indexer");
+  const auto watch = w.call(0, wire::follow_events{.lock = "indexer"});
+  acquire("unrelated");
+  acquire("indexer");
+  w.cancel(0, watch);
+  acquire("indexer");
+  std::vector<std::string> seen;
+  for (const auto& answer : w.answers(watch).list) {
+    const auto& event = std::get<wire::event_out>(answer);
+    seen.push_back(event.kind + " " + event.fields.at("lock"));
+  }
+  CHECK(seen == std::vector<std::string>{"lock.watched indexer", "lock.granted indexer"});
+}
+
 TEST_CASE("events are kept up to their number, told from where one asks, and no longer than one listens") {
   engine::options o;
   o.max_events = 3;
