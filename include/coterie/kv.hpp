@@ -163,7 +163,7 @@ class [[gnu::visibility("default")]] kv_store {
   std::int64_t add(std::string_view key, std::int64_t amount = 1, ms lasts = {});
   std::int64_t add(std::string_view key, std::int64_t amount, ms lasts, std::error_code&);
   /// Only while the key has this revision (0 = while there is none): returns the new one, or nothing when it has
-  /// another.
+  /// another. Like put(), it removes the key's TTL: to set one, use a kv_step with a condition and put_for().
   [[nodiscard("nothing: it was not put")]] std::optional<std::uint64_t> compare_and_set(
       std::string_view key, std::uint64_t revision, std::string_view value, const kv_options& = {});
   [[nodiscard("nothing: it was not put")]] std::optional<std::uint64_t> compare_and_set(
@@ -188,7 +188,7 @@ class [[gnu::visibility("default")]] kv_store {
   using handler = std::function<void(const kv_change&)>;
   /// Each change of a key, once and in the order of revisions: those after a revision, as of list() or get(), or from
   /// now on. Throws retention_gap_error when this node does not know the changes after it any more (it remembers the
-  /// last 8 192, or 16 MiB): list again.
+  /// last 8 192, or 16 MiB) and the key has changed since or does not exist: read it again.
   subscription watch(std::string_view key, std::optional<std::uint64_t> after, handler, executor = {});
   /// The same for all keys that begin with the prefix.
   subscription watch_all(std::string_view prefix, std::optional<std::uint64_t> after, handler, executor = {});

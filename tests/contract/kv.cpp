@@ -138,9 +138,15 @@ TEST_CASE("a node knows the last changes, also after a crash, and says when it d
   CHECK(failure_in(no)->first == 1);
   CHECK(failure_in(no)->second > 40);
   const auto id = w.watch(0, "a", false, w.get(0, "a").revision);
+  // A single key that has not changed can be watched from its own revision, however old that is.
+  CHECK(refusal(w.ask(0, wire::watch_kv{"a", false, 1})) == errc::retention_gap);
+  CHECK(refusal(w.ask(0, wire::watch_kv{"a", true, 2})) == errc::retention_gap);
+  CHECK(refusal(w.ask(0, wire::watch_kv{"missing", false, 2})) == errc::retention_gap);
+  const auto unchanged = w.watch(0, "a", false, 2);
   w.put(1, "a", "3");
   w.run(1s);
   CHECK(w.seen(id) == texts{"a=3@303"});
+  CHECK(w.seen(unchanged) == texts{"a=3@303"});
   CHECK(w.seen(all).size() == 3);
 }
 

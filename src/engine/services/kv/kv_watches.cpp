@@ -31,7 +31,10 @@ void kv_watches::watch(call_id id, const wire::watch_kv& w, const machine::machi
                                               "from an older state, so read the values again",
                                               now, after),
                                   now + 1, now + 1});
-  if (after + 1 < first)
+  // A key that has not changed since that revision needs no history.
+  const auto value = w.prefix ? m.kv().all().end() : m.kv().all().find(w.key);
+  const bool is_unchanged = value != m.kv().all().end() && value->second.revision <= after;
+  if (after + 1 < first && !is_unchanged)
     return ctx_.reply(id, failure{errc::retention_gap,
                                   fmt::format("this node knows the changes from revision {} on, not those after {}: "
                                               "read the values again, and watch from their revision",
@@ -39,7 +42,7 @@ void kv_watches::watch(call_id id, const wire::watch_kv& w, const machine::machi
                                   after + 1, first});
   seen_ = now;
   const auto known = std::ranges::upper_bound(last_changes_, after, {}, &wire::kv_out::revision);
-  const auto next = first_ + static_cast<place>(known - last_changes_.begin());
+  const auto next = is_unchanged ? end_place() : first_ + static_cast<place>(known - last_changes_.begin());
   auto& mine = watchers_.emplace(id, watcher{w.key, w.prefix, next}).first->second;
   (w.prefix ? of_prefix_ : of_key_)[w.key].emplace(id, &mine);
   if (next < untold_) late_.insert(id);
