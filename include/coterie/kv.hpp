@@ -163,7 +163,7 @@ class [[gnu::visibility("default")]] kv_store {
   std::int64_t add(std::string_view key, std::int64_t amount = 1, ms lasts = {});
   std::int64_t add(std::string_view key, std::int64_t amount, ms lasts, std::error_code&);
   /// Only while the key has this revision (0 = while there is none): returns the new one, or nothing when it has
-  /// another. Like put(), it removes the key's TTL: to set one, use a kv_step with a condition and put_for().
+  /// another. Like put(), it removes the key's TTL: to set one, use a kv_step with if_revision() and put().
   [[nodiscard("nothing: it was not put")]] std::optional<std::uint64_t> compare_and_set(
       std::string_view key, std::uint64_t revision, std::string_view value, const kv_options& = {});
   [[nodiscard("nothing: it was not put")]] std::optional<std::uint64_t> compare_and_set(

@@ -10,6 +10,7 @@ sources = files(
   'words/locks.cpp',
   'words/messages.cpp',
   'words/nodes.cpp',
+  'words/numbers.cpp',
   'words/queues.cpp',
   'words/settings.cpp',
   'words/tokens.cpp',

@@ -19,7 +19,7 @@ std::string clock_of(wall_time t) { return rfc3339(t).substr(11, 8); }
 std::optional<milliseconds> parse_duration(std::string_view s) {
   double v = 0;
   const auto r = std::from_chars(s.data(), s.data() + s.size(), v);
-  if (r.ec != std::errc{} || v < 0) return std::nullopt;
+  if (r.ec != std::errc{} || std::isnan(v) || v < 0) return std::nullopt;
   const std::string_view unit = s.substr(static_cast<std::size_t>(r.ptr - s.data()));
   const double scale = unit == "ms"                   ? 1
                        : unit.empty() || unit == "s"  ? 1e3

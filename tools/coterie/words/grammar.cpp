@@ -74,6 +74,7 @@ grammar::grammar(const std::vector<std::string>& words) {
     named->add(*this);
   else
     for (const auto& g : all_groups) g.add(*this);
+  check_all_numbers(app);
 }
 
 CLI::App* word_group::add(CLI::App* to, const std::string& name, const std::string& help, action a) {

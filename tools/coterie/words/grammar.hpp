@@ -48,6 +48,11 @@ class word_group {
 CLI::Option* add_duration(CLI::App*, const std::string& name, std::function<void(ms)> set, const std::string& help);
 /// For an option that changes what a command may do: an empty variable of a script must not be taken for none.
 CLI::Validator not_empty();
+/// Transformers for a 64-bit whole number. It is decimal unless it begins with 0x.
+CLI::Validator signed_number();
+CLI::Validator unsigned_number();
+/// Adds one of them to every integer option of a command and its subcommands, unless that has a custom type name.
+void check_all_numbers(CLI::App&);
 /// --config, and an option for each row of settings/table.cpp.
 void add_settings(CLI::App*, run_options& to);
 

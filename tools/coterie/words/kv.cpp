@@ -69,14 +69,14 @@ class kv_words : word_group {
     auto* s = add(g, "step", "change several keys at one moment, or none; prints the revision",
                   [this] { return kv_take_step(c, step_, value_); });
     const auto add_part = [s](const char* name, auto& all, const char* shape, const char* help) {
-      s->add_option(name, all, help)->type_name(shape)->allow_extra_args(false);
+      return s->add_option(name, all, help)->type_name(shape)->allow_extra_args(false);
     };
-    add_part("--if", step_.conditions, "KEY REVISION",
-             "only while the key has this revision; 0: while it is not there");
+    add_part("--if", step_.conditions, "KEY REVISION", "only while the key has this revision; 0: while it is not there")
+        ->transform(unsigned_number().application_index(1));
     add_part("--remove-prefix", step_.prefixes, "PREFIX", "remove all keys that begin like that, up to 10 000");
     add_part("--remove", step_.removed, "KEY", "remove the key");
     add_part("--put", step_.values, "KEY VALUE", "set its value");
-    add_part("--add", step_.amounts, "KEY AMOUNT", "add to a counter");
+    add_part("--add", step_.amounts, "KEY AMOUNT", "add to a counter")->transform(signed_number().application_index(1));
     add_ttl(s, "what is put, and counters that this makes, end after so long [never]");
     add_lock(s);
     s->footer(

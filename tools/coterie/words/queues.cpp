@@ -20,17 +20,6 @@ class queue_words : word_group {
   }
 
  private:
-  /// The parser would take -1 for the largest number, and 010 for 8.
-  static CLI::Validator decimal() {
-    return {[](std::string& s) {
-              if (s.empty() || s.size() > 19 || s.find_first_not_of("0123456789") != s.npos)
-                return "'" + s + "' is not a whole number";
-              s.erase(0, std::min(s.find_first_not_of('0'), s.size() - 1));
-              return std::string();
-            },
-            ""};
-  }
-
   CLI::App* add_named(CLI::App* g, const std::string& name, const std::string& help, action a) {
     auto* s = add(g, name, help, std::move(a));
     s->add_option("NAME", name_)->required()->check(not_empty());
@@ -53,7 +42,7 @@ class queue_words : word_group {
     a->add_option("--key", item_.key, "makes repeating it safe")->check(not_empty());
     a->add_option("--group", item_.group, "entries of one group are done one after the other")->check(not_empty());
     a->add_option("--priority", priority_, "higher ones go first")
-        ->transform(decimal())
+        ->check(not_empty())
         ->check(CLI::Range(0, static_cast<int>(machine::priorities) - 1))
         ->capture_default_str();
     add_span(a, "--delay", item_.delay, "it is not due before that time is over");
@@ -67,7 +56,7 @@ class queue_words : word_group {
       return queue_work(c, work_);
     });
     w->add_option("--at-a-time", work_.at_a_time, "so many commands side by side")
-        ->transform(decimal())
+        ->check(not_empty())
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
     w->add_flag("--drain", work_.drain, "end when no entry is due or taken");
@@ -78,7 +67,7 @@ class queue_words : word_group {
     add_named(g, "show", "a queue's numbers and options, what runs on this node, and what is aside",
               [this] { return queue_show(c, name_, max_); })
         ->add_option("--max", max_, "so many of the entries that are aside [all]")
-        ->transform(decimal());
+        ->check(not_empty());
   }
 
   void ordering(CLI::App* g) {
@@ -86,14 +75,14 @@ class queue_words : word_group {
       if (ids_.empty() && !all_aside_) throw command_error(wrong_usage, "queue retry needs ids of entries, or --all");
       return queue_order(c, name_, machine::entry_order::retry, ids_);
     });
-    r->add_flag("--all", all_aside_, "all that are aside")->excludes(r->add_option("ID", ids_)->transform(decimal()));
+    r->add_flag("--all", all_aside_, "all that are aside")->excludes(r->add_option("ID", ids_)->check(not_empty()));
     auto* x = add_named(g, "remove", "remove entries that no worker has, or a queue", [this] {
       if (whole_) return queue_drop(c, name_);
       if (ids_.empty() && !all_aside_)
         throw command_error(wrong_usage, "queue remove needs ids of entries, --aside, or --whole-queue");
       return queue_order(c, name_, machine::entry_order::remove, ids_);
     });
-    auto* ids = x->add_option("ID", ids_)->transform(decimal());
+    auto* ids = x->add_option("ID", ids_)->check(not_empty());
     auto* aside = x->add_flag("--aside", all_aside_, "all that are aside")->excludes(ids);
     x->add_flag("--whole-queue", whole_, "the queue with all its entries; it must have no workers")
         ->excludes(ids, aside);
@@ -103,16 +92,17 @@ class queue_words : word_group {
     auto* s = add_named(g, "set", "make a queue, or change the options that are named",
                         [this] { return queue_set(c, name_, changes_); });
     s->add_option("--attempts", changes_.attempts, "an entry that failed so often is put aside [10]")
-        ->transform(decimal());
+        ->check(not_empty());
     add_span(s, "--pause", changes_.pause, "after the first failure; it doubles with each [10s]");
     add_span(s, "--longest-pause", changes_.longest_pause, "up to that [1h]");
     add_span(s, "--key-window", changes_.key_window, "how long keys are remembered [10m]");
     s->add_option("--most-entries", changes_.most_entries, "more are refused; those aside count [1000000]")
-        ->transform(decimal());
+        ->check(not_empty());
     s->add_option("--most-bytes", changes_.most_bytes, "of all entries, as 500MB or 2GiB [1GiB]")
-        ->transform(decimal())
+        ->type_name("SIZE")
+        ->check(not_empty())
         ->transform(CLI::AsSizeValue(true).description(""));
-    s->add_option("--warn-length", changes_.warn_length, "a longer queue is a warning [100000]")->transform(decimal());
+    s->add_option("--warn-length", changes_.warn_length, "a longer queue is a warning [100000]")->check(not_empty());
     add_span(s, "--warn-age", changes_.warn_age, "so is an entry that has been due for longer [1h]");
   }
 
