@@ -37,6 +37,7 @@ sources = files(
   'commands/journal.cpp',
   'commands/key.cpp',
   'commands/kv.cpp',
+  'commands/line_import.cpp',
   'commands/lock.cpp',
   'commands/plugin.cpp',
   'commands/questions.cpp',

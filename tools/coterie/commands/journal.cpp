@@ -12,10 +12,11 @@
 #include <fmt/format.h>
 
 #include "commands.hpp"
+#include "commands/line_import.hpp"
+#include "machine/check.hpp"
 #include "node/restarts.hpp"
 #include "shell/output.hpp"
 #include "shell/process.hpp"
-#include "shell/text.hpp"
 
 namespace coterie::command {
 
@@ -54,19 +55,15 @@ int journal_append(const common& c, const std::string& name, const std::string& 
     return ok;
   }
   if (!key.empty()) throw command_error(wrong_usage, "--key names one append: not with - (one entry per line)");
-  json all = json::array();
-  line_source lines(STDIN_FILENO);
-  for (auto some = lines.next_batch(); !some.empty(); some = lines.next_batch()) {
+  const auto add = [&](const std::vector<std::string>& lines) {
     wire::append_journal batch{name, "", {}, guard};
-    for (auto& line : some) batch.items.push_back({type, std::move(line)});
-    for (const auto id : append(node, c, std::move(batch))) {
-      if (c.as_json)
-        all.push_back(id);
-      else
-        print_text(fmt::format("{}\n", id));
-    }
-  }
-  if (c.as_json) print(json{{"ids", all}});
+    for (const auto& line : lines) batch.items.push_back({type, line});
+    return append(node, c, std::move(batch));
+  };
+  const auto check = [&](const std::string& line) {
+    return machine::check(machine::journal_append{name, "", {{type, line}}}, {});
+  };
+  import_lines({add, check}, c.as_json);
   return ok;
 }
 

@@ -146,10 +146,15 @@ int kv_take_step(const common& c, const kv_step_options& parts, const kv_change&
 int kv_remove_all(const common& c, const std::string& prefix, const kv_change& o) {
   std::int64_t all = 0;
   wire::kv_stepped s;
-  do {
-    s = take_step(c, {machine::kv_action::remove_some, prefix}, o);
-    all += s.gives;
-  } while (s.more);
+  try {
+    do {
+      s = take_step(c, {machine::kv_action::remove_some, prefix}, o);
+      all += s.gives;
+    } while (s.more);
+  } catch (const command_error& e) {
+    if (all == 0) throw;
+    throw partly_done(e, fmt::format("{} keys were removed", all));
+  }
   if (c.as_json)
     print(json{{"prefix", prefix}, {"removed", all}, {"revision", s.revision}});
   else

@@ -5,11 +5,11 @@
 #include <functional>
 #include <limits>
 
-#include <unistd.h>
-
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "commands/line_import.hpp"
+#include "machine/check.hpp"
 #include "shell/text.hpp"
 
 namespace coterie::command {
@@ -97,23 +97,27 @@ int queue_add(const common& c, const std::string& name, const machine::queue_ite
   if (by_lines && !item.key.empty())
     throw command_error(wrong_usage, "--key names one entry: not with - (one entry per line)");
   auto node = connect_for_queues(c);
-  std::vector<std::uint64_t> all;
-  const auto add = [&](std::vector<std::string> messages) {
-    wire::add_entries batch{name, std::vector(messages.size(), item)};
-    for (std::size_t i = 0; i < messages.size(); ++i) batch.items[i].message = std::move(messages[i]);
-    const auto ids = node.ask<wire::appended>(wire::request(std::move(batch)), c.patience(), true).ids;
-    if (c.as_json)
-      all.insert(all.end(), ids.begin(), ids.end());
-    else
-      print_text(fmt::format("{}\n", fmt::join(ids, "\n")));
+  const auto items_of = [&](const std::vector<std::string>& messages) {
+    std::vector items(messages.size(), item);
+    for (std::size_t i = 0; i < messages.size(); ++i) items[i].message = messages[i];
+    return items;
   };
-  if (by_lines) {
-    line_source lines(STDIN_FILENO);
-    for (auto some = lines.next_batch(); !some.empty(); some = lines.next_batch()) add(std::move(some));
-  } else {
-    add({item.message});
+  std::ptrdiff_t empty_lines = 0;
+  const auto add = [&](const std::vector<std::string>& messages) {
+    empty_lines += std::count(messages.begin(), messages.end(), "");
+    return node.ask<wire::appended>(wire::add_entries{name, items_of(messages)}, c.patience(), true).ids;
+  };
+  if (!by_lines) {
+    const auto id = add({item.message}).front();
+    c.as_json ? print(json{{"id", id}}) : print_text(fmt::format("{}\n", id));
+    return ok;
   }
-  if (c.as_json) print(by_lines ? json{{"ids", all}} : json{{"id", all.front()}});
+  const auto check = [&](const std::string& line) {
+    return machine::check(machine::queue_add{name, items_of({line})}, {});
+  };
+  import_lines({add, check}, c.as_json);
+  if (empty_lines > 0)
+    complain(fmt::format("empty lines became entries with an empty message: {} in all", empty_lines));
   return ok;
 }
 
@@ -174,9 +178,14 @@ int queue_order(const common& c, const std::string& name, machine::entry_order w
       taken.push_back(id);
     }
   };
-  for (const auto id : ids) order(id);
-  if (ids.empty())
-    each_aside(c, node, name, std::numeric_limits<std::uint64_t>::max(), [&](const auto& e) { order(e.id); });
+  try {
+    for (const auto id : ids) order(id);
+    if (ids.empty())
+      each_aside(c, node, name, std::numeric_limits<std::uint64_t>::max(), [&](const auto& e) { order(e.id); });
+  } catch (const command_error& e) {
+    if (done.empty()) throw;
+    throw partly_done(e, fmt::format("it {} {} of the entries", retries ? "retried" : "removed", done.size()));
+  }
   if (c.as_json)
     print(json{{"queue", name}, {retries ? "retried" : "removed", done}});
   else

@@ -42,6 +42,12 @@ command_error error_of(const std::exception& e) {
   return known != nullptr ? *known : command_error(failed, e.what(), code_of(e));
 }
 
+command_error partly_done(const command_error& e, const std::string& progress) {
+  const int s = e.exit_status();
+  return {s == no_node || s == no_quorum || s == timed_out ? unknown_outcome : s,
+          e.what() + ("; before that, " + progress), e.code()};
+}
+
 void raise(const failure& f) { throw error_of(f); }
 
 void raise(const error& e) {

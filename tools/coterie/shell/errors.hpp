@@ -47,6 +47,9 @@ errc code_of(const std::exception&) noexcept;
 command_error error_of(const failure&);
 /// Whatever was thrown, as it ends the command.
 command_error error_of(const std::exception&);
+/// Returns the error of a command that failed after some of its steps took effect; `progress` says which. An exit
+/// status that would let a script assume that nothing was done becomes `unknown_outcome`.
+command_error partly_done(const command_error&, const std::string& progress);
 [[noreturn]] void raise(const failure&);
 [[noreturn]] void raise(const error&);  ///< what the C++ API threw
 

@@ -1,6 +1,7 @@
 #include "shell/output.hpp"
 
 #include <algorithm>
+#include <cerrno>
 #include <charconv>
 #include <cmath>
 #include <cstdio>
@@ -102,7 +103,10 @@ std::string visible(std::string_view s) {
 
 void print_text(std::string_view s) {
   const bool whole = std::fwrite(s.data(), 1, s.size(), stdout) == s.size() && std::fflush(stdout) == 0;
-  if (!whole) std::_Exit(0);
+  if (whole) return;
+  if (errno == EPIPE) std::_Exit(ok);
+  complain(command_error(failed, "cannot write to standard output: " + reason(errno)));
+  std::_Exit(failed);
 }
 
 void print(const json& j) { print_text(j.dump(2, ' ', false, json::error_handler_t::replace) + "\n"); }

@@ -60,7 +60,7 @@ std::size_t width(std::string_view);
 /// Text of users on one line, that can do nothing to a terminal: control characters are shown as \n or \x1b.
 std::string visible(std::string_view);
 
-/// Whole and flushed; ends the process quietly when the reader is gone.
+/// Writes and flushes the text. The process exits quietly if the reader is gone, and fails on any other write error.
 void print_text(std::string_view);
 void print(const json&);       ///< a document
 void print_line(const json&);  ///< one line

@@ -20,6 +20,7 @@ namespace coterie::command {
 
 namespace {
 constexpr std::size_t longest_line = 16u << 20;
+constexpr std::size_t most_before_first_lf = 2u << 20;  // This is more than any message may have.
 
 void put(std::string& to, std::uint32_t c) {
   const auto more = [&](int shift) { to += static_cast<char>(0x80 | ((c >> shift) & 0x3f)); };
@@ -117,6 +118,7 @@ std::string read_text(const std::string& file) {
   text_decoder d;
   d.add(all, text);
   d.end(text);
+  if (text.find('\n') == text.npos) std::ranges::replace(text, '\r', '\n');
   if (const auto zero = text.find('\0'); zero != text.npos)
     throw command_error(
         wrong_usage,
@@ -130,10 +132,11 @@ std::string read_text(const std::string& file) {
 bool line_source::read(bool wait) {
   if (ended_) return false;
   pollfd p{fd_, POLLIN, 0};
-  if (!wait && ::poll(&p, 1, 0) <= 0) return false;
+  if (::poll(&p, 1, wait ? -1 : 0) <= 0) return false;
   std::array<char, 65'536> room;
   const auto n = ::read(fd_, room.data(), room.size());
   if (n < 0 && (errno == EINTR || errno == EAGAIN)) return true;
+  if (n < 0) throw command_error(failed, "cannot read the input: " + reason(errno));
   text_.erase(0, std::exchange(at_, 0));
   if (n > 0) {
     decoder_.add({room.data(), static_cast<std::size_t>(n)}, text_);
@@ -141,6 +144,9 @@ bool line_source::read(bool wait) {
     decoder_.end(text_);
     ended_ = true;
   }
+  if (line_end_ == 0 && text_.find('\n') != text_.npos) line_end_ = '\n';
+  if (line_end_ == 0 && (ended_ || text_.size() > most_before_first_lf)) line_end_ = '\r';
+  if (line_end_ == '\r') std::ranges::replace(text_, '\r', '\n');
   if (text_.size() > longest_line && text_.find('\n') == text_.npos)
     throw command_error(wrong_usage, "a line has more than 16 MiB: give shorter ones");
   return true;

@@ -27,11 +27,11 @@ class text_decoder {
 /// A whole file as UTF-8. Throws command_error when it can't be read, or is no text.
 std::string read_text(const std::string& file);
 
-/// Lines of a descriptor without their ends, LF or CRLF.
+/// Reads the lines of a descriptor, without their LF or CRLF. In input that has no LF at all, CR ends a line.
 class line_source {
  public:
   explicit line_source(int fd) : fd_(fd) {}
-  /// Waits for it. Throws command_error for a line of more than 16 MiB.
+  /// Waits for it. Throws command_error for a read error, or a line of more than 16 MiB.
   std::optional<std::string> next();
   /// next() would give one at once.
   bool ready();
@@ -44,6 +44,7 @@ class line_source {
   text_decoder decoder_;
   std::string text_;
   std::size_t at_ = 0;
+  char line_end_ = 0;  // LF or CR; zero until the input has shown which
   bool ended_ = false;
 };
 
