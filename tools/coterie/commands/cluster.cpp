@@ -17,8 +17,10 @@ namespace {
 
 std::string role_text(wire::member_role r) { return r == wire::member_role::none ? "-" : std::string(to_string(r)); }
 
-std::string state_text(const wire::member_info& m) {
-  return painted(m.state) + (m.activity == wire::member_activity::passive ? ", passive" : "");
+table::cell state_cell(const wire::member_info& m) {
+  auto cell = table::state(to_string(m.state));
+  if (m.activity == wire::member_activity::passive) cell.text += ", passive";
+  return cell;
 }
 
 std::string to_text(const wire::member_list& l) {
@@ -27,7 +29,7 @@ std::string to_text(const wire::member_list& l) {
   for (const auto& m : l.members) {
     std::string tags;
     for (const auto& [k, v] : m.tags) tags += fmt::format("{}{}={}", tags.empty() ? "" : " ", k, v);
-    t.add({m.name, m.id.short_str(), m.at.str(), state_text(m), role_text(m.role),
+    t.add({m.name, m.id.short_str(), m.at.str(), state_cell(m), role_text(m.role),
            m.log == 0 ? "-" : fmt::format("{}{}", m.log, m.leader ? " *" : ""),
            m.rtt_ms ? fmt::format("{:.2f} ms", *m.rtt_ms) : "-", m.since == wall_time() ? "-" : human(now - m.since),
            m.version, tags});
@@ -110,7 +112,7 @@ std::string text(const wire::event_out& e) {
   std::string r = fmt::format("{}  {:<18}", clock_of(e.time), e.kind);
   for (const auto& [k, v] : e.fields)
     if (!v.empty() && !(k == "id" && v.size() == 32)) r += fmt::format("  {} {}", k, v);
-  return r + "\n";
+  return visible(r) + "\n";
 }
 
 }  // namespace
@@ -211,7 +213,7 @@ int show_status(const common& c) {
   else
     print_text(s.ready ? "no log: this node runs with --gossip-only\n" : "no log yet\n");
   if (!s.leader_reason.empty() && s.quorum_size > 1)
-    print_text(fmt::format("{} leads: {}{}\n", s.leader, s.leader_reason,
+    print_text(fmt::format("{} leads: {}{}\n", s.leader, visible(s.leader_reason),
                            s.lead_zone.empty() ? "" : fmt::format(" (lead-from {})", s.lead_zone)));
   if (s.place.role != wire::member_role::none)
     print_text(
@@ -228,7 +230,7 @@ int show_status(const common& c) {
   };
   if (const auto slow = count("loop.slow_turns"); slow > 0)
     print_text(fmt::format("slow turns {}  longest {} ms: see the log\n", slow, count("loop.longest_turn_us") / 1'000));
-  for (const auto& w : s.warnings) print_text(fmt::format("{} {}\n", paint(colour::yellow, "warning:"), w));
+  for (const auto& w : s.warnings) print_text(fmt::format("{} {}\n", paint(colour::yellow, "warning:"), visible(w)));
   return ok;
 }
 
@@ -259,7 +261,7 @@ int why(const common& c, const std::string& node) {
     return ok;
   }
   table t({"TIME", "WHAT", "EVIDENCE"});
-  for (const auto& x : e.transitions) t.add({clock_of(x.when), paint(colour_of(x.what), x.what), x.evidence});
+  for (const auto& x : e.transitions) t.add({clock_of(x.when), table::state(x.what), x.evidence});
   print_text(t.text());
   return ok;
 }
@@ -342,7 +344,7 @@ int cluster_voters(const common& c) {
   table t({"NODE", "ROLE", "ZONE", "STATE", "LOG", "FED BY", "ADDRESS"});
   for (const auto& m : l.members) {
     const auto zone = m.tags.find("zone");
-    t.add({m.name, role_text(m.role), zone == m.tags.end() ? "-" : zone->second, state_text(m),
+    t.add({m.name, role_text(m.role), zone == m.tags.end() ? "-" : zone->second, state_cell(m),
            m.log == 0 ? "-" : fmt::format("{}{}", m.log, m.leader ? " *" : ""),
            m.parent.empty() ? "-" : fmt::format("{} ({})", m.parent, m.depth), m.at.str()});
   }

@@ -325,8 +325,9 @@ class show_case {
     const auto now = wall_now();
     for (const auto& m : shown_.members.members) {
       const auto n = std::find_if(nodes_.begin(), nodes_.end(), [&](const auto& x) { return x.name() == m.name; });
-      t.add({m.name, n == nodes_.end() ? "-" : fmt::format("{}", n->process->pid), m.at.str(), painted(m.state),
-             std::string(to_string(m.role)), m.log == 0 ? "-" : fmt::format("{}{}", m.log, m.leader ? " *" : ""),
+      t.add({m.name, n == nodes_.end() ? "-" : fmt::format("{}", n->process->pid), m.at.str(),
+             table::state(to_string(m.state)), std::string(to_string(m.role)),
+             m.log == 0 ? "-" : fmt::format("{}{}", m.log, m.leader ? " *" : ""),
              m.rtt_ms ? fmt::format("{:.2f} ms", *m.rtt_ms) : "-",
              m.since == wall_time() ? "-" : human(now - m.since)});
     }
@@ -338,7 +339,7 @@ class show_case {
     r += fmt::format("lock     {:<11} holder {}   fence {}   {} waiting\n", demo_lock, shown_.holder, shown_.fence,
                      shown_.waiting);
     r += fmt::format("journal  {:<11} {} entries {}\n", news, shown_.entries, counts);
-    r += fmt::format("cache    {:<11} {}\n\n", cache, shown_.invalidated);
+    r += fmt::format("cache    {:<11} {}\n\n", cache, visible(shown_.invalidated));
     const auto& all = cluster_.nodes();
     const auto victim = std::find_if(all.rbegin(), all.rend(), [](const auto& n) { return !n.gone; });
     if (victim != all.rend())

@@ -266,12 +266,12 @@ int job_list(const common& c, const std::string& id, const stale_options& o) {
     t.add({i.job.id, i.job.config.runner, http::words_of(i.job.config) + (zone == "UTC" ? "" : " " + zone),
            !i.owner.empty() ? i.owner
            : i.runnable     ? "-"
-                            : paint(colour::yellow, "no runner"),
-           i.job.paused ? paint(colour::yellow, "paused")
-           : i.waiting  ? paint(colour::yellow, "waiting")
+                            : table::cell("no runner", colour::yellow),
+           i.job.paused ? table::cell("paused", colour::yellow)
+           : i.waiting  ? table::cell("waiting", colour::yellow)
            : i.job.next ? times.human(*i.job.next)
                         : "-",
-           i.job.last ? times.human(*i.job.last) : "-", paint(colour_of(outcome), outcome)});
+           i.job.last ? times.human(*i.job.last) : "-", table::state(outcome)});
   }
   print_text(t.text() + (l.as_of ? words(*l.as_of) + "\n" : ""));
   return ok;
@@ -304,8 +304,8 @@ int job_history(const common& c, const std::string& id, std::uint32_t max, const
   for (const auto& [run, node] : l.runs) {
     const std::string outcome = run.what ? machine::to_string(*run.what) : "running";
     t.add({times.human(run.scheduled), run.started ? after(*run.started - run.scheduled) : "-",
-           run.took && run.started ? human(*run.took) : "-", node.empty() ? "-" : node,
-           paint(colour_of(outcome), outcome), run.message});
+           run.took && run.started ? human(*run.took) : "-", node.empty() ? "-" : node, table::state(outcome),
+           run.message});
   }
   print_text(t.text() + (l.as_of ? words(*l.as_of) + "\n" : ""));
   return ok;

@@ -66,7 +66,7 @@ int job_log(const common& c, const std::string& id, const std::string& time) {
   }
   if (text.empty())
     complain(run->run.output > 0 ? "the output of that run is not kept any more" : "that run printed nothing");
-  print_text(text);
+  print_data(text);
   if (!text.empty() && text.back() != '\n') print_text("\n");
   return ok;
 }

@@ -80,7 +80,7 @@ int journal_peek(const common& c, const std::string& name, std::uint32_t max, co
     return ok;
   }
   table t({"ID", "CREATED", "TYPE", "MESSAGE"});
-  for (const auto& e : l.list) t.add({fmt::format("{}", e.id), human(e.created), visible(e.type), visible(e.message)});
+  for (const auto& e : l.list) t.add({fmt::format("{}", e.id), human(e.created), e.type, e.message});
   print_text(t.text() + (l.as_of ? words(*l.as_of) + "\n" : ""));
   return ok;
 }

@@ -89,7 +89,7 @@ int kv_get(const common& c, const std::string& key, const stale_options& o) {
     if (l.as_of) j["as_of"] = to_json(*l.as_of);
     print(j);
   } else {
-    print_text(v.value + (stdout_is_terminal() && !v.value.ends_with('\n') ? "\n" : ""));
+    print_data(v.value + (stdout_is_terminal() && !v.value.ends_with('\n') ? "\n" : ""));
   }
   return ok;
 }
@@ -187,12 +187,12 @@ int kv_list(const common& c, const std::string& prefix, bool values, const wire:
   const bool any_ends = std::ranges::any_of(l.values, [](const wire::kv_info& v) { return v.left != ms(0); });
   if (any_ends) heading.emplace_back("ENDS IN");
   if (values) heading.emplace_back("VALUE");
-  table t(std::move(heading));
+  table t(heading);
   for (const auto& v : l.values) {
     std::vector<std::string> row{v.key, fmt::format("{}", v.revision), fmt::format("{}", v.size), v.node};
     if (any_ends) row.push_back(v.left == ms(0) ? "" : human(v.left));
-    if (values) row.push_back(visible(v.value));
-    t.add(std::move(row));
+    if (values) row.push_back(v.value);
+    t.add(row);
   }
   print_text(t.text() + (l.as_of ? words(*l.as_of) + "\n" : ""));
   if (more) complain(fmt::format("there are more: go on with --after '{}'", l.values.back().key));

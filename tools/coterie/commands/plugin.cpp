@@ -117,7 +117,7 @@ int plugin_check(const common& c, const std::string& shared_home) {
     print(list);
   } else {
     for (const auto& f : found)
-      print_text(fmt::format("{} {}: {}\n", paint(colour::yellow, "warning:"), f.about, f.what));
+      print_text(fmt::format("{} {}: {}\n", paint(colour::yellow, "warning:"), visible(f.about), visible(f.what)));
     if (found.empty())
       print_text(fmt::format("{} manifests{}: nothing to say\n", all.plugins.size(),
                              nodes ? fmt::format(", {} plugins in use", nodes->sets.front().plugins.size()) : ""));

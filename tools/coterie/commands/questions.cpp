@@ -190,7 +190,7 @@ int ask_question(const common& c, const std::string& node, const std::string& ch
     if (a.what != wire::answer_kind::answered)
       complain(fmt::format("{}: {}", a.node, visible(a.body)));
     else
-      print_text(node.empty() ? fmt::format("{}  {}\n", a.node, visible(a.body)) : a.body + "\n");
+      print_data(node.empty() ? fmt::format("{}  {}\n", a.node, visible(a.body)) : a.body + "\n");
   }
   return whole ? ok : failed;
 }

@@ -72,7 +72,7 @@ std::string text_of_warning(const wire::queue_info& q) {
 }
 
 std::string beginning_of(const std::string& text, std::size_t size) {
-  return visible(cut(text, size)) + (text.size() > size ? "..." : "");
+  return cut(text, size) + (text.size() > size ? "..." : "");
 }
 
 void show_queue_as_json(const common& c, client& node, const wire::queue_info& q, std::uint64_t max) {
@@ -132,9 +132,9 @@ int queue_list(const common& c) {
   table t({"QUEUE", "LENGTH", "DUE", "LATER", "TAKEN", "PLACES", "ASIDE", "OLDEST", "DONE/S"});
   std::string warnings;
   for (const auto& q : all) {
-    t.add({visible(q.name), std::to_string(q.length()), std::to_string(q.due), std::to_string(q.later),
-           std::to_string(q.taken), std::to_string(q.places), std::to_string(q.aside),
-           q.due > 0 ? human(q.oldest) : "-", fmt::format("{:.1f}", q.rate)});
+    t.add({q.name, std::to_string(q.length()), std::to_string(q.due), std::to_string(q.later), std::to_string(q.taken),
+           std::to_string(q.places), std::to_string(q.aside), q.due > 0 ? human(q.oldest) : "-",
+           fmt::format("{:.1f}", q.rate)});
     warnings += text_of_warning(q);
   }
   print_text(t.text() + warnings);
@@ -151,13 +151,13 @@ int queue_show(const common& c, const std::string& name, std::uint64_t max) {
   print_text(text_of_numbers(q) + text_of_options(q.options) + text_of_warning(q));
   table here({"RUNS HERE", "ATTEMPT", "FOR", "PROGRESS"});
   for (const auto& r : q.here)
-    here.add({std::to_string(r.id), std::to_string(r.attempt), human(wall_now() - r.began), visible(r.progress)});
+    here.add({std::to_string(r.id), std::to_string(r.attempt), human(wall_now() - r.began), r.progress});
   if (!q.here.empty()) print_text("\n" + here.text());
   if (q.aside == 0 || max == 0) return ok;
   table aside({"ASIDE", "CREATED", "ATTEMPTS", "TYPE", "MESSAGE", "ERROR"});
   each_aside(c, node, name, max, [&](const wire::queue_entry& e) {
     aside.add({std::to_string(e.id), human(e.created), std::to_string(e.attempt), beginning_of(e.item.type, 30),
-               beginning_of(e.item.message, 40), visible(e.error)});
+               beginning_of(e.item.message, 40), e.error});
   });
   print_text("\n" + aside.text());
   return ok;

@@ -30,7 +30,7 @@ int cache_list(const common& c) {
   table t({"CACHE", "IN", "OUT", "GAPS REPAIRED", "VERIFIED"});
   for (const auto& x : l.caches)
     t.add({x.name, fmt::format("{}", x.invalidations_in), fmt::format("{}", x.invalidations_out),
-           fmt::format("{}", x.gaps_repaired), x.unverified ? paint(colour::yellow, "no") : "yes"});
+           fmt::format("{}", x.gaps_repaired), x.unverified ? table::cell("no", colour::yellow) : "yes"});
   print_text(t.text());
   return ok;
 }
@@ -44,7 +44,7 @@ int cache_invalidate(const common& c, const std::string& name, const std::option
   else if (!mark.empty())
     print_text(fmt::format("what {} had with the mark {} is gone on every live node\n", name, mark));
   else
-    print_text(key ? fmt::format("{} of {} is gone on every live node\n", *key, name)
+    print_text(key ? fmt::format("{} of {} is gone on every live node\n", visible(*key), name)
                    : fmt::format("{} is empty on every live node\n", name));
   return ok;
 }

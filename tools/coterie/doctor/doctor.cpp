@@ -145,7 +145,7 @@ int doctor(const common& c, const run_options& said) {
                                                          : colour::red;
       print_text(fmt::format("{}{}  {:<{}}  {}{}\n", paint(paints, to_string(f.result)),
                              std::string(7 - std::string_view(to_string(f.result)).size(), ' '), f.check, longest,
-                             f.value, f.remedy.empty() ? "" : ": " + f.remedy));
+                             visible(f.value), f.remedy.empty() ? "" : ": " + visible(f.remedy)));
     }
   }
   return std::any_of(all.begin(), all.end(), [](const auto& f) { return f.result == verdict::wrong; }) ? failed : ok;

@@ -131,10 +131,10 @@ void node_log::say_last(const command_error& why, bool asked_for) {
 std::string node_log::line_of(bool as_json, const std::string& node, log_level level, std::string_view message,
                               const json& fields) {
   const auto name = levels[static_cast<std::size_t>(level)];
-  if (!as_json) return fmt::format("{} {:<5} {}\n", local_time(), name, message);
+  if (!as_json) return fmt::format("{} {:<5} {}\n", local_time(), name, visible(message, "\t"));
   json j{{"time", rfc3339(wall_now())}, {"level", name}, {"node", node}, {"message", message}};
   if (!fields.empty()) j["fields"] = fields;
-  return j.dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
+  return json_text(j);
 }
 
 void node_log::write(const std::string& line) {

@@ -12,6 +12,8 @@
 
 #include <fmt/format.h>
 
+#include "base/utf8.hpp"
+
 namespace coterie::command {
 
 wall_time wall_now() { return std::chrono::floor<milliseconds>(std::chrono::system_clock::now()); }
@@ -52,19 +54,8 @@ colour colour_of(std::string_view s) {
   return s == "left" ? colour::grey : colour::none;
 }
 
-std::size_t width(std::string_view s) {
-  std::size_t n = 0;
-  for (std::size_t i = 0; i < s.size(); ++i) {
-    if (s[i] == '\x1b') {
-      i = std::min(s.find('m', i), s.size());
-      continue;
-    }
-    n += (static_cast<unsigned char>(s[i]) & 0xC0) != 0x80;
-  }
-  return n;
-}
-
 std::string table::text() const {
+  const auto width = [](const cell& c) { return points_of(visible(c.text)).value_or(0); };
   std::vector<std::size_t> widths;
   for (const auto& r : rows_) {
     widths.resize(std::max(widths.size(), r.size()));
@@ -74,7 +65,7 @@ std::string table::text() const {
   for (const auto& r : rows_) {
     std::string line;
     for (std::size_t i = 0; i < r.size(); ++i) {
-      line += r[i];
+      line += paint(r[i].tint, visible(r[i].text));
       line.append(widths[i] - width(r[i]) + 2, ' ');
     }
     line.erase(line.find_last_not_of(' ') + 1);
@@ -83,23 +74,37 @@ std::string table::text() const {
   return out;
 }
 
-std::string visible(std::string_view s) {
+std::string visible(std::string_view s, std::string_view kept) {
   std::string out;
-  for (std::size_t i = 0; i < s.size(); ++i) {
-    const char c = s[i];
-    const auto byte = static_cast<unsigned char>(c);
-    const auto next = i + 1 < s.size() ? static_cast<unsigned char>(s[i + 1]) : 0;
-    if (byte == 0xc2 && next >= 0x80 && next < 0xa0)  // C1, which some terminals obey
-      out += fmt::format("\\x{:02x}", static_cast<unsigned char>(s[++i]));
-    else if (c == '\n')
-      out += "\\n";
-    else if (byte < 0x20 || byte == 0x7f)
-      out += fmt::format("\\x{:02x}", byte);
+  for (std::size_t at = 0; at < s.size();) {
+    const auto begin = at;
+    const auto point = next_point(s, at);
+    if (!point)
+      out += fmt::format("\\x{:02x}", static_cast<unsigned char>(s[at++]));
+    else if ((*point >= 0x20 && *point < 0x7f) || *point >= 0xa0 || kept.find(s[begin]) != kept.npos)
+      out += s.substr(begin, at - begin);
     else
-      out += c;
+      out += *point == U'\n' ? "\\n" : fmt::format("\\x{:02x}", static_cast<unsigned>(*point));
   }
   return out;
 }
+
+std::string json_text(const json& j, int indent) {
+  const auto text = j.dump(indent, ' ', false, json::error_handler_t::replace);
+  // JSON allows the C1 controls U+0080 to U+009F unescaped, but some terminals obey them.
+  std::string out;
+  std::size_t copied = 0;
+  for (auto at = text.find('\xc2'); at != text.npos; at = text.find('\xc2', at + 1)) {
+    const auto point = static_cast<unsigned char>(text[at + 1]);
+    if (point >= 0xa0) continue;
+    out.append(text, copied, at - copied).append(fmt::format("\\u{:04x}", point));
+    copied = at + 2;
+  }
+  out.append(text, copied).push_back('\n');
+  return out;
+}
+
+void print_data(std::string_view s) { stdout_is_terminal() ? print_text(visible(s, "\n\t")) : print_text(s); }
 
 void print_text(std::string_view s) {
   const bool whole = std::fwrite(s.data(), 1, s.size(), stdout) == s.size() && std::fflush(stdout) == 0;
@@ -109,7 +114,7 @@ void print_text(std::string_view s) {
   std::_Exit(failed);
 }
 
-void print(const json& j) { print_text(j.dump(2, ' ', false, json::error_handler_t::replace) + "\n"); }
+void print(const json& j) { print_text(json_text(j, 2)); }
 void print_list(const char* name, json list, const std::optional<wire::as_of>& as_of) {
   if (as_of)
     print(json{{name, std::move(list)}, {"as_of", to_json(*as_of)}});
@@ -122,17 +127,17 @@ std::string words(const wire::as_of& x) {
                      x.age ? fmt::format("at most {} ms old", x.age->count()) : "nobody knows how old");
 }
 
-void print_line(const json& j) { print_text(j.dump(-1, ' ', false, json::error_handler_t::replace) + "\n"); }
+void print_line(const json& j) { print_text(json_text(j)); }
 
 namespace {
 
 bool complains_in_json = false;
 
 std::string complaint_with(std::string_view s, const json& more) {
-  if (!complains_in_json) return fmt::format("coterie: {}\n", s);
+  if (!complains_in_json) return fmt::format("coterie: {}\n", visible(s, "\n\t"));
   json j{{"message", s}};
   j.update(more);
-  return j.dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
+  return json_text(j);
 }
 
 void print_complaint(const std::string& line) { std::fwrite(line.data(), 1, line.size(), stderr); }

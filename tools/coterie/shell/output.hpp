@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <initializer_list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -44,22 +45,35 @@ std::string painted(State s) {
 }
 bool stdout_is_terminal();
 
-/// Columns that align; the first row is the heading.
+/// Aligned columns below a heading. Control characters in cells are escaped.
 class table {
  public:
-  explicit table(std::vector<std::string> heading) : rows_{std::move(heading)} {}
-  void add(std::vector<std::string> row) { rows_.push_back(std::move(row)); }
+  struct cell {
+    cell(std::string s, colour c = colour::none) : text(std::move(s)), tint(c) {}
+    cell(const char* s) : text(s) {}
+    std::string text;
+    colour tint = colour::none;
+  };
+  /// Returns a cell with the name of a state, in that state's colour.
+  static cell state(std::string_view name) { return {std::string(name), colour_of(name)}; }
+
+  explicit table(const std::vector<std::string>& heading) { add(heading); }
+  void add(std::initializer_list<cell> row) { rows_.emplace_back(row); }
+  void add(const std::vector<std::string>& row) { rows_.emplace_back(row.begin(), row.end()); }
   std::string text() const;
 
  private:
-  std::vector<std::vector<std::string>> rows_;
+  std::vector<std::vector<cell>> rows_;
 };
-/// Columns that a text takes on a terminal (UTF-8, without escape codes).
-std::size_t width(std::string_view);
 
-/// Text of users on one line, that can do nothing to a terminal: control characters are shown as \n or \x1b.
-std::string visible(std::string_view);
+/// Makes users' text harmless to a terminal: control characters and invalid UTF-8 become \n or \x1b. The characters
+/// in `kept` stay as they are.
+std::string visible(std::string_view, std::string_view kept = {});
+/// Returns a document and a line end, on one line unless `indent` is given. All control characters are escaped.
+std::string json_text(const json&, int indent = -1);
 
+/// Prints users' data unchanged to a pipe or file, and escaped to a terminal.
+void print_data(std::string_view);
 /// Writes and flushes the text. The process exits quietly if the reader is gone, and fails on any other write error.
 void print_text(std::string_view);
 void print(const json&);       ///< a document
