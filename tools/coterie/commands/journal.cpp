@@ -309,11 +309,11 @@ class processing {
     while (!ended) {
       std::array<pollfd, 3> p{pollfd{signals_.fd(), POLLIN, 0}, pollfd{open ? out[0] : -1, POLLIN, 0},
                               pollfd{input, POLLOUT, 0}};
-      ::poll(p.data(), p.size(), 1'000);
+      ::poll(p.data(), p.size(), signal_ == SIGTERM ? static_cast<int>(group_poll_interval.count()) : 1'000);
       if (input >= 0 && p[2].revents != 0) feed(input, todo);
       if (open && p[1].revents != 0) open = read_some(out[0], v);
       take_signals();
-      ended = reap(child_, watcher_, false);
+      ended = signal_ == SIGTERM ? reap_terminated(child_, watcher_) : reap(child_, watcher_, false);
     }
     // What it had said, as much as a pipe holds. A service that it left behind may keep its output open.
     pollfd said{out[0], POLLIN, 0};

@@ -181,7 +181,8 @@ class exec {
   void step() {
     const auto grace = grace_of(ttl_);
     const auto left = until_.left();
-    const int s = wait(left <= 0ns ? 1s : left > grace ? left - grace : left);
+    const auto next = left <= 0ns ? 1s : left > grace ? left - grace : left;
+    const int s = wait(got_sigterm() ? std::min<std::chrono::nanoseconds>(next, group_poll_interval) : next);
     if (connected_) hear();
     const auto now_left = until_.left();
     if (now_left <= 0ns) {
@@ -193,11 +194,14 @@ class exec {
       ::kill(-child_, SIGTERM);
       ::kill(-child_, SIGCONT);
     }
-    if (s == SIGCHLD) return look();
+    if (s == SIGCHLD || (s == 0 && got_sigterm())) return look();
     if (s == 0 || s == SIGTTOU) return;
     if (s != SIGHUP || signal_ == 0) signal_ = s;
+    passed_sigterm_ |= s == SIGTERM;
     ::kill(-child_, s);
   }
+
+  bool got_sigterm() const { return told_to_end_ || passed_sigterm_; }
 
   void hear() {
     try {
@@ -235,7 +239,7 @@ class exec {
 
   /// Ended, or stopped from the keyboard: then we stop as well, and it goes on with us.
   void look() {
-    if (const auto s = reap(child_, watcher_, false)) {
+    if (const auto s = got_sigterm() ? reap_terminated(child_, watcher_) : reap(child_, watcher_, false)) {
       ended_ = s;
       return;
     }
@@ -284,7 +288,7 @@ class exec {
   clock_pair until_;
   std::chrono::nanoseconds ttl_{0};
   pid_t child_ = -1;
-  bool connected_ = true, terminal_ = false, told_to_end_ = false;
+  bool connected_ = true, terminal_ = false, told_to_end_ = false, passed_sigterm_ = false;
   std::string lost_;
   std::optional<int> ended_;
 };

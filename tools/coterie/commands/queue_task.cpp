@@ -1,5 +1,6 @@
 #include "commands/queue_task.hpp"
 
+#include <algorithm>
 #include <csignal>
 #include <utility>
 
@@ -8,8 +9,6 @@
 #include <fmt/format.h>
 
 namespace coterie::command {
-
-using namespace std::chrono_literals;
 
 bool queue_task::can_begin(std::chrono::nanoseconds grace) const {
   return !command_ && !stopped_ && until_.left() > grace;
@@ -44,19 +43,22 @@ void queue_task::lose() {
 
 std::chrono::nanoseconds queue_task::keep_deadline(std::chrono::nanoseconds grace) {
   const auto left = until_.left(), to_kill = grace / 10;  // the kernel needs a moment, too
-  if (left > grace) return left - grace;
+  const auto wake_within = [this](std::chrono::nanoseconds span) {
+    return stopped_ ? std::min<std::chrono::nanoseconds>(span, group_poll_interval) : span;
+  };
+  if (left > grace) return wake_within(left - grace);
   if (command_) stop();  // one that has not begun may wait for a renewal
-  if (left > to_kill) return left - to_kill;
+  if (left > to_kill) return wake_within(left - to_kill);
   lose();
   if (command_) command_->signal(SIGKILL);
-  return 1s;
+  return group_poll_interval;
 }
 
 std::optional<machine::entry_end> queue_task::outcome(bool look) {
   using enum machine::work_outcome;
   machine::entry_end end{entry_.id, entry_.fence, handed_back};
   if (!command_) return stopped_ ? std::optional(end) : std::nullopt;
-  const auto status = look ? command_->ended() : std::nullopt;
+  const auto status = look || stopped_ ? command_->ended() : std::nullopt;
   if (!status) return std::nullopt;
   end.what = *status == 0 ? done : *status == EX_DATAERR ? refused : stopped_ ? handed_back : failed;
   if (end.what == done || end.what == handed_back) return end;

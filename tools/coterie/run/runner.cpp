@@ -113,7 +113,7 @@ class command_run {
     for (;;) {
       pollfd p{out, POLLIN, 0};
       if (::poll(&p, 1, 50) > 0 && !read_from(out)) std::this_thread::sleep_for(10ms);
-      if (const auto s = reap(pid, watcher_, false)) {
+      if (const auto s = kill_at ? reap_terminated(pid, watcher_) : reap(pid, watcher_, false)) {
         read_from(out);  // what is in the pipe still
         return judge(exit_status(*s), kill_at.has_value(), late);
       }

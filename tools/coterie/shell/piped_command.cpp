@@ -65,13 +65,14 @@ void piped_command::pass_on() {
   errors_.read();
 }
 
-void piped_command::signal(int s) const {
+void piped_command::signal(int s) {
+  got_sigterm_ |= s == SIGTERM;
   if (!status_) ::kill(-pid_, s);
 }
 
 std::optional<int> piped_command::ended() {
   if (status_) return status_;
-  const auto s = reap(pid_, watcher_, false);
+  const auto s = got_sigterm_ ? reap_terminated(pid_, watcher_) : reap(pid_, watcher_, false);
   if (!s) return std::nullopt;
   status_ = exit_status(*s);
   pass_on();

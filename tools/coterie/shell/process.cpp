@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
 #include <mutex>
 #include <set>
 #include <system_error>
@@ -291,6 +292,31 @@ std::optional<int> reap(pid_t pid, const watcher& w, bool wait) {
   }
   ours().pids.erase(pid);
   return s;
+}
+
+namespace {
+
+/// kill() with signal 0 cannot answer this, because it also finds zombies.
+bool has_running_member(pid_t group) {
+  std::error_code ec;
+  for (std::filesystem::directory_iterator it("/proc", ec), end; !ec && it != end; it.increment(ec)) {
+    const pid_t pid = std::atoi(it->path().filename().c_str());
+    if (pid <= 0 || ::getpgid(pid) != group) continue;
+    std::string stat;  // "PID (NAME) STATE ..."
+    std::getline(std::ifstream(it->path() / "stat"), stat, '\0');
+    if (const auto name_end = stat.rfind(") "); name_end != stat.npos && stat[name_end + 2] != 'Z') return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+std::optional<int> reap_terminated(pid_t pid, const watcher& w) {
+  siginfo_t info{};
+  if (::waitid(P_PID, static_cast<id_t>(pid), &info, WEXITED | WNOWAIT | WNOHANG) != 0 || info.si_pid == 0)
+    return std::nullopt;
+  if (info.si_code == CLD_KILLED && info.si_status == SIGTERM && has_running_member(pid)) return std::nullopt;
+  return reap(pid, w, false);
 }
 
 void reap_orphans() {

@@ -64,6 +64,12 @@ int exit_status(int wait_status) noexcept;
 /// asked to.
 std::optional<int> reap(pid_t, const watcher&, bool wait);
 
+/// Like reap() without waiting, for a command whose group was sent SIGTERM. A shell wrapper dies of that signal while
+/// the program that it started is still finishing its work, so such a command has ended only when its whole group has.
+/// No SIGCHLD announces that: call this every `group_poll_interval`.
+std::optional<int> reap_terminated(pid_t, const watcher&);
+inline constexpr std::chrono::milliseconds group_poll_interval(50);
+
 /// What ended as a child of this process and is none of its commands: as process 1 of a container it gets what others
 /// leave behind.
 void reap_orphans();
