@@ -373,6 +373,16 @@ class processing {
   bool ready_ = false;  // entries have come since the last look
 };
 
+/// Waits until the node has the entries that other nodes have acknowledged. Without a quorum its own entries must do.
+void catch_up_if_possible(const common& c, client& node) {
+  try {
+    if (node.ask<wire::status_info>(wire::get_status{}, c.patience()).quorum)
+      node.ask(wire::wait_visible{}, c.patience());
+  } catch (const command_error& e) {
+    if (!will_pass(e)) throw;
+  }
+}
+
 }  // namespace
 
 int journal_process(const common& c, const journal_process_options& o) {
@@ -383,6 +393,7 @@ int journal_process(const common& c, const journal_process_options& o) {
   const auto process = [&](client& node) { return processing(c, o, children, signals, node).run(); };
   if (o.follow) return through_restarts(connect, {"the last batch may come again", &signals, true}, process);
   auto node = connect();
+  catch_up_if_possible(c, node);
   return process(node);
 }
 

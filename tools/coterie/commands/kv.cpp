@@ -241,7 +241,16 @@ int kv_watch(const common& c, const std::string& key, bool exact, std::optional<
       within = v.more ? std::optional(v) : std::nullopt;
     }
   };
-  return through_restarts([&] { return c.connect(); }, {}, watch);
+  const auto watch_across_gaps = [&](client& node) {
+    for (;;) {
+      try {
+        return watch(node);
+      } catch (const command_error& e) {
+        if (!has_begun || e.code() != errc::retention_gap) throw;
+      }
+    }
+  };
+  return through_restarts([&] { return c.connect(); }, {}, watch_across_gaps);
 }
 
 }  // namespace coterie::command

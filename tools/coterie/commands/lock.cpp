@@ -80,7 +80,7 @@ namespace {
 
 class exec {
  public:
-  exec(const common& c, const lock_exec_options& o, const watcher& w, const signal_queue& s, client& node)
+  exec(const common& c, const lock_exec_options& o, const watcher& w, signal_queue& s, client& node)
       : common_(c), opt_(o), watcher_(w), signals_(s), node_(node) {}
 
   /// The last one that ended the wait or was passed on to the command; zero = none, or a SIGHUP that it survived.
@@ -93,7 +93,9 @@ class exec {
     signal_ = acquire();
     if (signal_ != 0) return 128 + signal_;
     start();
+    signals_.ignore_reloads(false);
     while (!ended_) step();
+    signals_.ignore_reloads(opt_.leads);
     take_terminal();
     return finish();
   }
@@ -278,7 +280,7 @@ class exec {
   const common& common_;
   const lock_exec_options& opt_;
   const watcher& watcher_;
-  const signal_queue& signals_;
+  signal_queue& signals_;
   client& node_;
   int signal_ = 0;
   std::uint64_t call_ = 0, fence_ = 0;
@@ -299,7 +301,7 @@ struct surroundings {
 };
 
 /// One term after the other, until a signal, or until the node has gone.
-int lead_at(const common& c, const lock_exec_options& o, const surroundings& all, client& node) {
+int lead_at(const common& c, const lock_exec_options& o, surroundings& all, client& node) {
   for (errc told{};;) {
     exec term(c, o, all.children, all.signals, node);
     try {
@@ -322,7 +324,7 @@ int lock_exec(const common& c, const lock_exec_options& o) {
   if (is_remote())  // how long a hold lasts is told by the clocks of the node's machine
     throw command_error(own_error + wrong_usage, "lock exec needs a node on this machine: run it there");
   try {
-    const surroundings all;
+    surroundings all;
     auto node = c.connect();
     return exec(c, o, all.children, all.signals, node).run();
   } catch (const command_error& e) {
@@ -343,7 +345,8 @@ int lead(const common& c, const std::string& name, const std::string& label, con
                             .label = label.empty() ? fmt::format("lead {}", ::getpid()) : label,
                             .leads = true};
   ::signal(SIGTSTP, SIG_IGN);  // the command would go on, and nobody would end it with its lease
-  const surroundings all;
+  surroundings all;
+  all.signals.ignore_reloads(true);  // A waiting candidate has nothing to reload.
   const auto connect = [&] {
     return c.connect_since(level_with::shared_locks, "this node's version knows no elections: upgrade it");
   };

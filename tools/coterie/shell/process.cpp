@@ -339,7 +339,11 @@ void raise_descriptor_limit() noexcept {
 
 // ---- signals -------------------------------------------------------------------------------------------------------
 
-signal_queue::signal_queue(std::initializer_list<int> signals) {
+namespace {
+bool has_terminal() { return std::ifstream("/dev/tty").is_open(); }
+}  // namespace
+
+signal_queue::signal_queue(std::initializer_list<int> signals) : had_terminal_(has_terminal()) {
   sigset_t set;
   ::sigemptyset(&set);
   for (const int s : signals) ::sigaddset(&set, s);
@@ -352,7 +356,10 @@ signal_queue::~signal_queue() { ::close(fd_); }
 
 int signal_queue::next() const {
   signalfd_siginfo i{};
-  return ::read(fd_, &i, sizeof i) == sizeof i ? static_cast<int>(i.ssi_signo) : 0;
+  while (::read(fd_, &i, sizeof i) == sizeof i)
+    if (i.ssi_signo != SIGHUP || !ignores_reloads_ || (had_terminal_ && !has_terminal()))
+      return static_cast<int>(i.ssi_signo);
+  return 0;
 }
 
 }  // namespace coterie::command

@@ -86,9 +86,13 @@ class signal_queue {
   int fd() const { return fd_; }
   /// The next one; 0 when there is none.
   int next() const;
+  /// While this is on, next() skips a SIGHUP that asks for a reload. It still returns one when the terminal has hung
+  /// up.
+  void ignore_reloads(bool on) { ignores_reloads_ = on; }
 
  private:
   int fd_ = -1;
+  bool had_terminal_ = false, ignores_reloads_ = false;
 };
 
 }  // namespace coterie::command
