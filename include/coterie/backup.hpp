@@ -25,7 +25,7 @@ struct restored {
   std::string cluster;      ///< its name
   std::string cluster_id;   ///< 32 hexadecimal digits
   std::uint64_t index = 0;  ///< its state is the old one's after this log entry; fences and journal ids go on rising
-  std::string warning{};    ///< what may be missing; empty = nothing
+  std::string warning{};    ///< entries that may be missing, and API tokens that are valid again; may be empty
 };
 
 /// Reads a snapshot file to its end and checks all of it before the new home becomes one. Throws coterie::error:

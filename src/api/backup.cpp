@@ -5,6 +5,7 @@
 #include <functional>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "api/edge.hpp"
 #include "coterie/backup.hpp"
@@ -28,6 +29,17 @@ struct origin {
   term_number term;
   std::string warning;
 };
+
+/// The saved state cannot know which of its tokens were revoked later, so the operator has to check them.
+std::string with_token_warning(const std::string& warning, const machine::machine& state) {
+  std::vector<std::string> names;
+  for (const auto& [name, token] : state.tokens()) names.push_back(name);
+  if (names.empty()) return warning;
+  return fmt::format(
+      "{}{}these API tokens were restored, even if they were revoked after this state was saved: {}. "
+      "Start the node without --api, and revoke unwanted ones with `coterie token remove NAME`",
+      warning, warning.empty() ? "" : "; ", fmt::join(names, ", "));
+}
 
 /// The home in the making. Until commit() it is an empty one.
 class building {
@@ -80,7 +92,7 @@ class building {
     if (!image) return tl::unexpected(image.error());
     const auto found = engine::recover(*image, 1, 1, false);
     if (!found) return tl::unexpected(found.error());
-    return restored{c.cluster, found->state.acceptor.id.str(), from.index.value, from.warning};
+    return restored{c.cluster, found->state.acceptor.id.str(), from.index.value, with_token_warning(from.warning, m)};
   }
 
   /// Without the kv store, which a new cluster takes as it is.
