@@ -29,7 +29,7 @@ def fence(c, name, lock, how):
 
 
 def opens(what, home, facts):
-    """Homes of format 6, and a snapshot of their cluster."""
+    """Data directories of format 6 or later, and a snapshot of their cluster."""
     key = ["--key", str(home / facts["key"])] if facts["key"] else []
     c = cluster(home, config=home / "node.toml")
     try:

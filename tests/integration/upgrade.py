@@ -37,6 +37,9 @@ def upgrade(name, old, new, home):
             c.start(n)
             nodes.COTERIE = old  # clients of the released version, for now
             told(f"{n} is back with this version", c.wait(3, n, "60s") == [0], c.run(n, "status"))
+            if n == "c" and was >= 4:  # Since 0.3.0 a node stores that it is passive.
+                told("c stays passive", eventually(lambda: c.json(n, "status")["state"] == "passive", 30), c.run(n, "status"))
+                c.run(n, "activate")
             ready = eventually(lambda: (c.json(n, "status") or {}).get("ready"), 30)
             told(f"{n} is ready", ready, c.run(n, "status"))
             work.away = None

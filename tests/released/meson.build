@@ -17,3 +17,11 @@ if have_libcoterie
     timeout: 120,
   )
 endif
+if is_variable('coterie_command')
+  test('released_interfaces', files('interfaces.py'),
+    suite: 'integration',
+    env: {'LIBRARY': libcoterie.full_path(), 'COTERIE': coterie_command.full_path()},
+    depends: [libcoterie, coterie_command],
+    timeout: 120,
+  )
+endif

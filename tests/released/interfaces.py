@@ -1,0 +1,64 @@
+#!/usr/bin/env python3
+"""The exported symbols, the metrics and the HTTP API of each released version may only grow. LIBRARY is today's."""
+
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+import urllib.request
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
+from api import over_socket  # noqa: E402
+from nodes import check, cluster, finish  # noqa: E402
+from ports import free_ports  # noqa: E402
+from released import released  # noqa: E402
+
+PROSE = {"description", "summary", "title", "version"}
+
+
+def lost(then, now, path=""):
+    """The paths of the parts of a released OpenAPI document that today's lacks."""
+    if isinstance(then, dict) and isinstance(now, dict):
+        if any(not lost(then, choice) for choice in now.get("anyOf", []) + now.get("oneOf", [])):
+            return []  # The schema has become one of several alternatives.
+        return [where for key, value in then.items() if not (key in PROSE and isinstance(value, str))
+                for where in lost(value, now.get(key), f"{path}/{key}")]
+    if isinstance(then, list) and isinstance(now, list):
+        return [f"{path}: {item}" for item in then if all(lost(item, other) for other in now)]
+    return [] if then == now else [path]
+
+
+def served(folder):
+    """The OpenAPI document and the metric names of a node."""
+    c, port = cluster(folder, "a"), free_ports(1)[0]
+    try:
+        c.start("a", "--bootstrap", "single", "--http", f"127.0.0.1:{port}")
+        check("the node is ready", c.all_ready("a", 60))
+        c.run("a", "queue", "add", "mail", "t", "m")
+        api = over_socket(c.folder / "a" / "api.sock")
+        api.request("GET", "/v1/openapi.json")
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        metrics = direct.open(f"http://127.0.0.1:{port}/metrics", timeout=60).read().decode()
+        return json.load(api.getresponse()), re.findall(r"^(?:# TYPE )?(\w+)", metrics, re.M)
+    finally:
+        c.end()
+
+
+def main():
+    with tempfile.TemporaryDirectory(prefix="coterie-interfaces-") as folder:
+        versions = released(folder, "openapi.json")
+        document, metrics = served(folder)
+        symbols = subprocess.check_output(["nm", "-D", "--defined-only", os.environ["LIBRARY"]], text=True).split()
+        for name, path in versions.items():
+            missing = lost(json.loads(pathlib.Path(path).read_text()), document)
+            check(f"{name}: its HTTP API is there", not missing, missing)
+            for what, now in [("symbols", symbols), ("metrics", metrics)]:
+                then = set(pathlib.Path(path).with_name(f"{what}.txt").read_text().split())
+                check(f"{name}: its {len(then)} {what} are there", then and then <= set(now), sorted(then - set(now)))
+    finish()
+
+
+main()
