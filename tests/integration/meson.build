@@ -10,6 +10,8 @@ scripts = [
   'busy_wait.py',
   'certificates.py',
   'cli_basics.py',
+  'cli_signals.py',
+  'cli_text.py',
   'containers.py',
   'crontab.py',
   'deep_tree.py',

@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""Deploys and reloads: a graceful stop waits for a program below a shell wrapper, and SIGHUP ends no candidate."""
+
+import json
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+
+from nodes import check, cluster, eventually, finish
+
+# After SIGTERM the handler outlives its wrapper, and works for a moment longer.
+HANDLER = """
+import os, pathlib, signal, sys, time
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+mark, wrapper = pathlib.Path(sys.argv[1]), os.getppid()
+mark.write_text("started")
+signal.sigwait([signal.SIGTERM])
+while os.getppid() == wrapper:
+    time.sleep(0.01)
+time.sleep(0.3)
+mark.write_text("finished")
+"""
+
+
+def wrapped(mark):
+    return ["sh", "-c", '"$@"; exit $?', "sh", sys.executable, "-c", HANDLER, str(mark)]
+
+
+def has_started(mark):
+    return eventually(lambda: mark.exists() and mark.read_text() == "started", 60)
+
+
+def wrappers(c):
+    c.run("a", "queue", "add", "work", "t", "m")
+    c.run("a", "journal", "append", "work", "t", "m")
+    for words in ["queue work work", "journal process work", "lock exec work", "lead workers"]:
+        mark = c.folder / words
+        process = c.nodes[words] = subprocess.Popen(c.command("a", *words.split(), "--", *wrapped(mark)))
+        has_started(mark)
+        process.terminate()
+        got = process.wait(60), mark.read_text()
+        check(f"{words} waits for the wrapped program", got == (143, "finished"), got)
+    c.run("a", "job", "add", "slow", "--every", "1h", "--runner", "wrapped")
+    c.run("a", "job", "run", "slow")
+    has_started(c.folder / "job")
+    c.run("a", "job", "cancel", "slow")
+    check("so does a runner", eventually(lambda: (c.folder / "job").read_text() == "finished", 30))
+
+
+def reload(c):
+    def lead(name):
+        c.nodes[name] = subprocess.Popen(c.command("a", "lead", "indexer", "--", *wrapped(c.folder / name)))
+
+    lead("first")
+    has_started(c.folder / "first")
+    lead("second")
+    check("the second candidate waits", eventually(lambda: "1 waiting" in c.run("a", "leader", "indexer")[1], 60))
+    c.signal("second", signal.SIGHUP)
+    c.stop("first")
+    check("it survives SIGHUP, and leads next", c.nodes["second"].poll() is None and has_started(c.folder / "second"))
+
+
+def main():
+    with tempfile.TemporaryDirectory(prefix="coterie-signals-") as folder:
+        config = pathlib.Path(folder) / "node.toml"
+        config.write_text(f'[runner.wrapped]\ngrace = "30s"\ncommand = {json.dumps(wrapped(config.with_name("job")))}\n')
+        c = cluster(folder, "a", config)
+        try:
+            c.start("a", "--bootstrap", "single", "--session-ttl", "60s")
+            if check("the node is ready", c.all_ready("a", 60)):
+                wrappers(c)
+                reload(c)
+        finally:
+            c.end()
+    finish()
+
+
+main()

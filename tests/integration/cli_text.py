@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""The CLI reads numbers and files as people write them, reports partial results, and keeps users' text harmless."""
+
+import contextlib
+import json
+import os
+import pathlib
+import pty
+import subprocess
+import tempfile
+
+from nodes import check, cluster, eventually, finish
+
+HOSTILE, SHOWN = "x\x1b[2J\x9by", r"x\x1b[2J\x9by"
+
+
+def numbers(c):
+    for typed, value in [("010", 10), ("08", 8), ("-010", -10), ("+7", 7), ("0x10", 16), (str(-2**63), -2**63)]:
+        got = c.run("a", "kv", "add", f"n{typed}", "--", typed)
+        check(f"{typed} adds {value}", got[1] == f"{value}\n", got)
+    c.run("a", "kv", "step", "--add", "007", "010")
+    check("a transaction reads its amount as decimal, and its key as text", c.run("a", "kv", "get", "007")[1] == "10")
+    for words in ["kv add k 99999999999999999999", f"kv add k {2**63}", "kv step --add k 99999999999999999999",
+                  "kv put k v --if-revision=-1", "lock break l 99999999999999999999"]:
+        got = c.run("a", *words.split())
+        check(f"{words} is refused", got[0] == 2 and "not a whole number" in got[2], got)
+    check("nan is no duration", c.run("a", "status", "--timeout", "nan")[0] == 2)
+
+
+def imports(c):
+    def run(*words, **how):
+        done = subprocess.run(c.command("a", "--timeout", "60s", *words), capture_output=True, timeout=120, **how)
+        return done.returncode, done.stdout.decode(), done.stderr.decode()
+
+    file = c.folder / "names"
+    file.write_bytes(b"ann\n" * 1500 + b"J\xfcrgen\nbob\n")
+    folder = os.open(c.folder, os.O_RDONLY)
+    for add, show, count in [("queue add", "queue show", "length"), ("journal append", "journal count", "count")]:
+        with file.open() as names:
+            status, out, errors = run(*add.split(), "names", "t", "-", "--json", stdin=names)
+        check(f"{add} names the bad line and its progress", status == 1 and "line 1501: " in errors and "with line 1001" in errors, errors)
+        check(f"{add} prints the ids that it added", out and len(json.loads(out)["ids"]) == 1000 == c.json("a", *show.split(), "names")[count])
+        got = run(*add.split(), "names", "t", "-", stdin=folder)
+        check(f"{add} reports a read error", got[0] == 1 and "cannot read" in got[2], got)
+    for name, saved, lines in [("cr", b"a\rb\r", ["a", "b"]), ("wide", "a\rb".encode("utf-16"), ["a", "b"]), ("lf", b"a\rb\nc\r\n", ["a\rb", "c"])]:
+        run("journal", "append", name, "t", "-", input=saved)
+        got = [e["message"] for e in c.json("a", "journal", "peek", name)]
+        check(f"{saved} has the lines {lines}", got == lines, got)
+    check("empty queue entries are reported", "2 in all" in run("queue", "add", "gaps", "t", "-", input=b"a\n\n\nb\n")[2])
+    got = run("job", "import", "-", input=b"# nightly\r0 3 * * * true\r0 4 * * * true\r")
+    check("a crontab with CR line ends has its jobs", len(c.json("a", "job", "list")) == 2, got)
+    with open("/dev/full", "w") as full:
+        check("a write error is a failure", subprocess.run(c.command("a", "members"), stdout=full, stderr=subprocess.DEVNULL).returncode == 1)
+
+
+def on_terminal(c, *words):
+    """The output, up to the line with the hostile text."""
+    ours, theirs = pty.openpty()
+    with subprocess.Popen(c.command("a", *words), stdout=theirs, stderr=theirs, env={**os.environ, "NO_COLOR": "1"}) as process:
+        os.close(theirs)
+        seen = ""
+        with open(ours, encoding="utf-8") as terminal, contextlib.suppress(OSError):
+            while "[2J" not in seen and (line := terminal.readline()):
+                seen += line
+        process.kill()
+    return seen
+
+
+def terminals(c):
+    c.run("a", "kv", "put", "text", HOSTILE)
+    c.run("a", "job", "add", "loud", "--every", "1h", "--runner", "echo")
+    c.run("a", "job", "run", "loud")
+    check("the job runs", eventually(lambda: "success" in c.run("a", "job", "history", "loud")[1], 60))
+    for words in ["members", "job history loud", "job log loud", "events", "kv get text", "kv list --values", f"job {HOSTILE}"]:
+        seen = on_terminal(c, *words.split())
+        check(f"{words!r} escapes control characters", SHOWN in seen and "\x1b" not in seen, repr(seen[-200:]))
+    check("so does the log", eventually(lambda: SHOWN in (c.folder / "a.log").read_text()))
+    out = c.run("a", "kv", "get", "text", "--json")[1]
+    check("so does JSON, without changing the value", out.isascii() and json.loads(out)["value"] == HOSTILE, repr(out))
+    check("a pipe gets the exact bytes", c.run("a", "kv", "get", "text")[1] == HOSTILE)
+
+
+def restored_tokens(c):
+    def warning(how, target):
+        return c.json("a", "cluster", *how, "--data", str(c.folder / target), "--name", "x", "--bind", "127.0.0.1:1")["warning"] or ""
+
+    before, after = str(c.folder / "before"), str(c.folder / "after")
+    c.run("a", "cluster", "snapshot", before)
+    c.run("a", "token", "add", "leaked", "--role", "operate")
+    c.run("a", "cluster", "snapshot", after)
+    c.stop("a")
+    check("a restore without tokens has no warning", warning(["restore", before], "x") == "")
+    check("a restore names its tokens", "leaked" in warning(["restore", after], "y"))
+    check("so does a recovery", "leaked" in warning(["recover", "--from", str(c.folder / "a")], "z"))
+
+
+def main():
+    with tempfile.TemporaryDirectory(prefix="coterie-text-") as folder:
+        config = pathlib.Path(folder) / "node.toml"
+        config.write_text(f'[runner.echo]\ncommand = ["/bin/echo", {json.dumps(HOSTILE)}]\n')
+        c = cluster(folder, "a", config)
+        try:
+            c.start("a", "--bootstrap", "single", "--tag", f"note={HOSTILE}")
+            if check("the node is ready", c.all_ready("a", 60)):
+                for part in [numbers, imports, terminals, restored_tokens]:
+                    part(c)
+        finally:
+            c.end()
+    finish()
+
+
+main()
