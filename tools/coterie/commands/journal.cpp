@@ -13,7 +13,6 @@
 
 #include "commands.hpp"
 #include "commands/line_import.hpp"
-#include "machine/check.hpp"
 #include "node/restarts.hpp"
 #include "shell/output.hpp"
 #include "shell/process.hpp"
@@ -60,10 +59,7 @@ int journal_append(const common& c, const std::string& name, const std::string& 
     for (const auto& line : lines) batch.items.push_back({type, line});
     return append(node, c, std::move(batch));
   };
-  const auto check = [&](const std::string& line) {
-    return machine::check(machine::journal_append{name, "", {{type, line}}}, {});
-  };
-  import_lines({add, check}, c.as_json);
+  import_lines(add, c.as_json);
   return ok;
 }
 

@@ -6,19 +6,13 @@
 #include <string>
 #include <vector>
 
-#include "base/result.hpp"
-
 namespace coterie::command {
 
-struct line_importer {
-  /// Adds all of these lines or none, and returns their ids. Throws command_error.
-  std::function<std::vector<std::uint64_t>(const std::vector<std::string>&)> add;
-  /// Validates one line as the node does. It is used to find the line for which a batch was refused.
-  std::function<result<void>(const std::string&)> check;
-};
+/// Adds all of these lines or none, and returns their ids. Throws command_error.
+using batch_adder = std::function<std::vector<std::uint64_t>(const std::vector<std::string>&)>;
 
 /// Adds the lines in batches and prints their ids. After a failure it still prints the ids of the earlier batches, and
 /// throws a command_error that names the line and the number of lines that were added.
-void import_lines(const line_importer&, bool as_json);
+void import_lines(const batch_adder&, bool as_json);
 
 }  // namespace coterie::command

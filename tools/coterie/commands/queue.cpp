@@ -9,7 +9,6 @@
 #include <fmt/ranges.h>
 
 #include "commands/line_import.hpp"
-#include "machine/check.hpp"
 #include "shell/text.hpp"
 
 namespace coterie::command {
@@ -97,25 +96,19 @@ int queue_add(const common& c, const std::string& name, const machine::queue_ite
   if (by_lines && !item.key.empty())
     throw command_error(wrong_usage, "--key names one entry: not with - (one entry per line)");
   auto node = connect_for_queues(c);
-  const auto items_of = [&](const std::vector<std::string>& messages) {
-    std::vector items(messages.size(), item);
-    for (std::size_t i = 0; i < messages.size(); ++i) items[i].message = messages[i];
-    return items;
-  };
   std::ptrdiff_t empty_lines = 0;
   const auto add = [&](const std::vector<std::string>& messages) {
     empty_lines += std::count(messages.begin(), messages.end(), "");
-    return node.ask<wire::appended>(wire::add_entries{name, items_of(messages)}, c.patience(), true).ids;
+    wire::add_entries batch{name, std::vector(messages.size(), item)};
+    for (std::size_t i = 0; i < messages.size(); ++i) batch.items[i].message = messages[i];
+    return node.ask<wire::appended>(wire::request(std::move(batch)), c.patience(), true).ids;
   };
   if (!by_lines) {
     const auto id = add({item.message}).front();
     c.as_json ? print(json{{"id", id}}) : print_text(fmt::format("{}\n", id));
     return ok;
   }
-  const auto check = [&](const std::string& line) {
-    return machine::check(machine::queue_add{name, items_of({line})}, {});
-  };
-  import_lines({add, check}, c.as_json);
+  import_lines(add, c.as_json);
   if (empty_lines > 0)
     complain(fmt::format("empty lines became entries with an empty message: {} in all", empty_lines));
   return ok;
