@@ -137,7 +137,9 @@ void digest_builder::add(const journal_key& r) {
   fields('k', std::string_view(r.journal), std::string_view(r.key), r.first, r.last);
 }
 
-void digest_builder::field(const lane_record& r) { fields(r.count, r.from, r.shrunk, r.removed, r.loaded, r.blocked); }
+void digest_builder::field(const lane_record& r) {
+  fields(r.count, r.from, r.shrunk, r.removed, r.loaded, r.blocked, r.blocked_due);
+}
 
 void digest_builder::add(const queue_record& r) {
   const auto& o = r.options;
@@ -147,7 +149,7 @@ void digest_builder::add(const queue_record& r) {
   for (const auto& line : r.lines) field(line);
   for (const auto& [session, w] : r.workers) fields(session, w.places, w.served);
   fields(r.totals.added, r.totals.done, r.totals.failed, r.totals.expired, r.takings, r.period, r.done_now,
-         r.done_before);
+         r.done_before, r.key_shift, r.last_expiry);
 }
 
 void digest_builder::add(const queue_group& r) { fields('p', std::string_view(r.name), r.head, r.behind); }

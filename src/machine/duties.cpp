@@ -17,7 +17,8 @@ constexpr std::size_t corrected_at_once = 500;   // jobs to look at after the ti
 constexpr std::size_t max_waiting = 1'000;       // looked at in one turn in vain
 constexpr std::size_t max_runs = 1'000;          // of a node, not finished: what is due beyond that waits
 constexpr std::size_t max_ended_values = 4'000;  // in one turn
-// While values are to end. After an outage of all nodes the time goes on from the last stamp.
+// After an outage of all nodes, time resumes from the last stamp in the log. The leader therefore writes one this often
+// while a value or a queue entry waits for a time.
 constexpr milliseconds longest_unstamped{10'000};
 
 class duty_list {
@@ -247,7 +248,9 @@ due_work machine::duties(const outlook& look, std::size_t max) const {
   for (auto& trim : journals_.trims_due(lived_now, list.room())) list.add(std::move(trim));
   if (const auto next = jobs_.next_forget(); globals_.level >= level_with::forgotten_jobs && next && *next <= lived_now)
     list.add(forget_jobs{});
-  if (const auto next = queues_.next_forget(); next && *next <= lived_now) list.add(queue_forget_keys{});
+  const bool stamps_for_queues = lived_now - lived() >= longest_unstamped && queues_.waits_for_time(lived());
+  if (const auto next = queues_.next_forget(); stamps_for_queues || (next && *next <= lived_now))
+    list.add(queue_forget_keys{});
   const auto over = kv_.count_over(lived_now, max_ended_values);
   for (std::size_t n = 0; n < over; n += kv_table::ended_at_once) list.add(end_kv{});
   if (over == 0 && lived_now - lived() >= longest_unstamped && kv_.end_after(lived_now)) list.add(end_kv{});

@@ -64,7 +64,7 @@ struct limits {
   milliseconds kv_lasts_max{10LL * 366 * 24 * 3'600'000};
 
   std::size_t queues = 1'000, items_per_add = 10'000, queue_message_bytes = 1u << 20, error_bytes = 1'000;
-  std::size_t queue_keys = 1'000'000;  ///< that all queues together remember
+  std::size_t queue_keys = 1'000'000;  ///< of all queues together; from level 5 on, of one (queue_table::key_room)
   std::size_t queue_places = 1'000;    ///< entries of one queue that a node does at a time
   std::size_t queue_attempts = 1'000'000;
   std::size_t losses = 5;  ///< an entry that was lost so often with its worker is put aside

@@ -13,6 +13,7 @@ namespace coterie::machine {
 namespace {
 
 constexpr std::uint64_t fair_every = 10;  // one of so many takings goes to what is due longest
+constexpr std::uint64_t small_queue_entries = 1'000;
 constexpr milliseconds rate_period{10'000};
 
 /// Stamps are rounded down: a span that begins at one has passed a millisecond later.
@@ -34,11 +35,18 @@ queue::queue(const turn& t, std::string name) {
   lanes_.begin(t);
 }
 
+void queue::set(const turn& t, const queue_options& o) {
+  auto& r = lanes_.record;
+  if (t.level >= level_with::queue_quotas) r.key_shift += o.key_window - r.options.key_window;
+  r.options = o;
+}
+
 void queue::add(turn& t, std::uint64_t id, queue_item&& item) {
   auto& r = lanes_.record;
   entry_card c{.id = id, .priority = item.priority, .size = static_cast<std::uint32_t>(bytes_of(item)), .due = t.lived};
   c.group = std::move(item.group);
   if (item.expires > milliseconds(0)) c.ends = after(t, item.expires);
+  if (t.level >= level_with::queue_quotas) r.last_expiry = std::max(r.last_expiry, c.ends);
   ++r.entries;
   ++r.totals.added;
   r.bytes += c.size;
@@ -154,7 +162,7 @@ void queue::put_aside(turn& t, entry_card c) {
 void queue::forget(turn& t, const entry_card& c) {
   --lanes_.record.entries;
   lanes_.record.bytes -= c.size;
-  if (texts_.erase(c.id) == 0) t.data.emplace_back(erase{text_key(record().name, c.id)});
+  if (texts_.erase(c.id) == 0) t.data.emplace_back(erase{text_key(record().name, c.id), c.size + queue_row_bytes});
   lanes_.leave_group(c);
 }
 
@@ -222,6 +230,21 @@ void queue::restored() {
   lanes_.restored();
   for (const auto& [id, c] : lanes_.in_memory())
     if (c.place == entry_place::taken) taken_[c.session].insert(id);
+}
+
+// Each erased range slows down the store's reads until the next flush, so a small queue is erased row by row.
+void queue::erase_rows(turn& t) {
+  const auto& cards = lanes_.in_memory();
+  if (record().totals.added <= small_queue_entries && record().entries == cards.size()) {
+    while (!cards.empty()) forget(t, lanes_.extract(cards.begin()->first));
+    lanes_.collect(t.data);
+  } else {
+    for (const char letter : {'L', 'P', 'T', 'p', 't'}) {
+      auto [from, to] = queue_keys(letter, record().name);
+      t.data.emplace_back(erase_range{std::move(from), std::move(to)});
+    }
+  }
+  t.data.emplace_back(erase{key_of(record())});
 }
 
 void queue::collect(std::vector<write>& out) {

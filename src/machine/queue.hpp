@@ -24,7 +24,9 @@ class queue {
   queue() = default;
   queue(const turn&, std::string name);
 
-  void set(const queue_options& o) { lanes_.record.options = o; }
+  void set(const turn&, const queue_options&);
+  /// Erases the stored rows of a queue that is being dropped.
+  void erase_rows(turn&);
   void add(turn&, std::uint64_t id, queue_item&&);
   void give_places(session_epoch, std::uint32_t);
   /// False when the header's session does not have the entry by that fence.

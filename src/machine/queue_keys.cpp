@@ -4,64 +4,130 @@ namespace coterie::machine {
 namespace {
 
 constexpr std::size_t forgotten_at_once = 1'000, dropped_at_once = 10'000;
-constexpr milliseconds gathered_for{1'000};  // so that one entry of the log takes many
+constexpr milliseconds gathered_for{1'000};  // so that one log entry removes many keys
 
 }  // namespace
 
+std::size_t queue_key_table::size(const std::string& queue) const {
+  const auto q = queues_.find(queue);
+  return q == queues_.end() ? 0 : q->second.by_key.size();
+}
+
 std::uint64_t queue_key_table::find(const std::string& queue, const std::string& key, wall_time lived) const {
-  const auto it = keys_.find({queue, key});
-  return it != keys_.end() && lived <= it->second.first ? it->second.second : 0;
+  const auto q = queues_.find(queue);
+  if (q == queues_.end()) return 0;
+  const auto it = q->second.by_key.find(key);
+  return it != q->second.by_key.end() && lived <= it->second.first + q->second.shift ? it->second.second : 0;
+}
+
+queue_key_table::head queue_key_table::head_of(const key_sets::value_type& q) {
+  const auto& [until, id] = q.second.by_expiry.begin()->first;
+  return {until + q.second.shift, id, q.first};
+}
+
+void queue_key_table::insert(key_sets::iterator q, const std::string& key, expiry when) {
+  auto& order = q->second.by_expiry;
+  const auto [it, is_new] = q->second.by_key.try_emplace(key);
+  const bool moves_head = !is_new || order.empty() || when < order.begin()->first;
+  if (moves_head && !order.empty()) heads_.erase(head_of(*q));
+  if (is_new)
+    ++size_;
+  else
+    order.erase(it->second);
+  it->second = when;
+  order.emplace_hint(order.end(), when, it);
+  if (moves_head) heads_.insert(head_of(*q));
+}
+
+void queue_key_table::remove(key_sets::iterator q, expiry when) {
+  heads_.erase(head_of(*q));
+  const auto it = q->second.by_expiry.extract(when).mapped();
+  changed_.mark(name(q->first, it->first));
+  q->second.by_key.erase(it);
+  --size_;
+  if (q->second.by_expiry.empty())
+    queues_.erase(q);
+  else
+    heads_.insert(head_of(*q));
 }
 
 void queue_key_table::restore(const queue_key& k) {
-  const auto [it, is_new] = keys_.try_emplace({k.queue, k.key});
-  if (!is_new) by_end_.erase(it->second);
-  it->second = {k.until, k.id};
-  by_end_.emplace(it->second, it);
+  const auto q = queues_.try_emplace(k.queue).first;
+  // An entry has one key, so a second one was not written by this machine.
+  if (!q->second.by_expiry.contains({k.until, k.id})) insert(q, k.key, {k.until, k.id});
 }
 
-void queue_key_table::remember(const queue_key& k) {
-  restore(k);
-  changed_.mark(name(k.queue, k.key));
+void queue_key_table::remember(const queue_record& r, const std::string& key, std::uint64_t id, wall_time lived) {
+  release_dropped(1);
+  const auto [q, is_new] = queues_.try_emplace(r.name);
+  if (is_new) q->second.shift = r.key_shift;
+  insert(q, key, {lived + r.options.key_window - r.key_shift, id});
+  changed_.mark(name(r.name, key));
+}
+
+void queue_key_table::set_shift(const queue_record& r) {
+  const auto q = queues_.find(r.name);
+  if (q == queues_.end()) return;
+  heads_.erase(head_of(*q));
+  q->second.shift = r.key_shift;
+  heads_.insert(head_of(*q));
 }
 
 void queue_key_table::forget(wall_time lived) {
-  for (std::size_t i = 0; i < forgotten_at_once && !by_end_.empty() && by_end_.begin()->first.first < lived; ++i) {
-    const auto it = by_end_.extract(by_end_.begin()).mapped();
-    changed_.mark(it->first);
-    keys_.erase(it);
+  release_dropped(dropped_at_once);
+  for (std::size_t i = 0; i < forgotten_at_once && !heads_.empty(); ++i) {
+    if (std::get<wall_time>(*heads_.begin()) >= lived) return;
+    const auto q = queues_.find(std::get<std::string>(*heads_.begin()));
+    remove(q, q->second.by_expiry.begin()->first);
   }
-}
-
-bool queue_key_table::drop(const std::string& queue) {
-  auto it = keys_.lower_bound({queue, {}});
-  const auto is_left = [&] { return it != keys_.end() && it->first.first == queue; };
-  for (std::size_t i = 0; i < dropped_at_once && is_left(); ++i) {
-    by_end_.erase(it->second);
-    changed_.mark(it->first);
-    it = keys_.erase(it);
-  }
-  return !is_left();
 }
 
 std::optional<wall_time> queue_key_table::next_forget() const {
-  return by_end_.empty() ? std::nullopt : std::optional(by_end_.begin()->first.first + gathered_for);
+  if (!dropped_.empty()) return wall_time();
+  return heads_.empty() ? std::nullopt : std::optional(std::get<wall_time>(*heads_.begin()) + gathered_for);
 }
 
-queue_key queue_key_table::record_of(const map::value_type& k) {
-  return {k.first.first, k.first.second, k.second.second, k.second.first};
+bool queue_key_table::drop_some(const std::string& queue) {
+  for (std::size_t i = 0; i < dropped_at_once; ++i) {
+    const auto q = queues_.find(queue);
+    if (q == queues_.end()) break;
+    remove(q, q->second.by_key.begin()->second);
+  }
+  return !queues_.contains(queue);
+}
+
+void queue_key_table::drop_all(turn& t, const std::string& queue) {
+  if (size(queue) <= forgotten_at_once) return void(drop_some(queue));
+  const auto q = queues_.find(queue);
+  heads_.erase(head_of(*q));
+  size_ -= q->second.by_key.size();
+  dropped_.push_back(std::move(q->second));
+  queues_.erase(q);
+  auto [from, to] = queue_keys('d', queue);
+  t.data.emplace_back(erase_range{std::move(from), std::move(to)});
+}
+
+void queue_key_table::release_dropped(std::size_t count) {
+  for (; count > 0 && !dropped_.empty(); --count) {
+    auto& keys = dropped_.back();
+    keys.by_expiry.erase(keys.by_expiry.begin());
+    keys.by_key.erase(keys.by_key.begin());
+    if (keys.by_expiry.empty()) dropped_.pop_back();
+  }
 }
 
 void queue_key_table::collect(std::vector<write>& out) {
   changed_.drain([&](const name& n) {
-    const auto it = keys_.find(n);
-    if (it != keys_.end()) return void(out.emplace_back(put{record_of(*it)}));
+    if (const auto q = queues_.find(n.first); q != queues_.end())
+      if (const auto it = q->second.by_key.find(n.second); it != q->second.by_key.end())
+        return void(out.emplace_back(put{queue_key{n.first, n.second, it->second.second, it->second.first}}));
     out.emplace_back(erase{key_of(queue_key{n.first, n.second})});
   });
 }
 
 void queue_key_table::add_to(digest_builder& d) const {
-  for (const auto& k : keys_) d.add(record_of(k));
+  for (const auto& [queue_name, keys] : queues_)
+    for (const auto& [key, when] : keys.by_key) d.add(queue_key{queue_name, key, when.second, when.first});
 }
 
 }  // namespace coterie::machine

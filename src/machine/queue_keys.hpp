@@ -1,10 +1,12 @@
-// The keys that entries of all queues were added with, for as long as each counts. Knows nothing else of entries.
+// The idempotency keys of all queues, each until its deduplication window ends. Knows nothing else about entries.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -13,18 +15,26 @@
 
 namespace coterie::machine {
 
+/// A key expires at its stored time plus the shift of its queue (queue_record::key_shift). Changing the window of a
+/// queue therefore takes constant time, however many keys it has.
 class queue_key_table {
  public:
-  std::size_t size() const { return keys_.size(); }
-  /// The entry that has the key at that time; 0 = none.
+  /// Both counts include expired keys that forget() has not removed yet.
+  std::size_t size() const { return size_; }
+  std::size_t size(const std::string& queue) const;
+  /// Returns the entry that has the key at that time, or 0.
   std::uint64_t find(const std::string& queue, const std::string& key, wall_time lived) const;
-  void remember(const queue_key&);
-  /// Those whose time is over, some at a time.
+  void remember(const queue_record&, const std::string& key, std::uint64_t id, wall_time lived);
+  /// Adopts the queue's key_shift. Must be called when that changes, and after the last restore().
+  void set_shift(const queue_record&);
+  /// Removes a limited number of expired keys.
   void forget(wall_time lived);
-  /// Those of a queue, some at a time; true when it has none left.
-  bool drop(const std::string& queue);
-  /// When that is worth an entry of the log.
+  /// Returns the time from which forget() is worth a log entry.
   std::optional<wall_time> next_forget() const;
+  /// Removes a limited number of the queue's keys. Returns true if none is left.
+  bool drop_some(const std::string& queue);
+  /// Removes all keys of the queue in bounded time. forget() and remember() release their memory afterwards.
+  void drop_all(turn&, const std::string& queue);
 
   void restore(const queue_key&);
   void collect(std::vector<write>&);
@@ -32,13 +42,25 @@ class queue_key_table {
   void add_to(digest_builder&) const;
 
  private:
-  using name = std::pair<std::string, std::string>;  // queue and key
-  using term = std::pair<wall_time, std::uint64_t>;  // until when, and the entry
-  using map = std::map<name, term>;
-  static queue_key record_of(const map::value_type&);
+  using name = std::pair<std::string, std::string>;    // queue and key
+  using expiry = std::pair<wall_time, std::uint64_t>;  // the stored time, and the entry
+  struct key_set {
+    std::map<std::string, expiry> by_key;
+    std::map<expiry, std::map<std::string, expiry>::iterator> by_expiry;
+    milliseconds shift{0};
+  };
+  using key_sets = std::map<std::string, key_set>;
+  using head = std::tuple<wall_time, std::uint64_t, std::string>;  // the shifted time, the entry, and the queue
 
-  map keys_;
-  std::map<term, map::iterator> by_end_;  // derived
+  static head head_of(const key_sets::value_type&);
+  void insert(key_sets::iterator, const std::string& key, expiry);
+  void remove(key_sets::iterator, expiry);
+  void release_dropped(std::size_t count);
+
+  key_sets queues_;       // no set is empty
+  std::set<head> heads_;  // the key of each queue that expires first
+  std::size_t size_ = 0;
+  std::vector<key_set> dropped_;  // memory that is yet to be released; not part of the replicated state
   dirty_keys<name> changed_;
 };
 

@@ -157,8 +157,8 @@ void queue_lanes::on_headless(groups::iterator it) {
 
 void queue_lanes::unfile(turn& t, lane_record& lane, const entry_card& c) {
   --lane.count;
-  t.data.emplace_back(erase{card_key(record.name, c.id)});
-  t.data.emplace_back(erase{lane_key(record.name, c)});
+  t.data.emplace_back(erase{card_key(record.name, c.id), queue_row_bytes});
+  t.data.emplace_back(erase{lane_key(record.name, c), queue_row_bytes});
 }
 
 void queue_lanes::unfile_loaded(turn& t, lane_record& lane, const entry_card& c) {
@@ -200,6 +200,7 @@ bool queue_lanes::load(turn& t, queue_load&& c) {
 void queue_lanes::load_line(turn& t, lane_record& line, std::vector<entry_card>&& cards) {
   for (auto& c : cards) {
     line.blocked = !may_begin(c, t.max);
+    if (line.blocked && t.level >= level_with::queue_quotas) line.blocked_due = c.due;
     if (line.blocked) return;
     unfile_loaded(t, line, c);
     line.from = c.order + 1;
@@ -280,6 +281,9 @@ std::optional<wall_time> queue_lanes::due_since() const {
   std::optional<wall_time> oldest;
   for (const auto& line : lines_)
     if (!line.empty() && (!oldest || line.begin()->first < *oldest)) oldest = line.begin()->first;
+  for (const auto& line : record.lines)
+    if (line.blocked && line.blocked_due != wall_time() && (!oldest || line.blocked_due < *oldest))
+      oldest = line.blocked_due;
   return oldest;
 }
 

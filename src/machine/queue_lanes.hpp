@@ -16,6 +16,9 @@
 
 namespace coterie::machine {
 
+/// The approximate size of an entry's row on the disk, without its strings.
+inline constexpr std::uint32_t queue_row_bytes = 32;
+
 /// Cards that the leader should read from its disk.
 struct wanted_load {
   lane_name lane;

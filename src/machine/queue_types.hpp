@@ -87,7 +87,7 @@ struct queue_set {
 };
 
 /// Removes a queue with all its entries and keys; refused while it has workers. Answer: value = 1 when it was there;
-/// `unavailable` with a value when only some of its keys went: repeat.
+/// below level 5, `unavailable` with a value if only some of its keys were removed, and the command must be repeated.
 struct queue_drop {
   std::string queue;
 };
@@ -165,6 +165,7 @@ struct lane_record {
   std::uint64_t removed = 0;  ///< the same, but not by a load
   std::uint64_t loaded = 0;   ///< no card of this order, or a higher one, has ever been loaded
   bool blocked = false;       ///< its first card begins a group, and there were too many of them
+  wall_time blocked_due{};    ///< when that card became due; from level 5 on
 };
 
 struct queue_worker {
@@ -193,6 +194,9 @@ struct queue_record {
   std::uint64_t takings = 0;
   /// Entries that were done in this period of time, and in the one before.
   std::uint64_t period = 0, done_now = 0, done_before = 0;
+  /// The sum of all changes of key_window. A key expires at queue_key::until plus this. From level 5 on.
+  milliseconds key_shift{0};
+  wall_time last_expiry{};  ///< no entry expires later; from level 5 on
 };
 
 /// A group with an entry in line, taken or waiting for its retry: its head. Without one the next is on the disk.

@@ -42,12 +42,40 @@ void queue_table::note_wants(const queue& q, const limits& max) {
   if (wants || is_timed) ++news_;
 }
 
+bool queue_table::waits_for_time(wall_time lived) const {
+  const auto may_expire = [&](const auto& q) {
+    return q.second.record().entries > 0 && q.second.record().last_expiry > lived;
+  };
+  return !timed_.empty() || std::ranges::any_of(queues_, may_expire);
+}
+
+// A dynamic threshold (Choudhury and Hahne 1998): a queue may hold four times as many keys as the table has free. The
+// table has room for 5/4 of `queue_keys`, so a queue by itself reaches exactly `queue_keys`.
+std::size_t queue_table::key_room(const std::string& name, const limits& max, feature_level level) const {
+  constexpr std::size_t factor = 4;
+  const auto own = keys_.size(name), others = keys_.size() - own;
+  const auto used = own + (level >= level_with::queue_quotas ? others - others / (factor + 1) : others);
+  return max.queue_keys - std::min(max.queue_keys, used);
+}
+
+answer queue_table::refuse_keys(const turn& t, const std::string& name) const {
+  if (t.level < level_with::queue_quotas)
+    return refuse(errc::limit, fmt::format("the cluster remembers {} keys of entries, at most {} are allowed: wait, or "
+                                           "shorten the time for which queues remember them",
+                                           keys_.size(), t.max.queue_keys));
+  return refuse(errc::limit,
+                fmt::format("the queue '{}' holds {} of the cluster's {} idempotency keys and has room for {} "
+                            "more: wait, or shorten the key window of the queues that hold the most",
+                            name, keys_.size(name), keys_.size(), key_room(name, t.max, t.level)));
+}
+
 // ---- commands ------------------------------------------------------------------------------------------------------
 
 answer queue_table::set(turn& t, const queue_set& c, const registry& who) {
   if (auto no = no_room_for(t, c.queue)) return *no;
   auto& q = find_or_make(t, c.queue);
-  q.set(c.options);
+  q.set(t, c.options);
+  keys_.set_shift(q.record());
   settle(t, q, who);
   return done();
 }
@@ -58,12 +86,11 @@ answer queue_table::drop(turn& t, const queue_drop& c) {
   if (!it->second.record().workers.empty() || !it->second.taken().empty())
     return refuse(errc::held, fmt::format("the queue '{}' has workers: end them first", c.queue));
   // Else the same key would add nothing to the next queue of this name.
-  if (!keys_.drop(c.queue)) return {errc::unavailable, 1, 0, "some keys of the queue are left: repeat"};
-  for (const char letter : {'L', 'P', 'T', 'p', 't'}) {
-    auto [from, to] = queue_keys(letter, c.queue);
-    t.data.emplace_back(erase_range{std::move(from), std::move(to)});
-  }
-  t.data.emplace_back(erase{key_of(it->second.record())});
+  if (t.level >= level_with::atomic_queue_drops)
+    keys_.drop_all(t, c.queue);
+  else if (!keys_.drop_some(c.queue))
+    return {errc::unavailable, 1, 0, "some keys of the queue are left: repeat"};
+  it->second.erase_rows(t);
   changed_.erase(c.queue);
   news_ += wanting_.erase(c.queue) + timed_.erase(c.queue);
   queues_.erase(it);
@@ -80,10 +107,7 @@ std::optional<answer> queue_table::no_room_for(const turn& t, const queue_add& c
     size += bytes_of(item);
   }
   if (entries == 0) return std::nullopt;
-  if (!keys.empty() && keys_.size() + keys.size() > t.max.queue_keys)
-    return refuse(errc::limit, fmt::format("the cluster remembers {} keys of entries, at most {} are allowed: wait, or "
-                                           "shorten the time for which queues remember them",
-                                           keys_.size(), t.max.queue_keys));
+  if (!keys.empty() && keys.size() > key_room(c.queue, t.max, t.level)) return refuse_keys(t, c.queue);
   static const queue_record empty;
   const auto* q = find(c.queue);
   const auto& r = q != nullptr ? q->record() : empty;
@@ -107,7 +131,7 @@ answer queue_table::add(turn& t, queue_add&& c, const registry& who, std::uint64
     if (has_keys) out.ids.push_back(known != 0 ? known : last_id + 1);
     if (known != 0) continue;
     ++last_id;
-    if (!item.key.empty()) keys_.remember({c.queue, item.key, last_id, t.lived + q.record().options.key_window});
+    if (!item.key.empty()) keys_.remember(q.record(), item.key, last_id, t.lived);
     q.add(t, last_id, std::move(item));
   }
   out.value2 = last_id;
@@ -185,6 +209,7 @@ void queue_table::restored(const limits& max) {
   std::erase_if(queues_, [](const auto& q) { return q.second.record().name != q.first; });
   for (auto& [name, q] : queues_) {
     q.restored();
+    keys_.set_shift(q.record());
     note_wants(q, max);
   }
 }

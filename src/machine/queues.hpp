@@ -41,6 +41,11 @@ class queue_table {
   /// It is another number after each change of those two, or of a queue that they name.
   std::uint64_t news() const { return news_; }
   std::optional<wall_time> next_forget() const { return keys_.next_forget(); }
+  /// Returns true if an entry is delayed, or may expire after that time.
+  bool waits_for_time(wall_time lived) const;
+  std::size_t key_count(const std::string& name) const { return keys_.size(name); }
+  /// Returns how many more idempotency keys the queue may add now.
+  std::size_t key_room(const std::string& name, const limits&, feature_level) const;
 
   void restore(const queue_record& r) { queues_[r.name].restore(r); }
   void restore(const queue_group& r) { queues_[r.queue].restore(r); }
@@ -55,6 +60,7 @@ class queue_table {
  private:
   std::optional<answer> no_room_for(const turn&, const std::string& name) const;
   std::optional<answer> no_room_for(const turn&, const queue_add&) const;
+  answer refuse_keys(const turn&, const std::string& name) const;
   queue& find_or_make(const turn&, const std::string& name);
   void settle(turn&, queue&, const registry&);
   void note_wants(const queue&, const limits&);

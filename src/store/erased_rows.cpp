@@ -19,11 +19,11 @@ bool is_merging(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family) {
 }
 }  // namespace
 
-void erased_rows::span::add(const span& other) {
-  if (other.erased == 0) return;
-  if (erased == 0 || other.first < first) first = other.first;
-  if (erased == 0 || other.last > last) last = other.last;
-  erased += other.erased;
+void erased_rows::span::add(const std::string& from, const std::string& to, std::uint64_t size) {
+  if (size == 0) return;
+  if (erased == 0 || from < first) first = from;
+  if (erased == 0 || to > last) last = to;
+  erased += size;
 }
 
 bool erased_rows::span::is_worth_it(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family, std::uint64_t least) const {
@@ -32,7 +32,7 @@ bool erased_rows::span::is_worth_it(rocksdb::DB& db, rocksdb::ColumnFamilyHandle
   return there >= least / 2 && there <= written_for_one_freed * erased;
 }
 
-void erased_rows::add(const std::string& key, std::uint64_t size) { fresh_.add({key, key, size}); }
+void erased_rows::add(const std::string& key, std::uint64_t size) { fresh_.add(key, key, size); }
 
 void erased_rows::flushed() { old_.add(std::exchange(fresh_, {})); }
 

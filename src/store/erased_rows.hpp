@@ -1,4 +1,4 @@
-// Long rows that were erased one by one, between others that stay. To give their place back RocksDB has to write those
+// Rows that were erased one by one, between others that stay. To give their place back RocksDB has to write those
 // others again, so it is asked to only when much of what lies there is gone. Private to src/store.
 #pragma once
 
@@ -21,7 +21,8 @@ class erased_rows {
   struct span {
     std::string first, last;
     std::uint64_t erased = 0;  // bytes; 0 = there is no span
-    void add(const span&);
+    void add(const std::string& from, const std::string& to, std::uint64_t size);
+    void add(const span& other) { add(other.first, other.last, other.erased); }
     bool is_worth_it(rocksdb::DB&, rocksdb::ColumnFamilyHandle*, std::uint64_t least) const;
   };
 

@@ -153,9 +153,16 @@ void put(LaneRecord::Builder b, const machine::lane_record& v) {
   b.setRemoved(v.removed);
   b.setLoaded(v.loaded);
   b.setBlocked(v.blocked);
+  b.setBlockedDue(put_time(v.blocked_due));
 }
 machine::lane_record get(LaneRecord::Reader r) {
-  return {r.getCount(), r.getFrom(), r.getShrunk(), r.getRemoved(), r.getLoaded(), r.getBlocked()};
+  return {r.getCount(),
+          r.getFrom(),
+          r.getShrunk(),
+          r.getRemoved(),
+          r.getLoaded(),
+          r.getBlocked(),
+          get_time(r.getBlockedDue())};
 }
 
 void put(QueueTotals::Builder b, const machine::queue_totals& v) {
@@ -187,6 +194,8 @@ void put(QueueRecord::Builder b, const machine::queue_record& v) {
   b.setPeriod(v.period);
   b.setDoneNow(v.done_now);
   b.setDoneBefore(v.done_before);
+  b.setKeyShift(v.key_shift.count());
+  b.setLastExpiry(put_time(v.last_expiry));
 }
 machine::queue_record get(QueueRecord::Reader r) {
   machine::queue_record v{get_name(r.getName()), get(r.getOptions()), r.getClock(), r.getEntries(), r.getBytes()};
@@ -205,6 +214,8 @@ machine::queue_record get(QueueRecord::Reader r) {
   v.period = r.getPeriod();
   v.done_now = r.getDoneNow();
   v.done_before = r.getDoneBefore();
+  v.key_shift = get_duration(r.getKeyShift());
+  v.last_expiry = get_time(r.getLastExpiry());
   return v;
 }
 

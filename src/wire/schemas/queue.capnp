@@ -101,6 +101,7 @@ struct LaneRecord {
   removed @3 :UInt64;
   loaded @4 :UInt64;
   blocked @5 :Bool;
+  blockedDue @6 :Int64;
 }
 
 struct QueueWorker {
@@ -133,6 +134,8 @@ struct QueueRecord {  # u, queue
   period @13 :UInt64;
   doneNow @14 :UInt64;
   doneBefore @15 :UInt64;
+  keyShift @16 :Int64;
+  lastExpiry @17 :Int64;
 }
 
 struct QueueGroup {  # p, queue, group

@@ -31,8 +31,8 @@ struct queue_world : world {
   client c;
   std::vector<entry_card> given;  ///< and not ended
 
-  explicit queue_world(limits l = {}) : world(l), max(l) {
-    duty(raise_level{newest_level});
+  explicit queue_world(limits l = {}, feature_level level = newest_level) : world(l), max(l) {
+    duty(raise_level{level});
     c = open(1);
   }
   answer noted(answer a) {
@@ -352,16 +352,95 @@ TEST_CASE("queues: a key gives the same entry while it is remembered, done or no
 }
 
 TEST_CASE("queues: keys go with their queue, however many there are", "[queues]") {
-  queue_world w;
+  const auto level = GENERATE(level_with::queues, level_with::atomic_queue_drops);
+  queue_world w({}, level);
   std::vector<queue_item> items(10'000);
   for (std::size_t i = 0; i < items.size(); ++i) items[i].key = std::to_string(i);
   w.add(items);
   w.add({with_key("a")});
   w.ask(w.c, queue_add{"r", {with_key("a")}});
-  CHECK(w.ask(w.c, queue_drop{"q"}).code == errc::unavailable);
+  if (level < level_with::atomic_queue_drops) CHECK(w.ask(w.c, queue_drop{"q"}).code == errc::unavailable);
   CHECK(w.ask(w.c, queue_drop{"q"}) == done(1));
   CHECK(w.disk.all<queue_key>().size() == 1);
   CHECK(w.add({with_key("a")}) == done(10'003, 10'003));
+  w.do_duties();
+  CHECK(w.m.queues().next_forget() > w.now);
+  w.restart();
+  CHECK(w.add({with_key("a"), with_key("0")}).ids == ids{10'003, 10'004});
+}
+
+TEST_CASE("queues: a queue at its key quota leaves room for others", "[queues]") {
+  limits max;
+  max.queue_keys = 100;
+  const auto level = GENERATE(level_with::queues, level_with::queue_quotas);
+  queue_world w(max, level);
+  ids counts;
+  for (const auto* name : {"q", "r", "s"}) {
+    auto& n = counts.emplace_back();
+    while (w.ask(w.c, queue_add{name, {with_key(std::to_string(n))}}).ok()) ++n;
+  }
+  CHECK(counts == (level == level_with::queues ? ids{100, 0, 0} : ids{100, 20, 4}));
+}
+
+TEST_CASE("queues: a changed key window applies to existing keys", "[queues]") {
+  const auto level = GENERATE(level_with::queues, level_with::queue_quotas);
+  queue_world w({}, level);
+  w.add({with_key("old")});
+  w.ask(w.c, queue_add{"r", {with_key("other")}});
+  w.pass(5min);
+  w.add({with_key("new")});
+  w.ask(w.c, queue_set{"q", {.key_window = 24h}});
+  w.ask(w.c, queue_set{"q", {.key_window = 1min}});
+  w.restart();
+  w.do_duties();
+  if (level == level_with::queues) {
+    CHECK(w.disk.all<queue_key>().size() == 3);
+    return;
+  }
+  CHECK(w.disk.all<queue_key>().size() == 2);
+  w.pass(1min);
+  CHECK(w.add({with_key("old"), with_key("new")}).ids == ids{4, 3});
+  w.pass(1ms);
+  CHECK(w.add({with_key("old"), with_key("new")}).ids == ids{4, 5});
+  w.pass(62s);
+  w.do_duties();
+  CHECK(w.disk.all<queue_key>().size() == 1);
+}
+
+TEST_CASE("queues: the log is stamped while an entry is delayed or may expire", "[queues]") {
+  queue_world w;
+  const auto start = w.now;
+  const auto stamped_after_40s = [&](queue_item item) {
+    w.add({std::move(item)});
+    w.restart();
+    for (int i = 0; i < 40; ++i) {
+      w.pass(1s);
+      w.do_duties();
+    }
+    return w.m.lived() - start;
+  };
+  SECTION("delayed") { CHECK(stamped_after_40s(delayed(45s)) == 40s); }
+  SECTION("expiring") { CHECK(stamped_after_40s({.expires = 15s}) == 20s); }
+  SECTION("neither") { CHECK(stamped_after_40s(plain()) == 0s); }
+}
+
+TEST_CASE("queues: removed entries report their size to the disk, and a small queue erases no range", "[queues]") {
+  queue_world w;
+  w.add({{.message = std::string(50'000, 'x'), .key = "k", .group = "g"}, in_group("g")});
+  const bool drops = GENERATE(false, true);
+  command removal{{}, {}, {}, w.now, queue_order{"q", 1, entry_order::remove}};
+  if (drops) removal.body = queue_drop{"q"};
+  REQUIRE(w.m.apply(++w.index, w.term, removal).result.ok());
+  const auto writes = w.m.take_writes();
+  std::size_t freed = 0;
+  for (const auto& x : writes) {
+    CHECK_FALSE(std::holds_alternative<erase_range>(x));
+    if (const auto* e = std::get_if<coterie::machine::erase>(&x)) freed += e->frees;
+  }
+  CHECK(freed / 1'000 == 50);
+  w.disk.carry_out(writes);
+  CHECK(w.rows() == (drops ? 0 : 3));
+  w.restart();
 }
 
 TEST_CASE("queues: a worker is served again when a newer session of its node ends unused", "[queues]") {
