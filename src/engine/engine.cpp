@@ -18,6 +18,10 @@ void engine::step(std::span<event> turn, const times& now, std::vector<action>& 
 
 instant engine::next_wake() const { return node_->next_wake(); }
 
+bool engine::has_backlog() const {
+  return !node_->ctx.over && !node_->ctx.failed && node_->replica && node_->replica->has_backlog();
+}
+
 instant engine::heard() const { return node_->bus.heard(); }
 
 engine::view engine::look() const {

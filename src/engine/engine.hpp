@@ -27,6 +27,8 @@ class engine {
   void step(std::span<event>, const times& now, std::vector<action>& out);
   /// When wake has to come at the latest.
   instant next_wake() const;
+  /// Returns true if the last turn used up its budget, so that the next one should follow without a pause.
+  bool has_backlog() const;
   /// When this node had contact with a majority, as its caches go by (services/cache_trust); while there are any.
   instant heard() const;
 

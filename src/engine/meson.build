@@ -20,6 +20,7 @@ sources = files(
   'log/log_time.cpp',
   'log/new_cluster.cpp',
   'log/pace.cpp',
+  'log/packed_records.cpp',
   'log/promises.cpp',
   'log/reception.cpp',
   'log/recovery.cpp',

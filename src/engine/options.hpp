@@ -74,6 +74,8 @@ struct options {
   double clock_rate_error = 0.01;  ///< rho, the assumed bound (docs/consensus.md 1.9)
   duration lease_margin = 100ms;
   std::size_t max_calls = 65'536, max_inflight_requests = 4'096;
+  /// The work (log/work.hpp) that one turn applies, and that this node's writes may have in flight.
+  std::size_t work_per_turn = 1'000, max_inflight_work = 4'000;
   std::size_t compact_after_entries = 25'000, compact_after_bytes = 16u << 20, keep_entries = 10'000;
   std::size_t snapshot_chunk_bytes = 256u << 10;
   std::size_t recent_value_bytes = 64u << 20;  ///< long values of the kv store that are kept in memory, too

@@ -2,6 +2,7 @@
 #include "machine/machine.hpp"
 
 #include <algorithm>
+#include <span>
 #include <type_traits>
 
 #include <fmt/format.h>
@@ -34,6 +35,23 @@ answer acknowledged(request_seq seq) {
 bool closes_itself(const command& c) {
   const auto* body = std::get_if<close_session>(&c.body);
   return body != nullptr && body->epoch == c.session;
+}
+
+// A stable sort that moves each write only once, because writes are large.
+void sort_by_class(std::span<write> writes) {
+  std::vector<std::pair<char, std::size_t>> order;
+  order.reserve(writes.size());
+  for (const auto& w : writes) order.emplace_back(class_of(w), order.size());
+  std::sort(order.begin(), order.end());
+  for (std::size_t first = 0; first < writes.size(); ++first) {
+    if (order[first].second == first) continue;
+    auto displaced = std::move(writes[first]);
+    auto to = first;
+    for (; order[to].second != first; to = std::exchange(order[to].second, to))
+      writes[to] = std::move(writes[order[to].second]);
+    writes[to] = std::move(displaced);
+    order[to].second = to;
+  }
 }
 
 }  // namespace
@@ -437,13 +455,12 @@ void machine::bootstrap(const std::vector<member_record>& founders) {
   globals_changed_ = true;
 }
 
-void machine::restore(const std::vector<record>& records, const std::vector<kv_record>& values) {
+void machine::restore(const std::vector<record>& records, const std::function<void(const record_sink&)>& more) {
   forget();
-  for (const auto& v : values) kv_.restore(v);
   for (const auto& r : records)
     if (const auto* g = std::get_if<global_record>(&r); g != nullptr && g->level >= level_with::job_places)
       jobs_.abolish_owners();
-  for (const auto& r : records)
+  const record_sink add = [this](const record& r) {
     std::visit(overloaded{
                    [&](const global_record& g) { globals_ = g; },
                    [&](const member_record& m) { registry_.restore(m); },
@@ -466,6 +483,9 @@ void machine::restore(const std::vector<record>& records, const std::vector<kv_r
                    [&](const job_output_record&) {},
                },
                r);
+  };
+  for (const auto& r : records) add(r);
+  if (more) more(add);
   jobs_.restored(registry_);
   journals_.restored();
   queues_.restored(max_);
@@ -482,7 +502,8 @@ std::size_t machine::unsaved() const {
 std::vector<write> machine::take_writes() {
   auto out = std::exchange(data_, {});
   data_.reserve(std::min<std::size_t>(out.size(), 1'000));  // it will be about as many again
-  const auto data = static_cast<std::ptrdiff_t>(out.size());
+  const auto data = out.size();
+  out.reserve(data + unsaved() + 1);
   if (globals_changed_) out.emplace_back(put{globals_});
   globals_changed_ = false;
   registry_.collect(out);
@@ -493,8 +514,7 @@ std::vector<write> machine::take_writes() {
   queues_.collect(out);
   tokens_.collect(out);
   // Each table gives its classes one after the other, each in key order: with the classes sorted all are.
-  std::stable_sort(out.begin() + data, out.end(),
-                   [](const write& a, const write& b) { return class_of(a) < class_of(b); });
+  sort_by_class(std::span(out).subspan(data));
   return out;
 }
 

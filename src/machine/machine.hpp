@@ -37,6 +37,8 @@ std::optional<std::size_t> shared_size(const command_body&);
 /// What the command will do to the time and the level, and to nothing else.
 void foresee(global_record&, const command&);
 
+using record_sink = std::function<void(const record&)>;
+
 class machine {
  public:
   explicit machine(limits = {});
@@ -46,8 +48,9 @@ class machine {
   /// The state that a genesis record stands for: its seeds are the members, view 1. Same on every founder.
   void bootstrap(const std::vector<member_record>&);
   /// Replaces everything by stored records (those held in memory), e.g. at start or after a snapshot was installed.
-  /// Those of the kv store may come apart: there may be millions, and a `record` takes six times their room.
-  void restore(const std::vector<record>&, const std::vector<kv_record>& values = {});
+  /// `more` passes further records to its argument one by one, so that they need not all be in memory at once. The
+  /// global record must be in the vector.
+  void restore(const std::vector<record>&, const std::function<void(const record_sink&)>& more = {});
 
   /// The leader's last touch before it proposes a command, whoever sent it: sets the stamp and, of a schedule_job, the
   /// times that apply can't compute. A schedule_job that did not pass here never fires. The stamp is not before the
@@ -74,6 +77,8 @@ class machine {
   const token_table::map& tokens() const { return tokens_.all(); }
   const kv_table& kv() const { return kv_; }
   const queue_table& queues() const { return queues_; }
+  /// Returns how many more idempotency keys the queue may add now.
+  std::size_t key_room(const std::string& name) const { return queues_.key_room(name, max_, globals_.level); }
   /// check() of a command, by what this state allows in that journal.
   result<void> allows(const command_body&) const;
   /// Jobs that run, then those that are due next, then others: at most so many.

@@ -49,6 +49,9 @@ constexpr int handlers_a_turn = 256;  // then the engine gets its events, whatev
 constexpr std::size_t bytes_a_turn = 1u << 20;
 constexpr std::size_t event_bytes = 1u << 10;  // what handling one counts for beside its size
 constexpr int turns_alone = 8;
+constexpr duration long_turn = 1ms;  // after it, the loop always polls its sockets
+// While the engine works off a backlog, turns are long whatever they take from the inbox.
+constexpr std::size_t intake_beside_backlog = 128;
 constexpr duration contact_step = 10ms;  // threads that read of it wait for each change
 constexpr duration shortest_wait = std::chrono::microseconds(100);
 constexpr duration longest_wait = std::chrono::hours(1);
@@ -389,6 +392,7 @@ void driver::impl::run() noexcept {
     if (!stopping) guarded("a turn", [this] { turn(); });
     const auto waited = woke - idle;
     idle = read_steady();
+    if (idle - woke >= long_turn) alone = 0;
     busy.on_turn(waited, idle - woke);
   }
 }
@@ -439,7 +443,7 @@ void driver::impl::turn() {
 
 /// Behind all else, and no more of it than a short turn has room for.
 void driver::impl::take_inbox() {
-  more_calls = calls.take(meter.work(), taken);
+  more_calls = calls.take(std::max(meter.work(), node->has_backlog() ? intake_beside_backlog : 0), taken);
   for (auto& [i, bytes, number] : taken) {
     if (auto* f = std::get_if<std::function<void()>>(&i)) {
       guarded("a posted function", *f);
@@ -457,7 +461,7 @@ void driver::impl::take_inbox() {
 void driver::impl::arm(instant now) {
   const auto next = node->next_wake();
   // What a turn has left until its answers are out follows at once, one time.
-  due = next <= now && !batch.empty();
+  due = next <= now && (!batch.empty() || node->has_backlog());
   if (due || next >= armed) return;
   const auto wait = next <= now ? shortest_wait : std::clamp(next - now, shortest_wait, longest_wait);
   armed = now + wait;

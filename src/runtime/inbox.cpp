@@ -49,7 +49,7 @@ std::size_t size_of(const machine::job_params& all) {
   return n;
 }
 
-/// Counts the bytes in those parts of a request that can be large.
+/// Counts the bytes in those parts of a request that can be large. Each item of a batch counts, even an empty one.
 std::size_t size_of(const wire::request& r) {
   return std::visit(
       overloaded{
@@ -61,17 +61,17 @@ std::size_t size_of(const wire::request& r) {
           },
           [](const wire::append_journal& a) {
             std::size_t n = 0;
-            for (const auto& i : a.items) n += i.type.size() + i.message.size();
+            for (const auto& i : a.items) n += sizeof i + i.type.size() + i.message.size();
             return n;
           },
           [](const wire::add_entries& a) {
             std::size_t n = 0;
-            for (const auto& i : a.items) n += bytes_of(i);
+            for (const auto& i : a.items) n += sizeof i + bytes_of(i);
             return n;
           },
           [](const wire::tell_progress& p) { return p.text.size(); },
           [](const wire::set_kv& s) { return s.change.key.size() + (s.change.value ? s.change.value->size() : 0); },
-          [](const wire::step_kv& s) { return bytes_of(s.step); },
+          [](const wire::step_kv& s) { return bytes_of(s.step) + s.step.ops.size() * sizeof(machine::kv_op); },
           [](const wire::add_job& a) { return size_of(a.job.config.params); },
           [](const auto&) { return std::size_t{0}; },
       },

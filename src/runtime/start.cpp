@@ -114,6 +114,23 @@ result<engine::prepared> prepare(const disk::image& image, bool rejoin, bool see
   return p;
 }
 
+/// Loads the image, but moves most state records into `packed` page by page, so that they are in memory only once.
+result<disk::image> load_packed(coterie::store& s, engine::packed_records& packed) {
+  packed = {};
+  coterie::store::query q{.from = engine::state_memory_begin(), .to = engine::state_memory_end()};
+  auto image = s.load(q.from, disk::key_behind(q.from));
+  for (bool more = image && image->state_damage.empty(); more;) {
+    q.from = disk::key_behind(std::move(q.from));
+    auto page = s.range(q);
+    if (!page) return tl::unexpected(page.error());
+    more = page->more;
+    if (more) q.from = page->items.back().first;
+    for (auto& row : page->items)
+      if (!packed.add(row.first, row.second)) image->state.push_back(std::move(row));
+  }
+  return image;
+}
+
 /// The host may go to another directory later.
 void make_absolute(driver_options& o) {
   for (auto* const name :
@@ -174,11 +191,12 @@ std::uint64_t random_word() {
   return word;
 }
 
-result<loaded_store> load_store(const std::filesystem::path& home) {
+result<loaded_store> load_store(const std::filesystem::path& home, engine::packed_records* packed) {
   for (bool again = false;; again = true) {
     auto s = coterie::store::open(home);
     if (!s) return tl::unexpected(s.error());
-    auto image = (*s)->load(engine::state_memory_begin(), engine::state_memory_end());
+    auto image = packed != nullptr ? load_packed(**s, *packed)
+                                   : (*s)->load(engine::state_memory_begin(), engine::state_memory_end());
     if (image) return loaded_store{std::move(*s), std::move(*image)};
     if (again) return tl::unexpected(image.error());
   }
@@ -192,7 +210,8 @@ result<opened_home> open_home(const driver_options& o) {
     home.state = std::move(p->state);
     return home;
   }
-  auto loaded = load_store(o.home);
+  engine::packed_records packed;
+  auto loaded = load_store(o.home, &packed);
   if (!loaded) return tl::unexpected(loaded.error());
   home.disk = std::move(loaded->disk);
   const auto& image = loaded->image;
@@ -240,6 +259,8 @@ result<opened_home> open_home(const driver_options& o) {
   if (lost || harmless)
     if (auto done = home.disk->forget_damage(); !done) return tl::unexpected(done.error());
   home.state = std::move(p->state);
+  // Recovery leaves no global record if it discards the stored state.
+  if (!home.state.state.empty()) home.state.packed = std::move(packed);
   return home;
 }
 

@@ -27,7 +27,8 @@ struct loaded_store {
   std::unique_ptr<coterie::store> disk;
   disk::image image;
 };
-result<loaded_store> load_store(const std::filesystem::path&);
+/// If `packed` is given, it receives the state records that it accepts, and the image has only the others.
+result<loaded_store> load_store(const std::filesystem::path& home, engine::packed_records* packed = nullptr);
 
 /// A home that is open, with its identity and boot epoch of this start durable.
 struct opened_home {

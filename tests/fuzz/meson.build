@@ -19,7 +19,8 @@ if get_option('fuzz')
   endforeach
   decoders_dep = declare_dependency(
     link_with: static_library('decoders', '../../src/raft/types.cpp', '../../src/swim/genesis_record.cpp',
-      '../../src/engine/log/recovery.cpp', objects: objects, dependencies: calendar_dep),
+      '../../src/engine/log/recovery.cpp', '../../src/engine/log/packed_records.cpp',
+      objects: objects, dependencies: calendar_dep),
     dependencies: [calendar_dep, capnp_dep, kj_dep, openssl_dep, libmicrohttpd_dep, prometheus_cpp_core_dep, nlohmann_json_dep],
   )
   foreach name, dep : targets + {'api': decoders_dep, 'decode': decoders_dep, 'recovery': decoders_dep}

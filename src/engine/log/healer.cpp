@@ -121,7 +121,7 @@ std::optional<recovered_state> healer::on_state_written() {
   auto s = std::move(state_);
   s.damaged.reset();
   s.state = std::move(r.records);
-  s.values = std::move(r.values);
+  s.packed = std::move(r.packed);
   s.base_chain = r.chain;
   std::erase_if(s.log.entries, [&](const raft::entry& e) { return !kept_ || e.index <= r.meta.index; });
   if (s.log.entries.empty()) s.log_chain = r.chain;

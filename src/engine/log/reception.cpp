@@ -9,50 +9,36 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t max_erased_ranges = 2'000'000;
 
-template <class Record>
-void keep_record(const reception& r, const bytes& key, Record record, std::vector<Record>& first,
-                 std::map<bytes, Record>& newer) {
-  if (r.is_first_pass)
-    first.push_back(std::move(record));
-  else
-    newer.insert_or_assign(key, std::move(record));
-}
-
 /// False when a record does not decode.
 bool take_rows(reception& r, const wire::snapshot_chunk& c) {
   for (const auto& [from, to] : c.erased) {
     if (to <= from) continue;
-    r.newer.erase(r.newer.lower_bound(from), r.newer.lower_bound(to));
-    r.newer_values.erase(r.newer_values.lower_bound(from), r.newer_values.lower_bound(to));
+    r.rows.erase(r.rows.lower_bound(from), r.rows.lower_bound(to));
     r.erased.add(from, to);
   }
   for (const auto& [key, value] : c.items) {
     r.erased.remove(key);
-    if (!machine::in_memory(key)) continue;
-    auto record = wire::decode_record(key, value);
-    if (!record) return false;
-    if (auto* v = std::get_if<machine::kv_record>(&*record))
-      keep_record(r, key, std::move(*v), r.values, r.newer_values);
-    else
-      keep_record(r, key, std::move(*record), r.records, r.newer);
+    if (!machine::in_memory(key) || (r.is_first_pass && r.packed.add(key, value))) continue;
+    if (!wire::decode_record(key, value)) return false;
+    r.rows.insert_or_assign(key, value);
   }
   return true;
 }
 
-/// The records stay in the order of their keys.
-template <class Record, class KeyOf>
-void join_passes(std::vector<Record>& first, std::map<bytes, Record> later, const key_ranges& erased, KeyOf key_of) {
-  std::vector<Record> all;
-  all.reserve(first.size() + later.size());
-  auto newer = later.begin();
-  for (auto& record : first) {
-    const auto key = key_of(record);
-    for (; newer != later.end() && newer->first < key; ++newer) all.push_back(std::move(newer->second));
-    const bool is_replaced = newer != later.end() && newer->first == key;
-    if (!is_replaced && !erased.contains(key)) all.push_back(std::move(record));
-  }
-  for (; newer != later.end(); ++newer) all.push_back(std::move(newer->second));
-  first = std::move(all);
+/// Merges `rows` into `records` and `packed`, in key order.
+void join_passes(reception& r) {
+  const auto take_first_row = [&] {
+    const auto row = r.rows.extract(r.rows.begin());
+    if (!r.packed.add(row.key(), row.mapped())) r.records.push_back(*wire::decode_record(row.key(), row.mapped()));
+  };
+  if (!r.is_first_pass)
+    std::exchange(r.packed, {}).drain([&](const machine::record& record, byte_view value) {
+      const auto key = machine::key_of(record);
+      while (!r.rows.empty() && r.rows.begin()->first < key) take_first_row();
+      const bool is_replaced = !r.rows.empty() && r.rows.begin()->first == key;
+      if (!is_replaced && !r.erased.contains(key)) r.packed.add(key, value);
+    });
+  while (!r.rows.empty()) take_first_row();
 }
 }  // namespace
 
@@ -87,10 +73,7 @@ chunk_verdict receive(std::optional<reception>& r, node_id from, const wire::sna
     return chunk_verdict::taken;
   }
   disk.install_chunk(c.items, nobody{});
-  if (r->is_first_pass) return chunk_verdict::last;
-  join_passes(r->records, std::exchange(r->newer, {}), r->erased, machine::key_of);
-  join_passes(r->values, std::exchange(r->newer_values, {}), r->erased,
-              [](const machine::kv_record& v) { return machine::kv_record_key(v.key); });
+  join_passes(*r);
   return chunk_verdict::last;
 }
 

@@ -9,6 +9,7 @@
 #include "engine/context.hpp"
 #include "engine/log/disk_queue.hpp"
 #include "engine/log/key_ranges.hpp"
+#include "engine/log/packed_records.hpp"
 #include "machine/types.hpp"
 #include "wire/peer.hpp"
 
@@ -19,13 +20,12 @@ struct reception {
   std::uint64_t id = 0, next = 0;  ///< the transfer's id, and its next chunk's number
   raft::snapshot_meta meta;
   hash128_value chain;
-  std::vector<machine::record> records;      ///< those that are held in memory
-  std::vector<machine::kv_record> values{};  ///< as recovered_state has them
-  bool committing = false;                   ///< all of it is there, and takes the place of the present state
+  std::vector<machine::record> records;  ///< globals, members and sessions; filled at the last chunk
+  packed_records packed{};               ///< all other records that are held in memory
+  bool committing = false;               ///< all of it is there, and takes the place of the present state
   // What further passes have changed (state_sender.hpp), until the last chunk.
   bool is_first_pass = true;
-  std::map<bytes, machine::record> newer{};
-  std::map<bytes, machine::kv_record> newer_values{};
+  std::map<bytes, bytes> rows{};  ///< also those of the first pass that are not packed
   key_ranges erased{};
 
   /// What goes to the disk with the change of states. `kept`: the entries behind it stay.

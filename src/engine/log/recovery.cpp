@@ -192,13 +192,10 @@ result<void> load_cursors(const disk::image& image, recovered_state& r) {
 result<void> load_state(const disk::image& image, recovered_state& r) {
   auto what = image.state_damage;
   for (const auto& [key, value] : image.state) {
+    if (r.packed.add(key, value)) continue;
     auto record = wire::decode_record(key, value);
     if (!record && what.empty()) what = "a state record does not decode";
-    if (!record) continue;
-    if (auto* v = std::get_if<machine::kv_record>(&*record))
-      r.values.push_back(std::move(*v));
-    else
-      r.state.push_back(std::move(*record));
+    if (record) r.state.push_back(std::move(*record));
   }
   if (!what.empty() && !r.damaged) {
     r.damaged = damage{std::move(what), r.log.commit, {}};
@@ -207,7 +204,7 @@ result<void> load_state(const disk::image& image, recovered_state& r) {
   if (r.damaged && !has_peers(r)) return broken(r.damaged->what);
   if (r.damaged) {
     r.state.clear();
-    r.values.clear();
+    r.packed = {};
   }
   return load_cursors(image, r);
 }
@@ -374,27 +371,38 @@ bytes cursor_value(cursor c) {
   return b;
 }
 
-void restore(machine::machine& m, const recovered_state& r) {
+void restore(machine::machine& m, const std::vector<machine::record>& records, packed_records packed) {
+  m.restore(records, [&](const machine::record_sink& add) {
+    packed.drain([&](const machine::record& r, byte_view) { add(r); });
+  });
+}
+
+namespace {
+void restore_or_bootstrap(machine::machine& m, const recovered_state& r, packed_records packed) {
   const auto& founded = r.acceptor.committed;
   if (r.state.empty() && r.log.applied <= log_index(1) && founded && founded->lists(r.self))
     m.bootstrap(founder_members(*founded));
   else
-    m.restore(r.state, r.values);
+    restore(m, r.state, std::move(packed));
+}
+}  // namespace
+
+void restore(machine::machine& m, const recovered_state& r) { restore_or_bootstrap(m, r, r.packed); }
+void restore_and_release(machine::machine& m, recovered_state& r) {
+  restore_or_bootstrap(m, r, std::exchange(r.packed, {}));
+}
+
+disk::op state_write(machine::write w) {
+  const auto in = disk::space::state;
+  if (auto* p = std::get_if<machine::put>(&w)) return disk::put(in, machine::key_of(p->value), wire::encode(p->value));
+  if (auto* e = std::get_if<machine::erase>(&w)) return disk::erase(in, std::move(e->key), e->frees);
+  auto& range = std::get<machine::erase_range>(w);
+  return disk::erase_range(in, std::move(range.from), std::move(range.to));
 }
 
 disk::batch state_writes(machine::machine& m) {
-  const auto in = disk::space::state;
   disk::batch b;
-  auto changes = m.take_writes();
-  b.reserve(changes.size() + 1);
-  for (auto& w : changes) {
-    if (auto* p = std::get_if<machine::put>(&w))
-      b.push_back(disk::put(in, machine::key_of(p->value), wire::encode(p->value)));
-    else if (auto* e = std::get_if<machine::erase>(&w))
-      b.push_back(disk::erase(in, std::move(e->key), e->frees));
-    else if (auto* r = std::get_if<machine::erase_range>(&w))
-      b.push_back(disk::erase_range(in, std::move(r->from), std::move(r->to)));
-  }
+  for (auto& w : m.take_writes()) b.push_back(state_write(std::move(w)));
   return b;
 }
 
@@ -476,7 +484,7 @@ void forget_cluster(prepared& p) {
   r.log = {};
   r.log_chain = r.base_chain = {};
   r.state.clear();
-  r.values.clear();
+  r.packed = {};
   p.first_write = {disk::erase_range(disk::space::log, {}, {}), disk::erase_range(disk::space::state, {}, {}),
                    disk::put(disk::space::meta, to_bytes("acceptor"), wire::encode(r.acceptor))};
   for (const auto* key : {"hard_state", "log_base", "applied"})

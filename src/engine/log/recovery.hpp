@@ -10,6 +10,7 @@
 #include "base/disk.hpp"
 #include "base/ids.hpp"
 #include "base/result.hpp"
+#include "engine/log/packed_records.hpp"
 #include "machine/machine.hpp"
 #include "raft/core.hpp"
 #include "swim/genesis.hpp"
@@ -86,8 +87,8 @@ struct recovered_state {
   std::vector<raft::acknowledged> held;  ///< as of mark_committed()
   hash128_value log_chain;               ///< running hash at the end of the log
   hash128_value base_chain;              ///< running hash at log.snapshot.index
-  std::vector<machine::record> state;
-  std::vector<machine::kv_record> values;  ///< which are not in `state`
+  std::vector<machine::record> state;    ///< globals, members and sessions
+  packed_records packed;                 ///< all other records that are held in memory
   std::map<std::string, cursor, std::less<>> cursors;
   /// Then this is no state to start from before it is healed (healer.hpp): `state` is empty, and the entries are those
   /// that are whole up to the end of the log, without a gap.
@@ -111,6 +112,10 @@ disk::op keep_other_clusters(bytes);
 /// The machine as of log.applied: from its records, or, of a founder that has applied nothing yet, from
 /// the genesis record.
 void restore(machine::machine&, const recovered_state&);
+/// Does the same, but consumes recovered_state::packed, so that the state is not in memory twice.
+void restore_and_release(machine::machine&, recovered_state&);
+void restore(machine::machine&, const std::vector<machine::record>&, packed_records);
+disk::op state_write(machine::write);
 /// What applying changed since the last call, for the disk.
 disk::batch state_writes(machine::machine&);
 

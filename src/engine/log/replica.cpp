@@ -8,6 +8,7 @@
 #include "base/assert.hpp"
 #include "base/big_endian.hpp"
 #include "engine/log/recovery.hpp"
+#include "engine/log/work.hpp"
 #include "wire/codec.hpp"
 
 namespace coterie::engine {
@@ -22,6 +23,10 @@ constexpr std::size_t save_bytes = 4 << 20, save_cost = 64;     // of payload, a
 constexpr std::size_t save_journal_bytes = 256 << 10;           // these never change again
 constexpr std::size_t many_records = 4'096, few_records = 500;  // an entry may change hundreds
 constexpr unsigned short_saves = 64;
+// The budget of a turn grows by its base amount for each such part of the backlog. This bounds the log in the memory of
+// a node that applies more slowly than the majority commits.
+constexpr std::size_t backlog_step_bytes = 4 << 20;
+constexpr duration overloaded_after = 250ms;
 }  // namespace
 
 replica::replica(context& c, links& l, disk_queue& d, const recovered_state& r, machine::machine m)
@@ -113,6 +118,7 @@ void replica::tick() {
 }
 
 instant replica::next_wake() const {
+  if (has_backlog()) return ctx_.now.steady;
   auto t = std::min(core_.next_wake(), save_by_);
   for (const auto& [id, x] : transfers_) t = std::min(t, x.paused ? next_chunk_ : x.progress + transfer_patience);
   return t;
@@ -170,7 +176,7 @@ result<log_index> replica::append(std::span<machine::command> all, wall_time sta
     machine_.prepare(all[i], look_);
     const auto shared = machine::shared_size(all[i].body);
     if (!shared || size > max_shared_bytes) end_entry(i);
-    size += shared.value_or(0) + save_cost;
+    size += shared.value_or(0) + save_cost * work_of(all[i].body);
     if (!shared) end_entry(i + 1);
   }
   end_entry(all.size());
@@ -195,7 +201,7 @@ machine::outlook replica::hears_nobody() {
 bool replica::settle() {
   release_reads();
   auto r = core_.take();
-  if (r.empty()) return false;
+  if (r.empty()) return work_off_backlog();
   role_changed_ |= r.role_changed;
   if (r.role_changed) {
     look_ = hears_nobody();  // until it is told
@@ -216,7 +222,12 @@ bool replica::settle() {
     starts_.clear();
   for (const auto& m : r.send_now) send(m);
   perform(std::move(r.persist), std::move(r.send_after_persist));
-  if (!r.committed.empty()) apply(std::move(r.committed));
+  if (backlog_.last <= core_.applied()) backlog_.since = ctx_.now.steady;
+  for (const auto& e : r.committed) {
+    backlog_.last = e.index;
+    backlog_.payload_bytes += e.payload.size();
+  }
+  work_off_backlog();
   for (const auto& s : r.reads) read_states_.push_back(s);
   return true;
 }
@@ -258,11 +269,37 @@ void replica::perform(raft::persist_request p, std::vector<raft::message> then_s
   disk_.write(std::move(b), p.sync, raft_persist{p.sequence, std::move(then_send)});
 }
 
-void replica::apply(std::vector<raft::entry> entries) {
-  const auto last = entries.back().index;
-  applied_.reserve(applied_.size() + entries.size());
-  if (ctx_.opt->bug == planted_bug::unordered_apply) std::reverse(entries.begin(), entries.end());
-  for (const auto& e : entries) {
+bool replica::is_overloaded() const {
+  return leads_ && backlog_.last > core_.applied() && ctx_.now.steady - backlog_.since >= overloaded_after;
+}
+
+bool replica::has_budget() const {
+  return work_done_ < ctx_.opt->work_per_turn * (1 + backlog_.payload_bytes / backlog_step_bytes);
+}
+
+/// Does the next part of applying or saving. Returns false if there is none, or if this turn has done enough.
+bool replica::work_off_backlog() {
+  if (installing() || !beyond_.empty()) return false;
+  if (!saving_ && std::exchange(may_compact_, false)) compact_if_long();
+  // A starting node regains its former state before it serves anyone.
+  if (core_.applied() < recovered_commit_) work_done_ = 0;
+  if (!has_backlog() || !has_budget()) return false;
+  if (saving_) {
+    work_done_ += ctx_.opt->work_per_turn;
+    if (encode_changes(ctx_.opt->work_per_turn * records_per_work)) save_state();
+  } else {
+    apply();
+  }
+  return true;
+}
+
+void replica::apply() {
+  const auto before = core_.applied();
+  const bool reversed = ctx_.opt->bug == planted_bug::unordered_apply;
+  if (unsaved_ == 0) save_by_ = ctx_.now.steady + save_period;
+  auto last = before;
+  for (; last < backlog_.last && (has_budget() || reversed); ++last) {
+    const auto& e = *core_.entry_at(reversed ? before + distance(last, backlog_.last) : last.next());
     if (e.kind == raft::entry_kind::configuration) {
       applied_conf_ = e.conf;
       applied_.push_back({.configuration = true});
@@ -270,19 +307,27 @@ void replica::apply(std::vector<raft::entry> entries) {
       return;
     }
     time_.on_applied(e.index, machine_.globals(), ctx_.now);
+    work_done_ += e.payload.size() / bytes_per_work;
+    backlog_.payload_bytes -= e.payload.size();
+    unsaved_ += e.payload.size() + save_cost;
+    applied_bytes_ += e.payload.size();
   }
   core_.on_applied(last);
   while (!coming_ends_.empty() && coming_ends_.front().index <= last) coming_ends_.pop_front();
-  if (unsaved_ == 0) save_by_ = ctx_.now.steady + save_period;
-  for (const auto& e : entries) {
-    unsaved_ += e.payload.size() + save_cost;
-    applied_bytes_ += e.payload.size();
+  may_compact_ = true;
+  save_if_due();
+}
+
+void replica::save_if_due() {
+  if (machine_.unsaved() > ctx_.opt->work_per_turn * records_per_work) {
+    saving_ = partial_save{};
+    save_by_ = never;
+    return;
   }
   // Who syncs lazily would sync for each of these.
   const bool journals_due = unsaved_journal_bytes_ >= save_journal_bytes && core_.conf().contains(ctx_.self);
   if (journals_due) save_by_ = ctx_.now.steady;  // in the next turn: this one's answers do not wait for it
   if (records_due() || unsaved_ >= save_bytes) save_state();
-  compact_if_long();
 }
 
 /// Where ever new records change, waiting gains nothing and makes turns long: they are saved few at a time for a while.
@@ -314,11 +359,26 @@ bool replica::apply_commands(const raft::entry& e) {
     const bool orders_job = std::holds_alternative<machine::order_job>(c.body);
     if (std::holds_alternative<machine::journal_append>(c.body))
       unsaved_journal_bytes_ += machine::shared_size(c.body).value_or(0);
+    const auto work = work_of(c.body);
     applied_.push_back({c.session, c.seq, machine_.apply(e.index, e.term, std::move(c)), false, orders_job});
+    // A short command may have many effects, such as the removal of all keys with a prefix.
+    work_done_ += std::max(work, applied_.back().outcome.happened.size());
     if (auto format = raises ? format_of(machine_.globals().level) : std::nullopt)
       disk_.write({std::move(*format)}, true, nobody{});
   }
   return true;
+}
+
+/// Encodes up to `most` further changes of the save in progress. Returns true when all are encoded.
+bool replica::encode_changes(std::size_t most) {
+  auto& [changes, encoded] = *saving_;
+  if (changes.empty()) {
+    changes = machine_.take_writes();
+    encoded.reserve(changes.size() + 1);
+  }
+  for (; most > 0 && encoded.size() < changes.size(); --most)
+    encoded.push_back(state_write(std::move(changes[encoded.size()])));
+  return encoded.size() == changes.size();
 }
 
 // The state follows from the log, so it is written now and then, behind the entries that made it: applied never exceeds
@@ -336,7 +396,10 @@ void replica::save_state() {
   promises_.on_stored();
   if (!moved) return;
   unsaved_ = unsaved_journal_bytes_ = 0;
-  auto b = state_writes(machine_);
+  if (!saving_) saving_ = partial_save{};
+  encode_changes(SIZE_MAX);
+  auto b = std::move(saving_->encoded);
+  saving_.reset();
   for (auto& [to, t] : transfers_) t.sender.note(b);
   b.push_back(disk::put(disk::space::meta, log_meta_key("applied"), big_endian(saved_->value)));
   disk_.write_derived(std::move(b));
@@ -357,10 +420,11 @@ void replica::compact_if_long() {
   const auto applied = core_.applied();
   const auto length = distance(first, applied);
   const auto& o = *ctx_.opt;
-  if (length < o.compact_after_entries && (core_.log_bytes() < o.compact_after_bytes || length < 2)) return;
+  const auto log_bytes = core_.log_bytes() - backlog_.payload_bytes;
+  if (length < o.compact_after_entries && (log_bytes < o.compact_after_bytes || length < 2)) return;
   const auto keep = length > o.keep_entries * 2 ? o.keep_entries : length / 2;
   auto upto = log_index(applied.value - keep);
-  if (core_.log_bytes() < kept_for_others * o.compact_after_bytes) upto = std::min(upto, wanted_from());
+  if (log_bytes < kept_for_others * o.compact_after_bytes) upto = std::min(upto, wanted_from());
   if (upto < first || distance(first, upto) < keep / 2) return;
   save_state();  // before what it was made of goes
   const auto meta = core_.compact(upto);

@@ -39,6 +39,8 @@ class replica {
   replica(context&, links&, disk_queue&, const recovered_state&, machine::machine);
 
   // ---- input ----
+  /// Renews the budget for applying and saving.
+  void begin_turn() { work_done_ = 0; }
   void on_message(const raft::message&);
   /// Entries from another node than the leader; false when they contradict what is committed here.
   bool on_relayed(const raft::relayed&);
@@ -74,6 +76,11 @@ class replica {
   // ---- output, to be drained by the engine ----
   /// Performs what the core wants; true when anything was done.
   bool settle();
+  /// Returns true if committed entries or an unfinished save wait for the next turn.
+  bool has_backlog() const { return backlog_.last > core_.applied() || is_saving(); }
+  bool is_saving() const { return saving_.has_value(); }
+  /// Returns true if this node leads and has had a backlog for so long that it should accept no further batches.
+  bool is_overloaded() const;
   std::vector<applied_command> take_applied();
   std::vector<raft::read_state> take_reads();
   bool take_installed() { return std::exchange(installed_, false); }  ///< the machine was replaced by a snapshot
@@ -127,7 +134,11 @@ class replica {
   void save_promises();
   result<log_time::reading> correct_time();
   result<log_index> append(std::span<machine::command>, wall_time stamp);
-  void apply(std::vector<raft::entry>);
+  bool has_budget() const;
+  bool work_off_backlog();
+  void apply();
+  void save_if_due();
+  bool encode_changes(std::size_t most);
   /// False when the entry is beyond this version.
   bool apply_commands(const raft::entry&);
   log_index wanted_from() const;
@@ -175,6 +186,22 @@ class replica {
   std::uint64_t applied_bytes_ = 0;      ///< of all entries since the start
   std::optional<reception> receiving_;   ///< from a leader, or a parent
   bool receiving_continues_ = false;     ///< the log behind it stays
+  /// The committed entries that the core has handed out and that are not applied yet.
+  struct backlog {
+    log_index last{};
+    std::size_t payload_bytes = 0;
+    instant since{};
+  };
+  /// A save that is encoded over several turns. Nothing is applied meanwhile, and the disk gets it as one batch.
+  struct partial_save {
+    std::vector<machine::write> changes;
+    disk::batch encoded;
+  };
+  backlog backlog_;
+  std::optional<partial_save> saving_;
+  bool may_compact_ = false;   ///< entries were applied since the log's length was last checked
+  std::size_t work_done_ = 0;  ///< in this turn
+  log_index recovered_commit_ = core_.commit();
   std::vector<applied_command> applied_;
   std::vector<raft::read_state> read_states_;
   held_reads held_;

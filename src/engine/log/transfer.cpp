@@ -183,6 +183,7 @@ void replica::on_chunk(node_id from, const wire::snapshot_chunk& c, bool expecte
   // The log keeps what follows the snapshot if it really continues it (paper section 7), else it starts over.
   auto& r = *receiving_;
   r.committing = true;
+  backlog_ = {};  // the snapshot covers these entries
   receiving_continues_ = core_.term_at(r.meta.index) == r.meta.term;
   disk_.install_commit(r.last_writes(receiving_continues_));
   core_.on_snapshot_taken();
@@ -205,7 +206,7 @@ void replica::on_state_written() {
     chains_.assign(1, r.chain);
     chain_base_ = r.meta.index;
   }
-  machine_.restore(r.records, r.values);
+  restore(machine_, r.records, std::move(r.packed));
   time_.on_applied(r.meta.index, machine_.globals(), ctx_.now);
   saved_ = r.meta.index;
   applied_conf_ = r.meta.conf;

@@ -36,7 +36,7 @@ struct node : parts {
   void on_raft(node_id from, const raft::message&);
   bool settle_genesis();
   void form();
-  void begin_log(const recovered_state&);
+  void begin_log(recovered_state&);
   void on_healed();
   bool settle_members();
   void dial_members();

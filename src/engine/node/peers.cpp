@@ -197,9 +197,9 @@ void node::form() {
   if (whole) replica->tick();
 }
 
-void node::begin_log(const recovered_state& r) {
+void node::begin_log(recovered_state& r) {
   machine::machine m(opt.limits);
-  restore(m, r);
+  restore_and_release(m, r);
   replica.emplace(ctx, links, disk, r, std::move(m));
   bool others = std::ranges::any_of(opt.seeds, [&](const address& s) { return s != opt.advertise; });
   for (const auto& [id, member] : replica->machine().members()) {

@@ -26,7 +26,10 @@ node::node(const options& o, recovered_state r, const times& now, std::uint64_t 
 // ---- events --------------------------------------------------------------------------------------------------------
 
 void node::step(std::span<event> turn) {
-  if (replica) replica->core().read_clocks(ctx.now);
+  if (replica) {
+    replica->core().read_clocks(ctx.now);
+    replica->begin_turn();
+  }
   if (!ctx.over && !ctx.failed) bus.look_back();
   for (auto& e : turn) handle(e);
   if (!ctx.over && !ctx.failed) settle();

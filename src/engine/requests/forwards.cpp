@@ -3,6 +3,7 @@
 #include <map>
 #include <utility>
 
+#include "engine/log/work.hpp"
 #include "engine/requests/admission.hpp"
 #include "wire/codec.hpp"
 
@@ -22,7 +23,8 @@ void forwards::on_forward(node_id from, const wire::forward& f) {
   const auto above = relay_.parent() ? relay_.parent() : replica_->leader();
   if (above && above != ctx_.self && above != from) return up_.pass(f.commands);
   std::vector<machine::command> commands;
-  wire::forward_refused refused;
+  wire::forward_refused refused, deferred;
+  deferred.code = errc::timeout;  // the sender tries again shortly
   for (const auto& bytes : f.commands) {
     auto c = wire::decode_command(bytes.view());
     if (!c) {
@@ -34,11 +36,15 @@ void forwards::on_forward(node_id from, const wire::forward& f) {
     } else if (ctx_.low_disk && grows_data(c->body)) {
       refused.code = errc::limit;
       refused.requests.emplace_back(c->session, c->seq);
+    } else if (replica_->is_overloaded() && waiting_lanes::is_data(c->body) && work_of(c->body) > small_work) {
+      ctx_.stats.add("forward.refused");
+      deferred.requests.emplace_back(c->session, c->seq);
     } else {
       commands.push_back(std::move(*c));
     }
   }
   if (!refused.requests.empty()) links_.send(from, std::exchange(refused, {}));
+  if (!deferred.requests.empty()) links_.send(from, std::move(deferred));
   if (commands.empty()) return;
   for (const auto& c : commands) refused.requests.emplace_back(c.session, c.seq);
   if (replica_->leading()) {

@@ -4,6 +4,7 @@
 
 #include "base/assert.hpp"
 #include "base/oldest_first.hpp"
+#include "engine/log/work.hpp"
 #include "wire/codec.hpp"
 
 namespace coterie::engine {
@@ -14,6 +15,7 @@ constexpr std::size_t max_joined_bytes = 64u << 10;
 constexpr std::size_t joined_message = 2'047;  // bytes: only a longer one can be refused by what its journal allows
 // These limit the entries that wait here, and those on their way, which go out again when no answer comes.
 constexpr std::size_t max_waiting_bytes = 256u << 20, max_sent_bytes = 8u << 20;
+constexpr std::size_t memory_per_work = 512;  // approximately what items take beside their strings
 
 /// Nothing that its caller said can get it another answer than other callers get.
 bool is_plain(const machine::command_body& b) {
@@ -39,12 +41,21 @@ std::optional<std::size_t> join_items(machine::command_body& to, machine::comman
 
 result<outbox::submitted> outbox::submit(machine::command_body body, instant deadline, bool alone) {
   if (auto ok = may_submit(); !ok) return tl::unexpected(ok.error());
+  const auto work = waiting_lanes::is_data(body) ? std::max<std::size_t>(work_of(body), 1) : 0;
+  if (const auto memory = bytes_ + work_ * memory_per_work; work > 0 && memory >= max_waiting_bytes)
+    return fail(errc::limit, fmt::format("{} bytes of entries are waiting on this node: try again later", memory));
   const auto bytes = machine::shared_size(body).value_or(0);
   const bool joins = !alone && is_plain(body);
   if (const auto shared = joins ? join(body, bytes, deadline) : std::nullopt) return *shared;
   const ticket id(++ctx_.last_ticket);
   queue_.emplace_hint(queue_.end(), id,
-                      item{.body = std::move(body), .deadline = deadline, .bytes = bytes, .joins = joins});
+                      item{.body = std::move(body),
+                           .deadline = deadline,
+                           .bytes = bytes,
+                           .work = work,
+                           .queued = ctx_.now.steady,
+                           .joins = joins});
+  work_ += work;
   bytes_ += bytes;
   next_deadline_ = std::min(next_deadline_, deadline);
   return submitted{id};
@@ -54,7 +65,7 @@ std::optional<outbox::submitted> outbox::join(machine::command_body& body, std::
   if (!flows_ || queue_.empty()) return std::nullopt;
   auto& [id, newest] = *queue_.rbegin();
   if (!newest.joins || newest.seq || !newest.wanted || newest.deadline != deadline ||
-      newest.joined_bytes + bytes > max_joined_bytes)
+      newest.joined_bytes + bytes > max_joined_bytes || newest.work >= ctx_.opt->work_per_turn)
     return std::nullopt;
   const auto& max = ctx_.opt->limits;
   auto first = join_items(newest.body, body, &machine::journal_append::journal, max.items_per_append);
@@ -63,6 +74,8 @@ std::optional<outbox::submitted> outbox::join(machine::command_body& body, std::
   newest.joined_bytes += bytes;
   newest.bytes += bytes;
   bytes_ += bytes;
+  work_ -= std::exchange(newest.work, work_of(newest.body));
+  work_ += newest.work;
   ++newest.joined;
   ++joined_;
   return submitted{id, *first};
@@ -72,14 +85,14 @@ result<void> outbox::may_submit() const {
   const auto waiting = queue_.size() + joined_;
   if (waiting >= ctx_.opt->max_calls)
     return fail(errc::limit, fmt::format("{} requests are waiting on this node: try again later", waiting));
-  if (bytes_ >= max_waiting_bytes)
-    return fail(errc::limit, fmt::format("{} bytes of entries are waiting on this node: try again later", bytes_));
   return {};
 }
 
 void outbox::erase(std::map<ticket, item>::iterator it) {
   joined_ -= it->second.joined;
   bytes_ -= it->second.bytes;
+  work_ -= it->second.work;
+  if (!it->second.seq) waiting_.remove(it->second.body, it->first);
   queue_.erase(it);
 }
 
@@ -110,7 +123,8 @@ bool outbox::quorum_contact(const replica* r, instant now) {
 
 // What is long takes time, and another copy would delay it.
 duration outbox::patience_of(const item& i) const {
-  return resend_after + ctx_.way_to_log + static_cast<duration::rep>(i.bytes) * 1us;
+  return resend_after + ctx_.way_to_log + static_cast<duration::rep>(i.bytes) * 1us +
+         static_cast<duration::rep>(i.work / small_work) * 2ms;
 }
 
 // Entries and values are lent, not copied. Other commands are short, and a leader completes some of them.
@@ -132,6 +146,51 @@ bool outbox::propose(const std::vector<item*>& batch, replica& r) const {
   return ok;
 }
 
+// The window is what the state machine's table of used numbers allows.
+bool outbox::has_number() const {
+  return last_seq_.value - acked_.value <
+         std::min<std::uint64_t>(ctx_.opt->max_inflight_requests, ctx_.opt->limits.used_per_session / 2);
+}
+
+bool outbox::has_data_room(const replica& r) const {
+  return sent_bytes_ < max_sent_bytes && sent_work_ < (r.is_overloaded() ? small_work : ctx_.opt->max_inflight_work);
+}
+
+// Under lasting overload the oldest write is always close to its deadline. Sending it would spend the cluster's time on
+// an answer that comes too late, and leave its caller with `indeterminate`.
+bool outbox::is_too_late(const item& i) const {
+  const auto now = ctx_.now.steady;
+  return i.work > 0 && now + std::min(now - i.queued, 2 * latency_) > i.deadline;
+}
+
+/// Numbers the commands that there is room for and appends them to `batch`.
+void outbox::number_new(const replica& r, std::vector<item*>& batch) {
+  const auto assign = [&](std::map<ticket, item>::iterator at) {
+    at->second.seq = ++last_seq_;
+    by_seq_.emplace_hint(by_seq_.end(), last_seq_, at->first);
+    sent_bytes_ += at->second.bytes;
+    sent_work_ += at->second.work;
+    batch.push_back(&at->second);
+  };
+  for (auto it = queue_.upper_bound(seen_); it != queue_.end(); ++it) {
+    seen_ = it->first;
+    if (waiting_.empty() && has_number() && has_data_room(r))
+      assign(it);
+    else
+      waiting_.add(it->second.body, it->first);
+  }
+  while (has_number()) {
+    const auto id = waiting_.take(has_data_room(r));
+    if (!id) break;
+    if (const auto it = queue_.find(*id); is_too_late(it->second))
+      finish(it, {errc::timeout, 0, 0,
+                  "writes arrive faster than the cluster can apply them: nothing was done; try again later"});
+    else
+      assign(it);
+  }
+  flows_ = has_number() && has_data_room(r);
+}
+
 void outbox::pump(session_epoch session, replica* r, relay_up& up, node_id parent) {
   flows_ = false;
   if (!session || !r) return;
@@ -139,7 +198,7 @@ void outbox::pump(session_epoch session, replica* r, relay_up& up, node_id paren
     COTERIE_ASSERT(by_seq_.empty());
     session_ = session;
     last_seq_ = acked_ = {};
-    numbered_ = {};
+    seen_ = {};
     sent_to_ = {};
   }
   const auto now = ctx_.now.steady;
@@ -170,17 +229,7 @@ void outbox::pump(session_epoch session, replica* r, relay_up& up, node_id paren
         resend_at_ = std::min(resend_at_, i.last_sent + patience_of(i));
     }
   }
-  // Number new ones within the window that the machine's table of used numbers allows.
-  const auto window = std::min<std::uint64_t>(ctx_.opt->max_inflight_requests, ctx_.opt->limits.used_per_session / 2);
-  const auto has_room = [&] { return last_seq_.value - acked_.value < window && sent_bytes_ < max_sent_bytes; };
-  for (auto it = queue_.upper_bound(numbered_); it != queue_.end() && has_room(); ++it) {
-    numbered_ = it->first;
-    it->second.seq = ++last_seq_;
-    by_seq_.emplace_hint(by_seq_.end(), last_seq_, it->first);
-    sent_bytes_ += it->second.bytes;
-    batch.push_back(&it->second);
-  }
-  flows_ = has_room();
+  number_new(*r, batch);
   if (batch.empty()) return;
   if (here) {
     const bool ok = propose(batch, *r);
@@ -232,6 +281,7 @@ void outbox::finish(std::map<ticket, item>::iterator it, machine::answer a) {
   if (it->second.seq) {
     by_seq_.erase(it->second.seq);
     sent_bytes_ -= it->second.bytes;
+    sent_work_ -= it->second.work;
     // Contiguous: everything below the smallest open number is answered.
     acked_ = by_seq_.empty() ? last_seq_ : by_seq_.begin()->first.prev();
   }
@@ -240,7 +290,8 @@ void outbox::finish(std::map<ticket, item>::iterator it, machine::answer a) {
 
 void outbox::settle(std::map<ticket, item>::iterator it, const machine::answer& a) {
   const bool moved = std::holds_alternative<machine::schedule_job>(it->second.body);
-  if (a.code == errc::unavailable && it->second.wanted && (moved || a.value != 0))
+  const bool goes_on = it->second.wanted || std::holds_alternative<machine::queue_drop>(it->second.body);
+  if (a.code == errc::unavailable && goes_on && (moved || a.value != 0))
     repeat(it, std::chrono::milliseconds(std::min<std::uint64_t>(a.value, 1'000)));
   else
     finish(it, a);
@@ -255,7 +306,8 @@ void outbox::repeat(std::map<ticket, item>::iterator it, duration later) {
   by_seq_[i.seq] = it->first;
   acked_ = by_seq_.begin()->first.prev();
   i.last_sent = later == duration::zero() ? instant::min() : ctx_.now.steady + later - resend_after - ctx_.way_to_log;
-  i.unanswered_sends = 0;
+  // A drop has removed some keys by now, so its caller must never be told that nothing was done.
+  i.unanswered_sends = std::holds_alternative<machine::queue_drop>(i.body) ? 1 : 0;
   resend_at_ = std::min(resend_at_, ctx_.now.steady + later);
 }
 
@@ -263,7 +315,9 @@ bool outbox::on_applied(session_epoch session, request_seq seq, const machine::a
   if (!session_ || session != session_) return false;
   const auto it = find_oldest_first(by_seq_, seq);
   if (it == by_seq_.end()) return false;
-  settle(find_oldest_first(queue_, it->second), a);
+  const auto at = find_oldest_first(queue_, it->second);
+  if (const auto& i = at->second; i.work > 0 && i.last_sent != instant::min()) latency_ = ctx_.now.steady - i.last_sent;
+  settle(at, a);
   return true;
 }
 
@@ -278,9 +332,10 @@ void outbox::on_sessions(const machine::session_record* s) {
 void outbox::on_session_over(session_epoch old) {
   // Quiet commands speak of what belonged to that session: its grants, and its requests, whose numbers the next session
   // gives to others.
-  std::erase_if(queue_, [](const auto& x) { return !x.second.wanted && !x.second.seq; });
+  for (auto it = queue_.begin(); it != queue_.end();)
+    if (const auto at = it++; !at->second.wanted && !at->second.seq) erase(at);
   if (old != session_ || !session_) return;
-  sent_bytes_ = 0;
+  sent_bytes_ = sent_work_ = 0;
   for (const auto& [seq, id] : std::exchange(by_seq_, {})) {
     const auto it = queue_.find(id);
     it->second.seq = {};

@@ -12,13 +12,11 @@
 #include "engine/context.hpp"
 #include "engine/links.hpp"
 #include "engine/log/replica.hpp"
+#include "engine/requests/waiting_lanes.hpp"
 #include "engine/tree/relay_up.hpp"
 #include "machine/types.hpp"
 
 namespace coterie::engine {
-
-/// Names a submitted command until its answer; never reused.
-using ticket = strong<struct ticket_tag>;
 
 class outbox {
  public:
@@ -31,7 +29,7 @@ class outbox {
   /// Puts a command in the queue. The answer comes once by take_answers(). errc::limit when the queue is full.
   /// `alone`: it might be refused where another caller's would not, so it shares no command.
   result<submitted> submit(machine::command_body, instant deadline, bool alone = false);
-  /// errc::limit: the queue is full, also by what is appended.
+  /// errc::limit: too many commands are waiting.
   result<void> may_submit() const;
   /// The same for a command whose answer nobody waits for: it is carried on as long as the session lives. Never
   /// refused, for it ends or announces something that was taken on under the limit: a hold, a wait, a runner.
@@ -72,12 +70,18 @@ class outbox {
     std::uint32_t unanswered_sends = 0;
     std::size_t joined = 0, joined_bytes = 0;  // calls beside the first one
     std::size_t bytes = 0;                     // the size of an append's entries
+    std::size_t work = 0;                      // of a command in a data lane, else zero
+    instant queued{};
     bool wanted = true;
     bool joins = false;  // other calls may share it
   };
   /// Adds entries to the command of the call before, when that is one of the same turn to the same journal or queue,
   /// and what comes is sent at once; then one command answers all its callers (docs/decisions/0020).
   std::optional<submitted> join(machine::command_body&, std::size_t bytes, instant deadline);
+  bool has_number() const;
+  bool has_data_room(const replica&) const;
+  bool is_too_late(const item&) const;
+  void number_new(const replica&, std::vector<item*>& batch);
   void finish(std::map<ticket, item>::iterator, machine::answer);
   void settle(std::map<ticket, item>::iterator, const machine::answer&);
   void repeat(std::map<ticket, item>::iterator, duration later);
@@ -92,9 +96,12 @@ class outbox {
   std::map<ticket, item> queue_;
   std::size_t joined_ = 0;                  // calls of the queue without a command of their own
   std::size_t bytes_ = 0, sent_bytes_ = 0;  // bytes of all items, and of those that are numbered
+  std::size_t work_ = 0, sent_work_ = 0;    // their work
+  waiting_lanes waiting_;                   // items that found no room in flight
+  duration latency_{};                      // from sending to applying, of the latest data command
   bool flows_ = false;                      // the last pump numbered all there was, and has room for more
   std::map<request_seq, ticket> by_seq_;    // numbered in the present session
-  ticket numbered_;                         // the last of them
+  ticket seen_;                             // all items up to this one are numbered or in `waiting_`
   instant resend_at_ = never;               // before it nothing of them is due again
   instant next_deadline_ = never;           // none of the queue is earlier
   session_epoch session_;

@@ -29,6 +29,7 @@ sources = files(
   'queue_work_test.cpp',
   'reads_test.cpp',
   'recovery_test.cpp',
+  'overload_test.cpp',
   'overview_test.cpp',
   'relay_test.cpp',
   'relay_tree_test.cpp',

@@ -267,6 +267,7 @@ void nodes::turn(std::size_t i, std::span<engine::event> events) {
     took(i, processor_time() - before);
   }
   for (auto& a : actions) perform(i, a);
+  if (list_[i].engine->has_backlog()) tell(i, engine::wake{});
 }
 
 void nodes::forward(std::size_t i, const engine::send_frame& x) {

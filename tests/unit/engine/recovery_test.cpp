@@ -39,6 +39,12 @@ void set(std::vector<disk::item>& items, std::string_view key, bytes value) {
 }
 void drop(std::vector<disk::item>& items, std::string_view key) { items.erase(find(items, key)); }
 
+std::size_t record_count(recovered_state r) {
+  auto count = r.state.size();
+  r.packed.drain([&](const machine::record&, byte_view) { ++count; });
+  return count;
+}
+
 std::string refusal(const disk::image& image, bool rejoin = false) {
   const auto r = recover(image, hi, lo, rejoin);
   if (r) return "";
@@ -78,7 +84,7 @@ TEST_CASE("a node finds everything again that it had") {
   REQUIRE(r->state.log.entries.size() == image.log.size() - 1);  // one row says how far they are committed
   REQUIRE(r->state.log.commit > r->state.log.snapshot.index);
   REQUIRE(r->state.log.entries.back().index >= r->state.log.applied);
-  REQUIRE(r->state.state.size() == image.state.size());
+  REQUIRE(record_count(r->state) == image.state.size());
   REQUIRE(r->state.cursors.at("orders").ordinal == 1);
 }
 
@@ -229,7 +235,7 @@ TEST_CASE("the applied index and what it did are one batch: no crash parts them 
     }
     REQUIRE(found.digest() == replayed.digest());
     // Payloads lie on the disk alone.
-    const auto in_memory = r->state.state.size();
+    const auto in_memory = record_count(r->state);
     const auto journal = found.journals().find("orders");
     REQUIRE(d.size(disk::space::state) - in_memory == (journal == found.journals().end() ? 0 : journal->second.total));
   }

@@ -67,6 +67,14 @@ TEST_CASE("one call wakes the loop, which comes again by itself while there is m
   CHECK(b.add(wire::get_status{}, nobody, {}).wake);
 }
 
+TEST_CASE("the items of a batch count as work even if they are empty") {
+  box b;
+  b.ask(wire::add_entries{"q", std::vector<machine::queue_item>(10'000)});
+  b.ask(wire::get_status{});
+  CHECK(b.give(100).empty());
+  CHECK(b.give(100) == "?");
+}
+
 TEST_CASE("a turn takes so much work, large requests count for more, and one is always taken") {
   box b;
   for (int i = 0; i < 4; ++i) b.tell(message('a'));

@@ -24,6 +24,7 @@ void queue_loader::settle() {
     next_ = ctx_.now.steady;
   }
   if (!term_) return;
+  if (replica_->is_saving()) return propose();  // a read would force the rest of the save into this turn
   const auto applied = replica_->core().applied();
   const bool has_room = std::erase_if(under_way_, [&](const auto& l) { return l.second && l.second <= applied; }) != 0;
   const auto news = replica_->machine().queues().news();

@@ -22,6 +22,16 @@ std::string warning_of(const wire::queue_info& q) {
                        std::chrono::ceil<seconds>(q.oldest).count(), advice);
   return {};
 }
+
+/// A limit that stops the queue is reported before its length and age, which more workers could not improve.
+std::string limit_warning(const machine::queue_record& r, const machine::machine& m) {
+  if (std::ranges::any_of(r.lines, &machine::lane_record::blocked))
+    return fmt::format("the queue {} has begun as many groups as it may: entries wait until some end", r.name);
+  const auto keys = m.queues().key_count(r.name), room = m.key_room(r.name);
+  if (keys <= 4 * room) return {};  // at most 80% of its quota
+  return fmt::format("the queue {} holds {} idempotency keys and has room for only {} more: shorten its key window",
+                     r.name, keys, room);
+}
 }  // namespace
 
 wire::queue_entry entry_of(const machine::entry_card& c, machine::entry_text t) {
@@ -46,9 +56,8 @@ wire::queue_info described(const machine::queue& q, const replica& log) {
   out.oldest = lived - std::min(q.lanes().due_since().value_or(lived), lived);
   out.rate = q.rate(lived);
   out.totals = r.totals;
-  out.warning = warning_of(out);
-  if (out.warning.empty() && std::ranges::any_of(r.lines, &machine::lane_record::blocked))
-    out.warning = fmt::format("the queue {} has begun as many groups as it may: entries wait until some end", r.name);
+  out.warning = limit_warning(r, log.machine());
+  if (out.warning.empty()) out.warning = warning_of(out);
   return out;
 }
 
