@@ -242,7 +242,10 @@ void bus::on_member(const swim::event& e) {
     const auto key = *b++;
     give_up(who, key.second, progress_.at(key));
   }
-  for (auto w = waits_.begin(); w != waits_.end();) confirm(w++, who, own_.at(w->first).last);
+  for (auto w = waits_.begin(); w != waits_.end();) {
+    const auto last = own_.at(w->first).last;
+    confirm(w++, who, last);
+  }
   if (e.kind == swim::event_kind::left) lives_.erase(who);
 }
 
