@@ -34,6 +34,7 @@ scripts = [
   'questions.py',
   'queues.py',
   'released_words.py',
+  'restart_memory.py',
   'runners.py',
   'slow_consumer.py',
   'stored.py',

@@ -32,14 +32,15 @@ struct settings {
   std::uint64_t turn_us = 0;  ///< a node gathers what comes for so long and handles it in one turn; 0: one by one
   std::uint64_t max_voters = 5, standbys = 2, fan_out = 8;  ///< fan_out: of relays (docs/consensus.md 1.3)
   std::uint64_t runner_patience_ms = 60'000;                ///< of jobs without a runner (docs/jobs.md)
-  std::uint64_t runners_late_ms = 1;  ///< a host offers its runners within so long after its node's start
-  std::uint64_t old_nodes = 0;        ///< a set: they support the first feature level only, until they are upgraded
-  std::uint64_t flood = 0;            ///< thousands of calls at once, in the healed cluster
-  std::uint64_t zones = 0;            ///< 1: jobs have time zones, whose rules differ between nodes
-  std::uint64_t keys = 0;             ///< 1: what nodes say to each other is encrypted
-  std::uint64_t queue_cards = 0;      ///< so many of a queue's line are in memory, and so many groups; 0: no queues
-  std::uint64_t value_bytes = 0;      ///< of long values in memory, and of the log; 0: no steps, and no ends
-  std::uint64_t end_ms = 40'000;      ///< of faults and operations
+  std::uint64_t runners_late_ms = 1;    ///< a host offers its runners within so long after its node's start
+  std::uint64_t old_nodes = 0;          ///< a set: they support the first feature level only, until they are upgraded
+  std::uint64_t flood = 0;              ///< thousands of calls at once, in the healed cluster
+  std::uint64_t zones = 0;              ///< 1: jobs have time zones, whose rules differ between nodes
+  std::uint64_t keys = 0;               ///< 1: what nodes say to each other is encrypted
+  std::uint64_t queue_cards = 0;        ///< so many of a queue's line are in memory, and so many groups; 0: no queues
+  std::uint64_t work_per_turn = 1'000;  ///< as in engine::options
+  std::uint64_t value_bytes = 0;        ///< of long values in memory, and of the log; 0: no steps, and no ends
+  std::uint64_t end_ms = 40'000;        ///< of faults and operations
   bool operator==(const settings&) const = default;
 };
 

@@ -241,6 +241,7 @@ schedule generate_queues(std::uint64_t seed) {
   rng r = rng(seed ^ 17ull << 56).fork();
   s.set.queue_cards = r.chance(0.8) ? 2 + r.below(6) : 1'000;
   give_to(operation_kind::queue, s, r);
+  if (r.chance(0.6)) s.set.work_per_turn = 2 + r.below(10);
   return s;
 }
 

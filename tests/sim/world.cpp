@@ -256,10 +256,8 @@ void world::start(std::size_t i) {
   o.session_ttl = std::chrono::milliseconds(set_.session_ttl_ms);
   o.compact_after_entries = set_.compact_after;
   o.keep_entries = set_.keep_entries;
-  if (has_queues()) {  // With few cards in memory, applying and saving also take several turns.
-    o.work_per_turn = set_.queue_cards;
-    o.max_inflight_work = 4 * o.work_per_turn;
-  }
+  o.work_per_turn = set_.work_per_turn;
+  o.max_inflight_work = 4 * o.work_per_turn;
   if (has_steps()) o.recent_value_bytes = o.compact_after_bytes = set_.value_bytes;
   o.voters.stable_after = std::chrono::milliseconds(set_.stable_after_ms);
   o.voters.dead_grace = std::chrono::milliseconds(set_.dead_grace_ms);
@@ -482,6 +480,8 @@ void world::step(std::size_t i, std::span<engine::event> turn) {
   if (wrote && sent && dies_at(i, crash_point::after_send)) return;
   if (applied && applied_by(*n.engine) > applied && dies_at(i, crash_point::after_apply)) return;
   if (dies_at(i, crash_point::now)) return;
+  // Turns take no virtual time, so a node that works off a backlog would look as if it were spinning.
+  if (n.engine->has_backlog() && applied_by(*n.engine) > applied) n.wakes = 0;
   arm(i);
 }
 

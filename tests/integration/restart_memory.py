@@ -1,0 +1,53 @@
+#!/usr/bin/env python3
+"""A node with many idempotency keys restarts within the memory that it ran in, and still has the keys."""
+
+import pathlib
+import sys
+import tempfile
+
+from api import door
+from nodes import check, cluster, eventually, finish
+
+BATCHES, BATCH_SIZE = 150, 1000
+
+
+def process_file(nodes, name):
+    return pathlib.Path(f"/proc/{nodes.nodes['a'].pid}/{name}").read_text()
+
+
+def peak_mib(nodes):
+    return next(int(line.split()[1]) >> 10 for line in process_file(nodes, "status").splitlines() if line.startswith("VmHWM"))
+
+
+def start(nodes):
+    nodes.start("a", "--bootstrap", "single", "--session-ttl", "60s")
+    assert eventually(lambda: nodes.run("a", "queue", "set", "mail", "--key-window", "1h")[0] == 0, 120)
+
+
+def add(nodes, batch):
+    entries = [{"message": "m", "key": f"{batch:036}/{i}"} for i in range(BATCH_SIZE)]
+    return door(nodes.folder / "a" / "api.sock")("POST", "queues/mail", {"entries": entries}, batch=True, timeout_ms=60000).body["ids"]
+
+
+def main():
+    with tempfile.TemporaryDirectory(prefix="coterie-restart-") as folder:
+        nodes = cluster(folder, "a")
+        try:
+            start(nodes)
+            if any(library in process_file(nodes, "maps") for library in ("libasan", "libtsan")):
+                print("a sanitizer changes the memory that a node needs")
+                sys.exit(77)
+            ids = [add(nodes, batch) for batch in range(BATCHES)]
+            running = peak_mib(nodes)
+            nodes.stop("a", 120)
+            start(nodes)
+            starting = peak_mib(nodes)
+            check("a restart needs about the memory that running needed", starting <= 1.1 * running, f"{starting} and {running} MiB")
+            check("the keys survive", all(add(nodes, batch) == ids[batch] for batch in (0, BATCHES // 2, BATCHES - 1)))
+        finally:
+            nodes.end()
+    finish()
+
+
+if __name__ == "__main__":
+    main()
