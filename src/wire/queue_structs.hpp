@@ -5,6 +5,16 @@
 #include "wire/queue_requests.hpp"
 #include "wire/schemas/queue.capnp.h"
 
+namespace coterie::wire {
+
+/// The size in version 0.3.0.
+template <>
+struct least_room<schema::LaneRecord> {
+  static constexpr std::size_t data = 6, pointers = 0;
+};
+
+}  // namespace coterie::wire
+
 namespace coterie::wire::schema {
 
 void put(QueueOptions::Builder, const machine::queue_options&);

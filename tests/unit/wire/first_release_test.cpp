@@ -1,6 +1,7 @@
 // What the first release sends is read: the elements of its lists may be smaller than ours, by what structs grew since.
 // The numbers are those of its schemas: words of data, and pointers.
 #include "catch.hpp"
+#include "wire/queue_structs.hpp"
 #include "wire/schemas/client.capnp.h"
 #include "wire/schemas/peer.capnp.h"
 #include "wire/structs.hpp"
@@ -30,6 +31,7 @@ static_assert(is_read<JournalEntry>(3, 2));
 static_assert(is_read<JournalItem>(0, 2));
 static_assert(is_read<Keepalive>(2, 1));
 static_assert(is_read<KeepaliveAck>(4, 0));
+static_assert(is_read<LaneRecord>(6, 0));  // since 0.3.0
 static_assert(is_read<LockInfo>(3, 3));
 static_assert(is_read<LockUse>(3, 2));
 static_assert(is_read<LockWaiter>(2, 1));
