@@ -83,6 +83,8 @@ def slips(c: cluster) -> None:
 
 def failing(c: cluster) -> None:
     queue(c, "set", "hooks", "--attempts", "2", "--most-bytes", "2MiB")
+    queue(c, "set", "hooks", "--pause", "6h")
+    check("a long pause raises the longest one", shown(c, "hooks")["options"]["longest_pause_ms"] == 6 * 3_600_000)
     queue(c, "set", "hooks", "--pause", "10ms", "--most-entries", "3")
     check("set keeps what is not named", {"attempts": 2, "pause_ms": 10, "most_bytes": 2 << 20}.items() <= shown(c, "hooks")["options"].items())
     ids = add(c, "hooks", "-", text="refuse\nfail\nsilent\n")

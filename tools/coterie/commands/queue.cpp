@@ -211,7 +211,7 @@ int queue_set(const common& c, const std::string& name, const queue_changes& to)
   auto o = find_queue(c, node, name).value_or(wire::queue_info{}).options;
   o.attempts = to.attempts.value_or(o.attempts);
   o.pause = to.pause.value_or(o.pause);
-  o.longest_pause = to.longest_pause.value_or(o.longest_pause);
+  o.longest_pause = to.longest_pause.value_or(std::max(o.longest_pause, to.pause.value_or(ms(0))));
   o.key_window = to.key_window.value_or(o.key_window);
   o.warn_age = to.warn_age.value_or(o.warn_age);
   o.most_entries = to.most_entries.value_or(o.most_entries);
