@@ -20,6 +20,7 @@ struct lock_core::waiting {
   std::mutex mutex;
   std::condition_variable changed;
   std::shared_ptr<local::lock_grant> grant;
+  std::weak_ptr<local::lock_grant> share;  ///< a shared grant, also after its owner has taken it
   std::optional<failure> failed;
   bool granted = false, stopped = false, abandoned = false;
   std::uint64_t watch = 0;     ///< of the grant; used on the loop thread
@@ -68,13 +69,14 @@ std::shared_ptr<local::lock_grant> lock_core::accept(waiting& w, const wire::loc
   g->shared = w.shared;
   g->delay = w.delay;
   if (w.shared) {
+    w.share = g;
     g->watch = w.watch = node_->watch().add(l.epoch, [weak = weak_from_this(), g] {
       if (const auto self = weak.lock()) self->lose(*g);
     });
     return g;
   }
   // The node hears that nobody waits for it any more, and then gives it back: nobody here may find it kept.
-  grants_.add(w.number, g, w.label, l.keep && !w.abandoned);
+  revoke(grants_.add(w.number, g, w.label, l.keep && !w.abandoned));
   w.watch = node_->watch().add(l.epoch, [weak = weak_from_this(), name = w.name, number = w.number] {
     if (const auto self = weak.lock()) self->on_over(name, number);
   });
@@ -87,7 +89,19 @@ void lock_core::on_over(const std::string& name, local::kept_locks::number numbe
 }
 
 void lock_core::lose(local::lock_grant& g) {
-  if (g.released) return;
+  if (!g.released && g.invalidate()) notify_loss(g);
+}
+
+// held() must be false before the loop hands the lock to the next owner, however busy the lease thread is.
+void lock_core::revoke(const std::shared_ptr<local::lock_grant>& g) {
+  if (!g || g->released || !g->invalidate()) return;
+  auto& leases = node_->watch();
+  leases.end(leases.add({}, [weak = weak_from_this(), g] {
+    if (const auto self = weak.lock()) self->notify_loss(*g);
+  }));
+}
+
+void lock_core::notify_loss(local::lock_grant& g) {
   g.lose();
   events_.emit({lock_event::kind::lost, g.name, g.fence});
 }
@@ -147,7 +161,9 @@ bool lock_core::give_back_idle(waiting& w) {
 
 // The engine has ended it: an owner is told, on the thread that does that, and an idle grant is over.
 void lock_core::on_end(waiting& w) {
-  if (!give_back_idle(w)) node_->watch().end(w.watch);
+  if (give_back_idle(w)) return;
+  revoke(w.shared ? w.share.lock() : grants_.drop(w.name, w.number));
+  node_->watch().remove(w.watch);
 }
 
 // ---- for threads ---------------------------------------------------------------------------------------------------
@@ -252,6 +268,7 @@ result<void> lock_core::release_here(const std::string& name) {
 
 void lock_core::release(local::lock_grant& g) noexcept {
   if (g.released.exchange(true)) return;
+  if (!node_->calls.here()) return;  // a forked child must not wait for mutexes that its parent had locked
   if (!g.shared && grants_.put_back(g)) return;
   node_->watch().remove(g.watch);
   try {
@@ -339,7 +356,7 @@ void lock_core::async_acquire(std::string name, const lock_options& o, lock_serv
                               std::optional<ms> wait, lock_kind kind) {
   begin_acquire(std::move(name), o, wait, kind, {}, [host = node_->host, f = std::move(f)](call_result<lock_lease> r) {
     auto lease = std::make_shared<lock_lease>(r ? std::move(r.value()) : lock_lease());
-    host->call([f, code = r.code(), lease] { f(code, std::move(*lease)); });
+    host->call_surely([f, code = r.code(), lease] { f(code, std::move(*lease)); });
   });
 }
 

@@ -65,7 +65,11 @@ class lock_core : public std::enable_shared_from_this<lock_core> {
   bool give_back_idle(waiting&);
   void on_end(waiting&);
   void on_over(const std::string& name, local::kept_locks::number);
+  /// Ends a hold and notifies its owner. Runs on the lease thread.
   void lose(local::lock_grant&);
+  /// Ends a hold, if there is one, and leaves the notification to the lease thread. Runs on the loop thread.
+  void revoke(const std::shared_ptr<local::lock_grant>&);
+  void notify_loss(local::lock_grant&);
   /// The calling thread takes the lock one more time, or for the first.
   result<bool> again(local::lock_hold&) const;
   result<bool> hold(result<std::shared_ptr<local::lock_grant>>);

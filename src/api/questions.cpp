@@ -221,7 +221,7 @@ void messenger::async_ask(std::string_view node, std::string_view channel, std::
                           std::optional<ms> timeout) {
   gather(*core_, {std::string(node), std::string(channel), std::string(body)}, timeout,
          [core = core_, f = std::move(f)](result<answers> r) {
-           core->host->call([f, r = std::move(r)]() mutable {
+           core->host->call_surely([f, r = std::move(r)]() mutable {
              if (r)
                f({}, from_wire(std::move(*r)));
              else

@@ -11,13 +11,14 @@ kept_locks::map::iterator kept_locks::find(const std::string& name, number id) {
   return it != entries_.end() && it->second.id == id ? it : entries_.end();
 }
 
-void kept_locks::add(number id, std::shared_ptr<lock_grant> g, std::string label, bool keep) {
+std::shared_ptr<lock_grant> kept_locks::add(number id, std::shared_ptr<lock_grant> g, std::string label, bool keep) {
   const std::scoped_lock lock(mutex_);
-  auto name = g->name;
+  auto& e = entries_[g->name];
+  auto former = std::move(e.owner);
   const auto fence = g->fence, epoch = g->epoch;
   const auto delay = g->delay;
-  entries_.insert_or_assign(std::move(name),
-                            entry{id, std::move(g), fence, epoch, 0, keep, wall_(), std::move(label), delay});
+  e = entry{id, std::move(g), fence, epoch, 0, keep, wall_(), std::move(label), delay};
+  return former;
 }
 
 void kept_locks::watched(const std::string& name, number id, std::uint64_t watch) {

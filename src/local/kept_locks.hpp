@@ -28,7 +28,8 @@ class kept_locks {
   kept_locks(is_valid v, std::function<wall_time()> wall) : valid_(std::move(v)), wall_(std::move(wall)) {}
 
   /// A grant to this process, and its first owner. `keep`: may be given to further owners when that one is done.
-  void add(number, std::shared_ptr<lock_grant>, std::string label, bool keep);
+  /// Returns the owner of the grant that this one replaces, if any. The caller must notify that owner of its loss.
+  std::shared_ptr<lock_grant> add(number, std::shared_ptr<lock_grant>, std::string label, bool keep);
   /// Its watch (lock_grant::watch) is set for all its owners.
   void watched(const std::string& name, number, std::uint64_t watch);
   /// The lock for another owner, with the next fence; null when no grant is kept, or it is used, wanted or not valid,

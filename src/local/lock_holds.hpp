@@ -14,6 +14,8 @@
 #include <string>
 #include <string_view>
 
+#include <unistd.h>
+
 namespace coterie::local {
 
 class lock_holds;
@@ -28,6 +30,8 @@ class lock_grant {
   std::atomic<std::uint64_t> watch = 0;  ///< a number of the table's owner
   std::atomic<bool> released = false;
 
+  /// Makes over() true without running stop callbacks; lose() must follow. Returns false if it was over already.
+  bool invalidate() noexcept { return !over_.exchange(true); }
   /// Ended from outside; it never comes back. Stop callbacks run on this thread.
   void lose();
   bool over() const noexcept { return over_; }
@@ -56,7 +60,7 @@ struct lock_hold {
 class lock_holds : public std::enable_shared_from_this<lock_holds> {
  public:
   /// `at_exit` is called, on a thread that ends, with each grant that it still holds. May be called at any time until
-  /// close().
+  /// close(), but never in a forked child: the holds belong to the parent.
   explicit lock_holds(std::function<void(lock_grant&)> at_exit) : at_exit_(std::move(at_exit)) {}
   /// From now on a thread's end is nobody's business. Waits for a call under way.
   void close();
@@ -70,6 +74,7 @@ class lock_holds : public std::enable_shared_from_this<lock_holds> {
  private:
   struct of_thread;
   static of_thread& here() noexcept;
+  const pid_t process_ = ::getpid();
   std::mutex mutex_;
   std::function<void(lock_grant&)> at_exit_;
 };

@@ -123,3 +123,45 @@ TEST_CASE("an operator takes a lock away: its owner is told, and its effects are
   w.n.locks().break_lock("import", mine.fence, ec);
   CHECK(ec == errc::not_found);
 }
+
+TEST_CASE("a broken lock ends before its next owner begins, even while the lease thread is busy") {
+  mailbox<lock_lease> leases;
+  mailbox<bool> blocked, resume;
+  one_node w({.session_ttl = 30s});
+  auto locks = w.n.locks();
+  const auto keep = [&](std::error_code, lock_lease l) { leases.put(std::move(l)); };
+  const auto other = locks.semaphore("other", 1).acquire();
+  const std::stop_callback slow_handler(other.lost(), [&] {
+    blocked.put(true);
+    resume.take();
+  });
+  if (GENERATE(false, true))
+    locks.async_acquire_shared("l", {}, keep);
+  else
+    locks.async_acquire("l", {}, keep);
+  const auto former = leases.take();
+  const auto lost = former.lost();
+  locks.break_lock("other", other.fence());
+  blocked.take();
+
+  locks.async_acquire("l", {}, keep);
+  locks.break_lock("l", former.fence());
+  const auto next = leases.take();
+  CHECK_FALSE(former.held());
+  resume.put(true);
+  CHECK(eventually([&] { return lost.stop_requested(); }));
+  CHECK(next.held());
+}
+
+TEST_CASE("calls with a handler complete with errc::closed on a stopped node") {
+  mailbox<std::error_code> codes;
+  one_node w;
+  auto locks = w.n.locks();
+  auto messages = w.n.messages();
+  w.n.stop();
+  const auto keep = [&](std::error_code ec, const auto&) { codes.put(ec); };
+  locks.async_acquire("l", {}, keep);
+  locks.async_acquire_shared("l", {}, keep);
+  messages.async_ask("", "channel", "body", messenger::on_answers(keep));
+  for (int i = 0; i < 3; ++i) CHECK(codes.take() == errc::closed);
+}

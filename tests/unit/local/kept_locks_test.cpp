@@ -126,3 +126,13 @@ TEST_CASE("of many threads one at a time is the owner, and each has its own fenc
   std::ranges::sort(all);
   CHECK(std::ranges::adjacent_find(all) == all.end());
 }
+
+TEST_CASE("a new grant returns the owner that it replaces") {
+  table t;
+  const auto former = t.grant(1, 7 << 20);
+  const auto next = std::make_shared<lock_grant>();
+  next->name = "l";
+  CHECK(t.locks.add(2, next, "", true) == former);
+  CHECK(t.locks.put_back(*next));
+  CHECK(t.locks.add(3, next, "", true) == nullptr);
+}

@@ -1,8 +1,12 @@
 // Holds of threads: each thread sees its own, and what it leaves behind is told.
 #include "local/lock_holds.hpp"
 
+#include <cstdlib>
 #include <thread>
 #include <vector>
+
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "catch.hpp"
 
@@ -16,6 +20,21 @@ std::shared_ptr<lock_grant> grant(std::string name, std::uint64_t fence) {
   g->name = std::move(name);
   g->fence = fence;
   return g;
+}
+
+TEST_CASE("a forked child that exits does not release its parent's holds") {
+  const auto table = std::make_shared<lock_holds>([](lock_grant&) { std::_Exit(1); });
+  table->add(grant("a", 7));
+  const pid_t child = ::fork();
+  if (child == 0) {
+    // Thread-local objects are destroyed first. The test runner's own exit handlers must not run.
+    std::atexit([] { std::_Exit(0); });
+    std::exit(2);
+  }
+  table->remove(*table->find("a"));
+  int status = -1;
+  REQUIRE(::waitpid(child, &status, 0) == child);
+  CHECK(status == 0);
 }
 
 TEST_CASE("a thread finds only its own hold, by name") {
