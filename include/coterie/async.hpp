@@ -68,7 +68,7 @@ class pending_call {
  public:
   pending_call() noexcept = default;
   /// Ends the call with std::errc::operation_canceled, unless it has a result already. Never waits. A change may be
-  /// done all the same; a lock that was just being granted is free again when its lease would have ended.
+  /// done all the same; a lock that was just being granted is released at once.
   void cancel() const noexcept {
     if (const auto s = state_.lock()) s->cancel();
   }

@@ -31,8 +31,8 @@ constexpr ms wait_of(const std::chrono::duration<Rep, Period>& d) {
 /// How a lock is asked for.
 struct lock_options {
   std::string label{};  ///< shown to operators beside the owner: who or what holds it; at most 255 bytes
-  /// When the lease of the owner's node ends, nobody gets the lock for so long after it, at most 60 s: for resources
-  /// that may still have work of the owner under way. What is given back is free at once.
+  /// If the owner loses the lock without releasing it, nobody gets the lock for at least this long (up to 60 s). This
+  /// protects resources that may still be processing the owner's work. A released or broken lock is free at once.
   ms lock_delay{0};
 };
 
@@ -114,7 +114,7 @@ class [[gnu::visibility("default"), nodiscard("a handle holds nothing: lock it")
   void lock();
   void lock(std::error_code&);
   /// The same, but gives up when a stop is requested, and then returns false. A grant that crosses with the stop is
-  /// given back, at the latest when its lease ends.
+  /// released at once.
   [[nodiscard("false: not locked")]] bool lock(std::stop_token);
   [[nodiscard("false: not locked")]] bool lock(std::stop_token, std::error_code&);
 
@@ -273,6 +273,7 @@ class [[gnu::visibility("default")]] lock_service {
   using on_acquired = std::function<void(std::error_code, lock_lease)>;
   /// Queues for the lock without a waiting thread. The handler is called once, on the node's callback executor. It
   /// waits at most `wait` (then the error is errc::held), or without bound; other errors as for cluster_mutex::lock.
+  /// If the node's callback thread has stopped, the handler runs on the calling thread, with errc::closed.
   void async_acquire(std::string_view name, lock_options, on_acquired, std::optional<ms> wait = {});
   /// To share it; with `permits`, one of that semaphore.
   void async_acquire_shared(std::string_view name, lock_options, on_acquired, std::optional<ms> wait = {},

@@ -129,6 +129,8 @@ struct cancel_call {
   call_id id;
   /// A runner whose process goes on sets this: it reports how its runs end, and gets a last answer behind all runs.
   bool ends_runs = false;
+  /// No answer has reached the client and none will, so a lock that was granted meanwhile can be released at once.
+  bool unanswered = false;
 };
 
 using event = std::variant<datagram_in, stream_up, stream_down, frame_in, unreachable_in, datagrams_dropped, wake,

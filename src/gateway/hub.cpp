@@ -28,14 +28,30 @@ hub::~hub() {
 
 call_number hub::call(wire::request r, std::optional<std::chrono::milliseconds> timeout, on_answer_of f) {
   const auto number = ++last_call_;
-  calls_[number] = {node.submit(number, std::move(r), timeout), std::make_shared<on_answer_of>(std::move(f))};
+  const auto* acquire = std::get_if<wire::acquire_lock>(&r);
+  auto lock = acquire != nullptr ? acquire->name : std::string();
+  calls_[number] = {node.submit(number, std::move(r), timeout), std::make_shared<on_answer_of>(std::move(f)),
+                    std::move(lock)};
   return number;
 }
 
 void hub::tell(wire::request r) { node.submit(++last_call_, std::move(r), {}); }
 
 void hub::forget(call_number number, bool cancel) {
-  if (const auto gone = calls_.extract(number); gone && cancel) node.cancel(gone.mapped().of_node);
+  const auto gone = calls_.extract(number);
+  if (!gone || !cancel) return;
+  node.cancel(gone.mapped().of_node);
+  if (gone.mapped().awaited_lock.empty()) return;
+  cancelled_waits_.emplace_back(number, std::move(gone.mapped().awaited_lock));
+  if (cancelled_waits_.size() > max_cancelled_waits) cancelled_waits_.pop_front();
+}
+
+// The node cannot know that no client saw this grant, and would keep the lock until its lease ends.
+void hub::release_unseen(call_number number, const wire::response& what) {
+  const auto* grant = std::get_if<wire::lock_granted>(&what);
+  if (grant == nullptr) return;
+  for (const auto& [cancelled, lock] : cancelled_waits_)
+    if (cancelled == number) return tell(wire::release_lock{lock, grant->fence});
 }
 
 void hub::end_runner(call_number number) {
@@ -44,7 +60,8 @@ void hub::end_runner(call_number number) {
 
 void hub::on_answer(call_number number, const wire::response& what, bool last) {
   const auto it = calls_.find(number);
-  if (it == calls_.end()) return;
+  if (it == calls_.end()) return release_unseen(number, what);
+  it->second.awaited_lock.clear();
   const auto f = it->second.answer;
   // The driver itself ends a stream that comes quicker than it is passed on.
   if (last) forget(number, std::holds_alternative<failure>(what));

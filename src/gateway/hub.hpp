@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -129,11 +130,16 @@ class hub {
   struct open_call {
     std::uint64_t of_node = 0;
     std::shared_ptr<on_answer_of> answer;
+    std::string awaited_lock{};  // the lock that the call waits for, until its first answer
   };
   void follow_tokens();
+  void release_unseen(call_number, const wire::response&);
 
   std::set<std::pair<instant, alarm*>> alarms_;
   std::unordered_map<call_number, open_call> calls_;
+  // The most recently cancelled waits for locks, whose grants may already be on their way from the node.
+  static constexpr std::size_t max_cancelled_waits = 1'024;
+  std::deque<std::pair<call_number, std::string>> cancelled_waits_;
   call_number last_call_ = 0;
   std::map<std::string, machine::token_record, std::less<>> tokens_;
   alarm ask_again_{*this, [this] { follow_tokens(); }};

@@ -149,9 +149,9 @@ void lock_table::note(const lock_guard& g) {
   if (std::exchange(h->guarded, g.fence) != g.fence) changed_.mark(g.lock);
 }
 
-/// Ends those holds for which `over` is true. With `expired` their places stay taken for as long as their delay.
+/// Ends those holds for which `over` is true. With `delays` their places stay taken for as long as their delay.
 template <class Over>
-void lock_table::free(turn& t, map::iterator it, const registry& who, bool expired, const Over& over) {
+void lock_table::free(turn& t, map::iterator it, const registry& who, bool delays, const Over& over) {
   auto& l = it->second;
   const std::string_view name = it->first;
   changed_.mark(name);
@@ -159,7 +159,7 @@ void lock_table::free(turn& t, map::iterator it, const registry& who, bool expir
     if (!over(h)) return false;
     owners_.erase({h.session, name, h.request});
     if (h.until) delayed_.erase({*h.until, name, fence_of(h)});
-    if (expired && h.delay > milliseconds(0)) {
+    if (delays && h.delay > milliseconds(0)) {
       h.until = t.lived + h.delay;
       delayed_.emplace(*h.until, name, fence_of(h));
       return false;
@@ -231,10 +231,12 @@ void lock_table::drop_waiters(turn& t, session_epoch epoch, const registry& who)
 }
 
 void lock_table::end_session(turn& t, session_epoch epoch, const registry& who, std::size_t most, bool expired) {
+  // A node also closes a session whose lease it has lost, so closing does not mean that the holders have finished.
+  const bool delays = expired || (t.level >= level_with::strict_lock_delays && t.max.bug != planted_bug::skipped_delay);
   for (const auto& name : names_of(epoch, most)) {
     const auto it = locks_.find(name);
     drop_waiters(it->second, epoch);
-    free(t, it, who, expired, [&](const lock_holder& h) { return h.session == epoch && !h.until; });
+    free(t, it, who, delays, [&](const lock_holder& h) { return h.session == epoch && !h.until; });
   }
 }
 

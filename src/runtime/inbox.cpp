@@ -112,7 +112,10 @@ inbox::added inbox::add(wire::request&& what, on_answer& answer, options o) {
   auto& call = std::get<engine::call>(next.front().what);
   std::shared_ptr<on_answer> mine;
   decltype(answers_) waiter;
-  if (heard) waiter.emplace(0, mine = std::make_shared<on_answer>(std::move(answer)));
+  if (heard) {
+    mine = std::make_shared<on_answer>(std::move(answer));
+    waiter[0].answer = mine;
+  }
   std::optional<failure> refused;
   std::optional<std::string> unsaid;
   {
@@ -191,7 +194,9 @@ bool inbox::cancel(engine::call_id id) {
   decltype(answers_)::node_type gone;
   const std::scoped_lock lock(mutex_);
   gone = answers_.extract(id.value);
-  return gone && push(calls_, next);
+  if (!gone) return false;
+  std::get<engine::cancel_call>(next.front().what).unanswered = !gone.mapped().answered;
+  return push(calls_, next);
 }
 
 bool inbox::end_runner(engine::call_id id) {
@@ -244,16 +249,17 @@ inbox::handler inbox::find(engine::call_id id, bool last) {
   const std::scoped_lock lock(mutex_);
   const auto it = find_oldest_first(answers_, id.value);
   if (it == answers_.end()) return nullptr;
-  if (!last) return it->second;
+  it->second.answered = true;
+  if (!last) return it->second.answer;
   gone = answers_.extract(it);
-  return std::move(gone.mapped());
+  return std::move(gone.mapped().answer);
 }
 
 std::vector<inbox::handler> inbox::close(failure why) {
   const std::scoped_lock lock(mutex_);
   if (!closed_) closed_ = std::move(why);
   std::vector<handler> waiting;
-  for (auto& [id, f] : answers_) waiting.push_back(std::move(f));
+  for (auto& [id, c] : answers_) waiting.push_back(std::move(c.answer));
   answers_.clear();
   return waiting;
 }

@@ -83,6 +83,10 @@ class inbox {
     std::list<entry> list;
     std::size_t bytes = 0;
   };
+  struct caller {
+    handler answer;
+    bool answered = false;  // find() has returned the handler
+  };
   /// What is queued to be removed from one cache.
   struct removals {
     std::size_t keys = 0, bytes = 0;
@@ -98,7 +102,7 @@ class inbox {
   mutable std::mutex mutex_;
   queue calls_, messages_;
   std::map<std::string, removals> removals_;  // one entry for each cache that there was
-  std::map<std::uint64_t, handler> answers_;
+  std::map<std::uint64_t, caller> answers_;
   std::uint64_t last_ = 0, arrived_ = 0;
   std::optional<failure> closed_;
   rate_limit rate_;

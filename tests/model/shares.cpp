@@ -6,6 +6,7 @@
 // after its caller's deadline has passed. Entries commit in one step; what a caller sends or is told may come any time later.
 //  - A caller asks, learns of its grant, believes in it until its deadline, and gives it back or gives up waiting.
 //  - Its work may go on after its deadline for as long as a delay, as of a process that was stopped between.
+//  - After the deadline its session expires, or its node closes it, or the session lives on and the node releases the hold.
 //  - A guarded effect may arrive at any time after it was sent.
 #include "explore.hpp"
 #include <algorithm>
@@ -22,6 +23,8 @@ struct Config {
   bool together = true;     // a grant goes on to all who can share it
   bool exact = true;        // permits are counted right
   bool late = true;         // a place stays taken for the delay
+  bool late_close = true;   // the delay also applies when the node closes its session
+  bool late_release = true; // a node waits for the delay before it releases a hold on its caller's behalf
 };
 enum { NONE, ASKED, HOLDS };
 struct Caller { uint8_t ep, q, st, alone, fence, valid, works, gone; };     // works: its work goes on, after its deadline
@@ -63,9 +66,9 @@ struct Model {
     for (int j = 0; j < s.no; j++) if (s.own[j].c == i && s.own[j].ep == s.live[i] && s.own[j].q == q) { drop(s.own, s.no, j); pass_on(s); return; }
     for (int j = 0; j < s.nw; j++) if (s.wait[j].c == i && s.wait[j].q == q) { drop(s.wait, s.nw, j); if (k.move_up) pass_on(s); return; }
   }
-  void expire(State& s, int i) {
+  void end_session(State& s, int i, bool delays) {
     for (int j = s.nw; j-- > 0;) if (s.wait[j].c == i) drop(s.wait, s.nw, j);
-    for (int j = s.no; j-- > 0;) if (s.own[j].c == i && !s.own[j].late) { if (k.delay && k.late) s.own[j].late = 1; else drop(s.own, s.no, j); }
+    for (int j = s.no; j-- > 0;) if (s.own[j].c == i && !s.own[j].late) { if (k.delay && delays) s.own[j].late = 1; else drop(s.own, s.no, j); }
     s.live[i] = 0; pass_on(s);
   }
 
@@ -88,7 +91,9 @@ struct Model {
       for (int q = 1; q <= k.asks; q++) if (s.back[i][q] && s.live[i] == c.ep && q <= s.done[i]) { State t = s; t.back[i][q] = 0; leave(t, i, q); emit(t, label(7, q)); }
       // The deadline passes; only then the session can end.
       if (!c.gone) { State t = s; t.c[i].gone = 1; t.c[i].works = c.st == HOLDS && c.valid && k.delay; t.c[i].valid = 0; t.c[i].st = NONE; emit(t, label(8)); }
-      if (c.gone && s.live[i] == c.ep) { State t = s; expire(t, i); memset(t.back[i], 0, 3); t.ask[i] = 0; emit(t, label(9)); }
+      if (c.gone && s.live[i] == c.ep) for (int closed = 0; closed < 2; closed++) {
+        State t = s; end_session(t, i, closed ? k.late_close : k.late); memset(t.back[i], 0, 3); t.ask[i] = 0; emit(t, label(9, closed)); }
+      if (k.delay && c.gone && c.fence && s.live[i] == c.ep && (!c.works || !k.late_release)) { State t = s; t.back[i][c.q] = 1; emit(t, label(14)); }
       if (c.works) { State t = s; t.c[i].works = 0; emit(t, label(10)); }
       if (c.gone && !s.live[i] && c.ep < k.lives && !c.works) { State t = s; memset(&t.c[i], 0, sizeof(Caller)); t.c[i].ep = c.ep + 1; t.live[i] = c.ep + 1; t.done[i] = 0; emit(t, label(11)); }
     }
@@ -113,7 +118,7 @@ struct Model {
     return nullptr;
   }
   void show(uint32_t l, const State&, const State& a) {
-    const char* what[] = {"", "asks", "is in the state", "learns of its grant", "gives up waiting", "gives it back", "sends an effect", "is out of the state", "has no lease any more", "'s session ends", "'s work has ended", "has a new session", "'s delay is over", "an effect arrives"};
+    const char* what[] = {"", "asks", "is in the state", "learns of its grant", "gives up waiting", "gives it back", "sends an effect", "is out of the state", "has no lease any more", "'s session ends", "'s work has ended", "has a new session", "'s delay is over", "an effect arrives", "'s node releases its hold"};
     printf("%c %s %d   [%d owners, %d wait]\n", 'A' + (l >> 8 & 255), what[l & 255], l >> 16, a.no, a.nw);
   }
 };
@@ -133,6 +138,8 @@ int main(int argc, char** argv) {
     {.name = "drop: effects are checked", .callers = 2, .grants = 4, .lives = 1, .effects = true, .checked = false},
     {.name = "drop: permits are counted right", .lives = 1, .permits = 2, .exact = false},
     {.name = "drop: a place stays taken for the delay", .callers = 2, .grants = 4, .asks = 1, .permits = 1, .delay = true, .late = false},
+    {.name = "drop: closing a session starts the delay", .callers = 2, .grants = 4, .asks = 1, .permits = 1, .delay = true, .late_close = false},
+    {.name = "drop: a node releases a lost hold only after the delay", .callers = 2, .grants = 4, .asks = 1, .permits = 1, .delay = true, .late_release = false},
   };
   int n = 0;
   for (auto& r : runs) { n++; if (only && !strstr(r.name, only)) continue; printf("%2d %s\n", n, r.name); fflush(stdout); Model m(r); Explorer<Model> e(m, limit); e.run(); fflush(stdout); }

@@ -292,6 +292,7 @@ void node::with_lock(call_id id, const machine::lock_guard& guard, duration time
 }
 
 void node::on_cancel(const cancel_call& c) {
+  if (c.unanswered && locks.release_unseen(c.id)) return;
   bool found = false;
   each_part(*this, [&]<class Part>(Part& part) {
     if (found) return;

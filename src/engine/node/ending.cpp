@@ -54,7 +54,7 @@ bool ending::settle() {
   // and with it the lock, must not end before. No renewal is handed on while stopping, so that is within the TTL.
   // So it is with the entry of a queue, and its end has to reach the log before that of the session.
   const bool held = !all_.locks.idle() || all_.queues.any_runs();
-  const bool untold = contact && !all_.queues.idle();
+  const bool untold = contact && (!all_.queues.idle() || all_.locks.has_pending_releases());
   const bool busy = (contact && !all_.jobs.idle()) || !all_.journals.idle();
   // Its work ends meanwhile.
   const bool votes = !leaving && now < e.drain_until && hands_vote_on();

@@ -20,6 +20,12 @@ struct lock_world : active_nodes {
     run(100ms);
     return id;
   }
+  /// Acquires "l" with a lock delay of 20 s.
+  engine::call_id hold_with_delay(std::size_t i, bool shared) {
+    const auto id = call(i, wire::acquire_lock{"l", "", {}, false, shared, 0, 20s});
+    REQUIRE(run_until([&] { return granted(id); }));
+    return id;
+  }
   bool granted(engine::call_id id) {
     return std::ranges::any_of(answers(id).list,
                                [](const auto& a) { return std::holds_alternative<wire::lock_granted>(a); });
@@ -297,4 +303,57 @@ TEST_CASE("a crash that is known at once frees no lock before its holder's sessi
   REQUIRE(!w.granted(waiting));
   REQUIRE(w.run_until([&] { return w.granted(waiting); }, 10s));
   REQUIRE(w.now().steady - killed > 3s);  // 5 s since its last renewal
+}
+
+TEST_CASE("a lock that its holder did not release is delayed, although the holder's node survives") {
+  lock_world w(3);
+  const auto held = w.hold_with_delay(0, GENERATE(false, true));
+  SECTION("the client vanishes") { w.cancel(0, held); }
+  SECTION("the node becomes passive without waiting for the delay") {
+    REQUIRE(is<wire::done>(w.ask(0, wire::passivate_node{}, 6s)));
+  }
+  SECTION("the node stops without waiting for the delay") { REQUIRE(is<wire::done>(w.ask(0, wire::stop_node{}, 6s))); }
+  SECTION("the quorum is lost for longer than the lease") {
+    w.kill(1);
+    w.kill(2);
+    REQUIRE(w.run_until([&] { return w.answers(held).over; }));
+    w.restart(1);
+    w.restart(2);
+    REQUIRE(w.run_until_active());
+  }
+  const auto next = w.wait(1);
+  w.run(18s);
+  CHECK(!w.granted(next));
+  CHECK(w.run_until([&] { return w.granted(next); }, 10s));
+}
+
+TEST_CASE("a holder ends the lock delay by releasing the lock") {
+  lock_world w(2);
+  const auto held = w.hold_with_delay(0, GENERATE(false, true));
+  REQUIRE(is<wire::done>(w.ask(0, wire::passivate_node{})));
+  const auto next = w.wait(1);
+  REQUIRE(!w.granted(next));
+  REQUIRE(is<wire::done>(w.release(0, w.fence(held))));
+  CHECK(w.granted(next));
+}
+
+TEST_CASE("a lock that is released just before its node stops is not delayed") {
+  lock_world w(3);
+  const auto leader = *w.leader(), follower = (leader + 1) % 3;
+  const auto held = w.hold_with_delay(follower, GENERATE(false, true));
+  w.lose = [&](std::size_t from, std::size_t, const wire::peer_message&) { return from == follower; };
+  const auto stop = w.calls(follower, {wire::release_lock{"l", w.fence(held)}, wire::stop_node{}}).back();
+  w.run(100ms);
+  w.lose = nullptr;
+  REQUIRE(w.run_until([&] { return w.answers(stop).over; }));
+  CHECK(w.granted(w.wait(leader)));
+}
+
+TEST_CASE("a grant that never reached its client is released at once, without a lock delay") {
+  lock_world w(2);
+  const auto unseen = w.hold_with_delay(0, GENERATE(false, true));
+  const auto next = w.wait(GENERATE(0u, 1u));
+  w.tell(0, engine::cancel_call{.id = unseen, .unanswered = true});
+  w.run(100ms);
+  CHECK(w.fence(next) > w.fence(unseen));
 }

@@ -68,6 +68,16 @@ TEST_CASE("api: a hold is given back when its client closes, or after its delay"
   CHECK(s.hub->exchanges.empty());
 }
 
+TEST_CASE("api: a grant that arrives after its client has closed is released at once") {
+  stage s;
+  player c(s, asking(GENERATE("POST /v1/locks/a?delay_ms=3000", "POST /v1/elections/a")));
+  c.talk->on_last_byte();
+  REQUIRE(s.cancelled == std::vector{s.last<wire::acquire_lock>()});
+  grant(s);
+  CHECK(s.asked<wire::release_lock>().name == "a");
+  CHECK(s.asked<wire::release_lock>().fence == 7);
+}
+
 TEST_CASE("api: the holds of a node that stops may be finished") {
   stage s;
   player c(s, asking("POST /v1/locks/a"));

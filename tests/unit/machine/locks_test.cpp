@@ -340,11 +340,23 @@ TEST_CASE("lock delay: after the lease of its owner a lock stays taken for so lo
   w.ask(b, delayed("l", 10s));
   w.ask(b, lock_release{"l", w.lock("l")->holder->grant});
   CHECK(w.m.locks().empty());
-  w.ask(b, delayed("l", 10s));
-  w.duty(close_session{b.epoch});
-  CHECK(w.m.locks().empty());
   auto c = w.open(3);
   CHECK(w.ask(c, delayed("l", 60'001ms)).code == errc::bad_argument);
+}
+
+TEST_CASE("lock delay: from level 5 on, closing a session starts the delay") {
+  const bool strict = GENERATE(false, true);
+  world w;
+  w.duty(raise_level{strict ? level_with::strict_lock_delays : level_with::exact_breaks});
+  auto a = w.open(1);
+  REQUIRE(w.ask(a, delayed("l", 10s)).ok());
+  w.duty(close_session{a.epoch});
+  w.pass(9'999ms);
+  w.do_duties();
+  CHECK(w.m.locks().contains("l") == strict);
+  w.pass(1ms);
+  w.do_duties();
+  CHECK(w.m.locks().empty());
 }
 
 TEST_CASE("lock delay: it ends though a later owner of the grant has guarded an effect") {

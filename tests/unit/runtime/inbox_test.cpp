@@ -121,6 +121,18 @@ TEST_CASE("calls are refused at their limit, but not what ends something, nor wh
   CHECK_FALSE(b.ask(wire::get_status{}));
 }
 
+TEST_CASE("a cancellation reports whether the caller has received an answer") {
+  const bool answered = GENERATE(false, true);
+  inbox b;
+  inbox::on_answer f = [](const wire::response&, bool) {};
+  const auto id = b.add(wire::acquire_lock{"l", "", {}}, f, {}).id;
+  if (answered) REQUIRE(b.find(id, false));
+  b.cancel(id);
+  std::list<inbox::entry> items;
+  b.take(10, items);
+  CHECK(std::get<engine::cancel_call>(items.back().what).unanswered == !answered);
+}
+
 TEST_CASE("a cancelled call is cancelled once, behind itself") {
   box b;
   inbox::on_answer f = [](const wire::response&, bool) {};

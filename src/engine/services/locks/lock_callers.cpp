@@ -94,6 +94,7 @@ void lock_callers::hand_over(call_id id, waiter w, std::uint64_t fence, bool kee
   h.fence = fence;
   h.since = ctx_.now.wall;
   h.told = d.steady;
+  h.delay = w.delay;
   h.keep = keep;
   ctx_.reply(id,
              wire::lock_granted{fence, session_.epoch(), d.steady.time_since_epoch().count(),
@@ -106,6 +107,7 @@ void lock_callers::hand_over(call_id id, waiter w, std::uint64_t fence, bool kee
 void lock_callers::end(holds::const_iterator h, wire::response last) {
   if (!h->second.gone) ctx_.reply(h->first, std::move(last));
   due_.erase({h->second.due, h->first});
+  delayed_.erase(h->first);
   holds_.erase(h);
 }
 
@@ -121,6 +123,13 @@ void lock_callers::let_go(call_id id, hold& h) {
   if (std::exchange(h.gone, true)) return;
   due_.erase({std::exchange(h.due, never), id});
   arm(id, h, renewing_ && id >= *renewing_ ? session_.validity().steady : h.told);
+}
+
+bool lock_callers::begin_delay(call_id id) {
+  auto& h = holds_.at(id);
+  if (h.delay == 0ms || !delayed_.insert(id).second) return false;
+  arm(id, h, ctx_.now.steady + h.delay);
+  return true;
 }
 
 void lock_callers::want(call_id id) { want(id, holds_.at(id)); }
@@ -167,6 +176,7 @@ void lock_callers::on_renewed() {
 void lock_callers::on_lapsed() {
   lost_.merge(holds_);
   holds_.clear();
+  delayed_.clear();
 }
 
 bool lock_callers::tell(std::size_t& budget) { return tell_lost(budget) && tell_renewed(budget); }

@@ -34,6 +34,7 @@ class lock_callers {
     std::uint64_t fence = 0;
     wall_time since;
     instant told, due = never;
+    std::chrono::milliseconds delay{0};
     bool gone = false;    // the client is gone or was told to stop
     bool keep = false;    // the client may keep it when its owner is done
     bool wanted = false;  // it was told that it may not any more
@@ -72,6 +73,11 @@ class lock_callers {
   /// Nothing more is heard of this client: its hold ends when the last deadline it was told has passed. False: it has
   /// none.
   bool cancel(call_id);
+  /// Starts the lock delay of a hold whose deadline has passed without a release. The hold is due again when the delay
+  /// ends. Returns false if it has no delay, or if the delay was started before.
+  bool begin_delay(call_id);
+  /// Whether every remaining hold only waits for its lock delay to end.
+  bool idle() const { return holds_.size() == delayed_.size(); }
   /// Somebody else waits: a client that may keep the grant is told once that it may not any more.
   void want(call_id);
   /// Asks a client that keeps a grant whether it is used; the number of this question.
@@ -105,7 +111,8 @@ class lock_callers {
   context& ctx_;
   session& session_;
   waiters waiters_;
-  holds holds_, lost_;  // lost_: to be told so
+  holds holds_, lost_;         // lost_: to be told so
+  std::set<call_id> delayed_;  // the holds whose lock delay is running
   std::map<inquiry_id, call_id> asked_;
   std::set<std::pair<instant, call_id>> due_;
   std::optional<call_id> renewing_;  // where telling all of a renewal goes on

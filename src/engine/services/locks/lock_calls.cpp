@@ -31,6 +31,7 @@ void lock_calls::acquire(call_id id, const wire::acquire_lock& a, duration patie
   if (closed_) return ctx_.refuse(id, closed_->code, closed_->message + ": ask another one");
   if (callers_.waiting().size() + callers_.holding().size() + shares_.size() >= ctx_.opt->max_calls)
     return ctx_.refuse(id, errc::limit, "too many locks are waited for on this node");
+  if (a.delay > 0ms) uses_delays_ = true;
   if (a.shared) return shares_.acquire(id, a, patience);
   const auto it = lines_.open(a.name);
   callers_.join(it, id, a, patience);
@@ -60,6 +61,20 @@ bool lock_calls::cancel(call_id id) {
   if (w == callers_.waiting().end()) return callers_.cancel(id) || shares_.cancel(id);
   serve(remove(id).in);
   return true;
+}
+
+bool lock_calls::release_unseen(call_id id) {
+  const auto h = callers_.holding().find(id);
+  if (h == callers_.holding().end()) return shares_.release_unseen(id);
+  end_hold(h, h->second.fence);
+  return true;
+}
+
+void lock_calls::end_hold(lock_callers::holds::const_iterator h, std::optional<std::uint64_t> last_fence) {
+  const auto it = lines_.find(h->second.name);
+  grants_.on_done(it, last_fence);
+  callers_.end(h, wire::done{});
+  serve(it);
 }
 
 lock_callers::waiter lock_calls::remove(call_id id) {
@@ -337,10 +352,8 @@ instant lock_calls::next_wake() const {
 void lock_calls::look_at(call_id id, bool quorum) {
   if (const auto h = callers_.holding().find(id); h != callers_.holding().end()) {
     if (!h->second.gone) return callers_.sweep(id);
-    const auto it = lines_.find(h->second.name);
-    grants_.on_done(it, {});  // nobody knows what its last fence was, if it was kept
-    callers_.end(h, wire::done{});
-    return serve(it);
+    if (callers_.begin_delay(id)) return;
+    return end_hold(h, {});  // nobody knows what its last fence was, if it was kept
   }
   const auto found = callers_.waiting().find(id);
   if (found == callers_.waiting().end()) return;

@@ -31,6 +31,7 @@ class lock_calls {
  public:
   lock_calls(context& c, outbox& o, session& s, lock_inquiries& q, const std::optional<replica>& r)
       : ctx_(c),
+        outbox_(o),
         session_(s),
         inquiries_(q),
         replica_(r),
@@ -43,9 +44,11 @@ class lock_calls {
 
   void acquire(call_id, const wire::acquire_lock&, duration patience);
   void release(call_id, const wire::release_lock&);
-  /// The client is gone: its wait ends, its hold ends when the last deadline it was told has passed. False: it had
-  /// neither.
+  /// The client is gone: its wait ends, and its hold ends when the last deadline it was told and the lock delay have
+  /// passed. Returns false if it had neither.
   bool cancel(call_id);
+  /// Releases a grant that never reached its client, without a lock delay. Returns false if the call has no grant.
+  bool release_unseen(call_id);
   /// A client that keeps a grant says who uses it.
   void on_told(call_id, const wire::tell_lock&);
 
@@ -59,8 +62,10 @@ class lock_calls {
   /// No new locks: waiters are refused with it, and what is unused is given back. With `holders` these are told to end.
   void close(failure why, bool holders);
   void open();
-  /// Nobody holds anything any more.
-  bool idle() const { return callers_.holding().empty() && shares_.idle(); }
+  /// No client holds a lock any more. Lock delays may still be running.
+  bool idle() const { return callers_.idle() && shares_.idle(); }
+  /// Whether the release of a lock with a delay may still be uncommitted. Closing the session would start that delay.
+  bool has_pending_releases() const { return uses_delays_ && session_.epoch() && (telling_ || outbox_.pending() > 0); }
   /// A majority is there: to be said several times a second, for the patience of those who wait.
   void on_contact() { contact_ = ctx_.now.steady; }
   /// What is due, as much as fits a turn.
@@ -81,6 +86,7 @@ class lock_calls {
   void request(lock_lines::iterator, std::uint64_t first);
   void look_behind(lock_lines::iterator);
   void take_away(lock_lines::iterator);
+  void end_hold(lock_callers::holds::const_iterator, std::optional<std::uint64_t> last_fence);
   // who waits goes
   lock_callers::waiter remove(call_id);
   void refuse(call_id, errc, const std::string& why);
@@ -91,6 +97,7 @@ class lock_calls {
   bool tell_stopping(std::size_t& budget);
 
   context& ctx_;
+  const outbox& outbox_;
   session& session_;
   lock_inquiries& inquiries_;
   const std::optional<replica>& replica_;
@@ -105,6 +112,7 @@ class lock_calls {
   instant contact_ = instant::min();
   std::optional<failure> closed_;  // why no locks are taken here
   bool ends_holders_ = false;
+  bool uses_delays_ = false;  // a caller has asked for a lock delay since the node started
 };
 
 }  // namespace coterie::engine

@@ -170,6 +170,7 @@ bool lock_shares::cancel(call_id id) {
   const auto it = shares_.find(id);
   if (it == shares_.end()) return false;
   auto& s = it->second;
+  if (s.gone) return true;
   if (s.told != instant::min()) {
     // It believes in what it was told last; in this process that is the present lease.
     s.gone = true;
@@ -179,6 +180,14 @@ bool lock_shares::cancel(call_id id) {
     give_back(s);
     drop(it);
   }
+  return true;
+}
+
+bool lock_shares::release_unseen(call_id id) {
+  const auto it = shares_.find(id);
+  if (it == shares_.end() || it->second.fence == 0) return false;
+  give_back(it->second);
+  drop(it);
   return true;
 }
 
@@ -199,6 +208,7 @@ void lock_shares::drop(shares::iterator it) {
   asked_.erase(s.asked);
   if (const auto p = places_.find(s.seq); p != places_.end() && p->second == id) places_.erase(p);
   held_.erase({s.what.name, s.fence});
+  delayed_.erase(id);
   shares_.erase(it);
 }
 
@@ -249,6 +259,10 @@ void lock_shares::look_at(shares::iterator it, instant contact, bool quorum) {
   }
   if (s.gone) {
     if (now < s.told) return arm(id, s, s.told);
+    if (const auto free_at = s.told + s.what.delay; now < free_at) {
+      delayed_.insert(id);
+      return arm(id, s, free_at);
+    }
     give_back(s);
     return drop(it);
   }

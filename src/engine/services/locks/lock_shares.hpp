@@ -28,6 +28,8 @@ class lock_shares {
   bool release(call_id, const wire::release_lock&);
   /// As lock_calls::cancel.
   bool cancel(call_id);
+  /// As lock_calls::release_unseen.
+  bool release_unseen(call_id);
   bool on_answer(const outbox::answered&);
   /// True when it was asked for one of the callers here.
   bool on_inquired(const lock_inquiries::finished&);
@@ -38,7 +40,7 @@ class lock_shares {
   void on_renewed();
   void close(failure why, bool holders);
   void open() { closed_.reset(); }
-  bool idle() const { return held_.empty(); }
+  bool idle() const { return held_.size() == delayed_.size(); }
   std::size_t size() const { return shares_.size(); }
   void tick(instant contact, bool quorum);
   instant next_wake() const;
@@ -82,6 +84,7 @@ class lock_shares {
   std::map<inquiry_id, call_id> asked_;
   std::map<request_seq, call_id> places_;                          // the present session's places
   std::map<std::pair<std::string, std::uint64_t>, call_id> held_;  // by name and fence
+  std::set<call_id> delayed_;                                      // the holds whose lock delay is running
   std::set<std::pair<instant, call_id>> due_;
   std::optional<call_id> next_;  // where the walk over all of them goes on
   std::optional<failure> closed_;
