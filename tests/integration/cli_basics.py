@@ -217,6 +217,30 @@ def shared_locks():
     check("all are given back", eventually(lambda: shown()["held"] == 0), shown())
 
 
+def lost_locks(c):
+    def hold(name, *options):
+        holder = subprocess.Popen([COTERIE, "--node", "c", "lock", "exec", name, *options, "--",
+                                   "sh", "-c", "echo $COTERIE_FENCE; exec sleep 100"], stdout=subprocess.PIPE, text=True)
+        return holder, holder.stdout.readline().strip()
+
+    holder, fence = hold("stuck")
+    c.signal("c", signal.SIGSTOP)
+    status, _, errors = c.run("c", "--timeout", "100ms", "lock", "break", "stuck", fence)
+    c.signal("c", signal.SIGCONT)
+    check("a break without an answer has an unknown outcome", status == 7, errors)
+    holder.terminate()
+    holder.wait()
+
+    c.all_ready()
+    holder, _ = hold("disk", "--delay", "60s")
+    c.stop("c")
+    holder.wait()
+    status, _, errors = run("lock", "exec", "disk", "--wait", "0", "--", "true")
+    check("the lock delay applies to a command that was stopped with its node", status == 106, errors)
+    c.start("c")
+    c.all_ready()
+
+
 def journals():
     ids = [int(run("journal", "append", "orders", "t", f"m{i}")[1]) for i in range(3)]
     more = run("journal", "append", "orders", "t", "-", node="b", text="x\ny\n")[1].split()
@@ -290,6 +314,7 @@ def main():
             removed(c)
             locks(c)
             shared_locks()
+            lost_locks(c)
             codes()
             journals()
             jobs(c)

@@ -364,7 +364,7 @@ int cluster_transfer(const common& c, const std::string& node) {
 int cluster_level(const common& c, std::optional<bool> hold) {
   auto node = c.connect();
   if (hold) node.ask(wire::hold_level{*hold}, c.patience(), true);
-  const auto l = node.ask<wire::status_info>(wire::get_status{}, c.patience()).level;
+  const auto l = node.ask<wire::status_info>(wire::get_status{}, c.patience(), hold.has_value()).level;
   if (c.as_json)
     print(http::to_json(l));
   else
@@ -459,8 +459,9 @@ int tag(const common& c, const tag_options& o) {
     if (request.set.contains(k))
       throw command_error(wrong_usage, fmt::format("tag {} is both set and removed: leave out one", k));
   auto node = c.connect();
-  if (!o.set.empty() || !o.remove.empty()) node.ask(request, c.patience(), true);
-  for (const auto& m : node.ask<wire::member_list>(wire::get_members{}, c.patience()).members) {
+  const bool changes = !o.set.empty() || !o.remove.empty();
+  if (changes) node.ask(request, c.patience(), true);
+  for (const auto& m : node.ask<wire::member_list>(wire::get_members{}, c.patience(), changes).members) {
     if (!m.self) continue;
     if (c.as_json)
       print(json{{"node", m.name}, {"tags", http::to_json(m).at("tags")}});

@@ -62,7 +62,7 @@ int lock_list(const common& c, const std::string& name, const stale_options& o) 
 }
 
 int lock_break(const common& c, const std::string& name, std::uint64_t fence) {
-  c.connect().ask<wire::done>(wire::break_lock{name, fence}, c.patience());
+  c.connect().ask<wire::done>(wire::break_lock{name, fence}, c.patience(), true);
   if (c.as_json)
     print({{"name", name}, {"fence", fmt::format("{}", fence)}});
   else
@@ -111,7 +111,7 @@ class exec {
     std::optional<wire::lock_granted> granted;
     while (!granted || clocks_call_) {
       if (const int s = wait(24h); s != 0 && s != SIGCHLD && s != SIGTTOU) {
-        node_.cancel(call_);
+        withdraw(granted);
         return s;
       }
       while (auto a = node_.poll()) {
@@ -124,6 +124,20 @@ class exec {
     fence_ = granted->fence;
     renewed(granted->deadline_raw_ns, granted->deadline_boot_ns);
     return 0;
+  }
+
+  /// Cancels the wait and releases a grant that crossed with it, which would otherwise last until its lease ends.
+  void withdraw(std::optional<wire::lock_granted> granted) {
+    node_.cancel(call_);
+    try {
+      // The node answers this request after any grant that it sent before the cancellation.
+      const auto barrier = node_.send(wire::get_status{});
+      const auto until = std::chrono::steady_clock::now() + 1s;
+      for (auto a = node_.next(until); a && a->call != barrier; a = node_.next(until))
+        if (const auto* g = std::get_if<wire::lock_granted>(&a->what); g != nullptr && a->call == call_) granted = *g;
+      if (granted) node_.ask(wire::release_lock{opt_.name, granted->fence}, 1s, true);
+    } catch (const command_error&) {  // the grant expires with its lease
+    }
   }
 
   void ask_clocks() {
@@ -269,8 +283,10 @@ class exec {
   }
 
   int finish() {
-    release();
-    if (!lost_.empty() && (told_to_end_ || WIFSIGNALED(*ended_)))
+    const bool was_stopped = !lost_.empty() && (told_to_end_ || WIFSIGNALED(*ended_));
+    // A release would skip the lock delay, which protects the work that the stopped command left in progress.
+    if (!was_stopped || opt_.delay == 0ms) release();
+    if (was_stopped)
       throw command_error(failed,
                           fmt::format("{} was lost ({}): {} was stopped", opt_.name, lost_, opt_.command.front()),
                           errc::lock_lost);
