@@ -8,6 +8,7 @@
 #include "machine/check.hpp"
 #include "runtime/clocks.hpp"
 #include "threads/call_limit.hpp"
+#include "threads/host_process.hpp"
 
 namespace coterie::detail {
 
@@ -48,14 +49,15 @@ lock_core::lock_core(std::shared_ptr<node_core> n)
               [] { return runtime::read_coarse_wall(); }) {}
 
 void lock_core::begin() {
-  holds_ = std::make_shared<local::lock_holds>([weak = weak_from_this()](local::lock_grant& g) {
+  const auto at_exit = [weak = weak_from_this()](local::lock_grant& g) {
     const auto self = weak.lock();
     if (!self) return;
     self->release(g);
     self->node_->host->report(log_level::warn,
                               fmt::format("a thread ended while holding lock {}: it was released", g.name));
     self->events_.emit({lock_event::kind::released_at_exit_of_thread, g.name, g.fence});
-  });
+  };
+  holds_ = std::make_shared<local::lock_holds>(at_exit, [born = runtime::birthplace()] { return !born.here(); });
   node_->on_close([holds = holds_] { holds->close(); });
 }
 

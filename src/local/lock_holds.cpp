@@ -35,7 +35,8 @@ struct lock_holds::of_thread {
   std::unordered_multimap<std::string_view, lock_hold*> by_name;  // of all once there were more, else empty
   ~of_thread() {
     for (const auto& h : list) {
-      if (h->table->process_ != ::getpid()) continue;  // a mutex that was locked at the fork stays locked in the child
+      // A mutex that was locked at the fork stays locked in the child.
+      if (h->table->is_forked_ && h->table->is_forked_()) continue;
       const std::scoped_lock lock(h->table->mutex_);
       if (h->table->at_exit_) h->table->at_exit_(*h->grant);
     }

@@ -14,8 +14,6 @@
 #include <string>
 #include <string_view>
 
-#include <unistd.h>
-
 namespace coterie::local {
 
 class lock_holds;
@@ -60,8 +58,9 @@ struct lock_hold {
 class lock_holds : public std::enable_shared_from_this<lock_holds> {
  public:
   /// `at_exit` is called, on a thread that ends, with each grant that it still holds. May be called at any time until
-  /// close(), but never in a forked child: the holds belong to the parent.
-  explicit lock_holds(std::function<void(lock_grant&)> at_exit) : at_exit_(std::move(at_exit)) {}
+  /// close(), unless `is_forked` returns true: the holds in a forked child belong to its parent.
+  explicit lock_holds(std::function<void(lock_grant&)> at_exit, std::function<bool()> is_forked = {})
+      : at_exit_(std::move(at_exit)), is_forked_(std::move(is_forked)) {}
   /// From now on a thread's end is nobody's business. Waits for a call under way.
   void close();
 
@@ -74,9 +73,9 @@ class lock_holds : public std::enable_shared_from_this<lock_holds> {
  private:
   struct of_thread;
   static of_thread& here() noexcept;
-  const pid_t process_ = ::getpid();
   std::mutex mutex_;
   std::function<void(lock_grant&)> at_exit_;
+  const std::function<bool()> is_forked_;
 };
 
 }  // namespace coterie::local

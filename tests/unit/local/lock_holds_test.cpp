@@ -23,7 +23,8 @@ std::shared_ptr<lock_grant> grant(std::string name, std::uint64_t fence) {
 }
 
 TEST_CASE("a forked child that exits does not release its parent's holds") {
-  const auto table = std::make_shared<lock_holds>([](lock_grant&) { std::_Exit(1); });
+  const auto table = std::make_shared<lock_holds>([](lock_grant&) { std::_Exit(1); },
+                                                  [parent = ::getpid()] { return ::getpid() != parent; });
   table->add(grant("a", 7));
   const pid_t child = ::fork();
   if (child == 0) {
