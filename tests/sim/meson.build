@@ -74,6 +74,7 @@ foreach kept : [
   'late_renewal',
   'leave_under_a_hold',
   'loads_cross_removals',
+  'lost_holds_with_delays',
   'stalled_leader_leaves',
   'voters_leave_one_after_another',
   'wiped_voter_comes_back',
@@ -81,7 +82,11 @@ foreach kept : [
   test('sim_' + kept, sim, args: ['--schedule', files('kept' / kept + '.txt'), '--seeds', '0'], suite: 'sim')
 endforeach
 # Few seeds come to these bugs.
-foreach bug, kept : {'stale_lease': 'late_renewal', 'stale_load': 'loads_cross_removals'}
+foreach bug, kept : {
+  'skipped_delay': 'lost_holds_with_delays',
+  'stale_lease': 'late_renewal',
+  'stale_load': 'loads_cross_removals',
+}
   test('sim_finds_' + bug, sim, args: ['--bug', bug, '--once', '--schedule', files('kept' / kept + '.txt'), '--seeds', '0'],
     suite: 'sim', timeout: 300)
 endforeach

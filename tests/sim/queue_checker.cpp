@@ -6,11 +6,6 @@
 
 namespace coterie::sim {
 
-namespace {
-// The time of the log follows the voters' clocks, and does not count it as a leap when they are a second apart.
-constexpr duration unnoticed_leap = 1s;
-}  // namespace
-
 void queue_checker::adding(const std::string& queue, const machine::queue_item& what) {
   items_.try_emplace(what.message, item{queue, what, world_.now()});
 }

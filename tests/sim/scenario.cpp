@@ -1,4 +1,5 @@
 #include "sim/scenario.hpp"
+#include "engine/leader/lead_rules.hpp"
 #include "engine/leader/voters.hpp"
 
 #include <algorithm>
@@ -374,23 +375,38 @@ class scenario {
   void flood() {
     rng r(plan_.seed);
     const auto node = r.below(world_.size());
-    const auto standing = [this] {
+    // Leadership moves to the preferred zone regardless of load. Any other new term counts against the flood.
+    std::set<term_number> zone_terms;
+    const auto note_zone_term = [&] {
+      const auto leader = world_.leader();
+      const auto* core = leader ? world_.node(*leader).look().raft : nullptr;
+      if (core != nullptr && engine::motive(core->motive()) == engine::motive::zone)
+        zone_terms.insert(core->current_term());
+    };
+    const auto run_until = [&](const auto& condition, duration limit) {
+      return world_.run_while_not(
+          [&] {
+            note_zone_term();
+            return condition();
+          },
+          limit);
+    };
+    const auto standing = [&] {
+      note_zone_term();
       std::string text;
-      std::uint64_t moves = 0;  // a leader that stands badly hands over, whatever hosts do
-      for (std::size_t i = 0; i < world_.size(); ++i) moves += world_.node(i).look().stats->get("leader.moves");
       for (std::size_t i = 0; i < world_.size(); ++i) {
         const auto v = world_.node(i).look();
-        text += fmt::format("{} term {} without moves, session {}; ", world_.name(i),
-                            v.raft->current_term().value - moves, v.session);
+        text += fmt::format("{} term {} without zone moves, session {}; ", world_.name(i),
+                            v.raft->current_term().value - zone_terms.size(), v.session);
       }
       return text;
     };
     const auto before = standing();
     world_.trace(node, fmt::format("its host makes {} 000 calls at once", plan_.set.flood));
     work_.flood(node, plan_.set.flood, r.next());
-    if (!world_.run_while_not([this] { return over() || work_.unanswered() == 0; }, patience))
+    if (!run_until([this] { return over() || work_.unanswered() == 0; }, patience))
       return world_.watch.violation(fmt::format("{} calls of a flood have no answer", work_.unanswered()));
-    world_.run_until(world_.now() + 10s);
+    run_until([] { return false; }, 10s);
     if (const auto now = standing(); now != before)
       world_.watch.violation(
           fmt::format("a flood of calls to {} costs more than time: {}before: {}", world_.name(node), now, before));

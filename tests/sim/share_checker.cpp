@@ -19,8 +19,28 @@ void share_checker::granted(std::uint64_t id, hold h) {
   if (exclusion_ && owners > most)
     world_.watch.violation(fmt::format("{} is granted to {} (fence {}), and has {} owners where {} may be", h.name,
                                        world_.name(h.node), h.fence, owners, most));
+  else if (exclusion_)
+    check_delays(h);
   if (auto& newest = newest_[h.name]; h.most == 1) newest = std::max(newest, h.fence);
   holds_[id] = std::move(h);
+}
+
+void share_checker::check_delays(const hold& next) {
+  std::size_t taken = 0, most = next.most;
+  for (const auto& [id, x] : holds_) {
+    const auto delay = std::max(world_.shortest(x.delay) - unnoticed_leap, duration::zero());
+    if (x.name != next.name || x.until <= world_.now() - delay) continue;
+    ++taken;
+    most = std::min(most, x.most);
+  }
+  // A client may receive a grant that has already expired. Such a grant admits nobody.
+  if (taken >= most && next.until > world_.now())
+    world_.watch.violation(fmt::format("{} is granted to {} (fence {}) during the lock delay of a former holder",
+                                       next.name, world_.name(next.node), next.fence));
+}
+
+void share_checker::lost(std::uint64_t id) {
+  if (const auto it = holds_.find(id); it != holds_.end()) it->second.until = std::min(it->second.until, world_.now());
 }
 
 void share_checker::extended(std::uint64_t id, virtual_time until) {

@@ -10,7 +10,8 @@
 namespace coterie::sim {
 
 /// Readers and writers are apart in real time, a semaphore never has more owners than permits, and no effect by an
-/// older fence comes behind one of who had the lock alone by a newer one.
+/// older fence comes behind one of who had the lock alone by a newer one. A hold that its client did not release
+/// keeps others out for its lock delay.
 class share_checker {
  public:
   explicit share_checker(world& w) : world_(w) {}
@@ -23,10 +24,13 @@ class share_checker {
     std::uint64_t fence;
     std::size_t most;    ///< how many may have it at once; 1 = alone
     virtual_time until;  ///< the client believes so long, unless told otherwise
+    duration delay{};
   };
   void granted(std::uint64_t id, hold);
   void extended(std::uint64_t id, virtual_time until);
-  void ended(std::uint64_t id) { holds_.erase(id); }
+  void released(std::uint64_t id) { holds_.erase(id); }
+  /// The client was notified that its hold is over. Does nothing if it has released the hold.
+  void lost(std::uint64_t id);
   /// The newest fence of who got it alone.
   std::uint64_t newest(const std::string& name) const;
   /// An entry of the one journal that only owners append to; `newest` as of when it was asked for.
@@ -40,6 +44,8 @@ class share_checker {
     std::uint64_t fence;
     bool alone;
   };
+  void check_delays(const hold& next);
+
   world& world_;
   std::map<std::uint64_t, hold> holds_;
   std::map<std::uint64_t, guarded> effects_;  // by entry

@@ -28,20 +28,21 @@ void workload::share(const operation& o) {
   if (r.chance(0.3)) a.wait = std::chrono::milliseconds(r.below(3) * 500);
   if (r.chance(0.2)) a.delay = std::chrono::milliseconds(r.below(3'000));
   const auto id = ++last_hold_;
-  call(o.node, a, [this, c, id](engine::call_id, const wire::response& w, bool last) mutable {
+  call(o.node, a, [this, c, id, delay = a.delay](engine::call_id, const wire::response& w, bool last) mutable {
     if (const auto* g = std::get_if<wire::lock_granted>(&w)) {
       c.fence = g->fence;
       works(c.node, "shares a lock");
       ++acknowledged;
-      shares.granted(id,
-                     {c.node, c.name, c.fence, c.most, world_.when(c.node, g->deadline_raw_ns, g->deadline_boot_ns)});
+      const bool strict = log.state().globals().level >= level_with::strict_lock_delays;
+      shares.granted(id, {c.node, c.name, c.fence, c.most, world_.when(c.node, g->deadline_raw_ns, g->deadline_boot_ns),
+                          strict ? delay : 0ms});
       sharers_.emplace(id, c);
       use_share(id);
     }
     if (const auto* e = std::get_if<wire::lock_renewed>(&w))
       shares.extended(id, world_.when(c.node, e->deadline_raw_ns, e->deadline_boot_ns));
     if (last) {  // released, or told that it is over
-      shares.ended(id);
+      shares.lost(id);
       sharers_.erase(id);
     }
   });
@@ -70,7 +71,7 @@ void workload::end_share(std::uint64_t id) {
   const auto c = it->second;
   if (world_.paused(c.node)) return on_node(c.node, 100ms, [this, id] { end_share(id); });
   sharers_.erase(it);
-  shares.ended(id);
+  shares.released(id);
   world_.call(c.node, wire::release_lock{c.name, c.fence});
 }
 

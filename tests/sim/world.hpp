@@ -25,6 +25,9 @@
 
 namespace coterie::sim {
 
+/// The time of the log follows the voters' clocks, and does not count it as a leap when they are a second apart.
+inline constexpr duration unnoticed_leap = 1s;
+
 /// What the world tells whoever watches it (checkers, workload, supervisor). Called between events, never from inside
 /// an engine.
 struct watcher {
