@@ -66,7 +66,9 @@ class building {
       auto r = wire::decode_record(key, value);
       if (!r)
         return fail(errc::bad_argument, "a record of the state does not decode: it is of a newer version, or damaged");
-      if (!std::holds_alternative<machine::kv_record>(*r)) memory_.push_back(std::move(*r));
+      if (std::holds_alternative<machine::global_record>(*r) || std::holds_alternative<machine::member_record>(*r) ||
+          std::holds_alternative<machine::token_record>(*r))
+        memory_.push_back(std::move(*r));
     }
     return store_->install_chunk(part);
   }
@@ -95,7 +97,7 @@ class building {
     return restored{c.cluster, found->state.acceptor.id.str(), from.index.value, with_token_warning(from.warning, m)};
   }
 
-  /// Without the kv store, which a new cluster takes as it is.
+  /// Returns only the globals, members and tokens. The new cluster takes all other records as they are.
   machine::machine memory() const {
     machine::machine m;
     m.restore(memory_);
