@@ -6,6 +6,7 @@ sources = files(
   'bytes.cpp',
   'error.cpp',
   'hash.cpp',
+  'memory_budget.cpp',
   'secret_text.cpp',
   'time_text.cpp',
 )

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "base/limit_kind.hpp"
+
 namespace coterie::calendar {
 
 namespace {
@@ -29,8 +31,8 @@ result<void> validate(const bounds& b) {
   if (b.begin && b.end && *b.end <= *b.begin)
     return fail(errc::bad_argument, "the schedule ends before it begins: give a later end");
   if (b.except.size() > bounds::most_days)
-    return fail(errc::limit,
-                fmt::format("{} days are left out, at most {} are allowed", b.except.size(), bounds::most_days));
+    return fail_too_large(
+        fmt::format("{} days are left out, at most {} are allowed", b.except.size(), bounds::most_days));
   for (const auto& d : b.except)
     if (const auto* one = std::get_if<date>(&d);
         !std::visit([](const auto& x) { return x.ok(); }, d) || (one != nullptr && *one < date(earliest)))

@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "base/limit_kind.hpp"
 #include "base/utf8.hpp"
 #include "machine/due.hpp"
 
@@ -17,11 +18,11 @@ namespace {
 
 result<void> check_points(std::string_view what, std::string_view text, std::size_t most) {
   if (text.size() > most * 4)
-    return fail(errc::limit, fmt::format("the {} is longer than {} characters: shorten it", what, most));
+    return fail_too_large(fmt::format("the {} is longer than {} characters: shorten it", what, most));
   const auto points = points_of(text);
   if (!points) return fail(errc::bad_argument, fmt::format("the {} is not UTF-8: encode it", what));
   if (*points > most)
-    return fail(errc::limit, fmt::format("the {} has {} characters, at most {} are allowed", what, *points, most));
+    return fail_too_large(fmt::format("the {} has {} characters, at most {} are allowed", what, *points, most));
   return {};
 }
 
@@ -49,8 +50,7 @@ result<void> check_params(const job_params& params, const limits& max) {
     }
   }
   if (total > max.params_bytes)
-    return fail(errc::limit,
-                fmt::format("the parameters have {} bytes, at most {} are allowed", total, max.params_bytes));
+    return fail_too_large(fmt::format("the parameters have {} bytes, at most {} are allowed", total, max.params_bytes));
   return {};
 }
 
@@ -75,8 +75,8 @@ result<void> check_options(const queue_options& o, const limits& max) {
 result<void> check_item(const queue_item& item, const limits& max) {
   if (const auto r = check_points("type", item.type, max.journal_type_points); !r) return r;
   if (item.message.size() > max.queue_message_bytes)
-    return fail(errc::limit, fmt::format("the message has {} bytes, at most {} are allowed", item.message.size(),
-                                         max.queue_message_bytes));
+    return fail_too_large(
+        fmt::format("the message has {} bytes, at most {} are allowed", item.message.size(), max.queue_message_bytes));
   if (const auto r = check_points("message", item.message, max.queue_message_bytes); !r) return r;
   if (!item.key.empty())
     if (const auto r = check_name("key", item.key); !r) return r;
@@ -101,7 +101,7 @@ result<void> check_token(const token_record& t, const limits& max) {
   if (t.may == role::operate && !t.names.empty())
     return fail(errc::bad_argument, "who operates can make other tokens, so names would not limit it: give none");
   if (t.names.size() > max.names_per_token)
-    return fail(errc::limit, fmt::format("a token has at most {} names", max.names_per_token));
+    return fail_too_large(fmt::format("a token has at most {} names", max.names_per_token));
   for (const auto& name : t.names)
     if (const auto r = check_name("prefix", name); !r) return r;
   return {};
@@ -122,8 +122,8 @@ result<void> check_tags(const std::map<std::string, std::string>& tags, const li
     total += key.size() + value.size();
   }
   if (tags.size() > max.tags_per_job || total > max.tag_bytes)
-    return fail(errc::limit, fmt::format("a job asks for {} tags of {} bytes, at most {} of {} are allowed",
-                                         tags.size(), total, max.tags_per_job, max.tag_bytes));
+    return fail_too_large(fmt::format("a job asks for {} tags of {} bytes, at most {} of {} are allowed", tags.size(),
+                                      total, max.tags_per_job, max.tag_bytes));
   return {};
 }
 
@@ -140,7 +140,7 @@ result<void> check_config(const job_config& c, const limits& max) {
   if (c.jitter < milliseconds(0) || c.jitter > max.jitter_max)
     return fail(errc::bad_argument, fmt::format("the jitter is not between 0 and {} ms", max.jitter_max.count()));
   if (c.retries >= max.attempts)
-    return fail(errc::limit, fmt::format("{} retries, at most {} are allowed", c.retries, max.attempts - 1));
+    return fail_too_large(fmt::format("{} retries, at most {} are allowed", c.retries, max.attempts - 1));
   if (c.retry_pause < milliseconds(0) || c.retry_pause > max.retry_pause_max)
     return fail(errc::bad_argument,
                 fmt::format("the pause before a retry is not between 0 and {} ms", max.retry_pause_max.count()));
@@ -153,8 +153,7 @@ result<void> check_config(const job_config& c, const limits& max) {
 
 result<void> check_value(const std::string& value, const limits& max) {
   if (value.size() <= max.value_bytes) return {};
-  return fail(errc::limit,
-              fmt::format("the value has {} bytes, at most {} are allowed", value.size(), max.value_bytes));
+  return fail_too_large(fmt::format("the value has {} bytes, at most {} are allowed", value.size(), max.value_bytes));
 }
 
 result<void> check_op(const kv_op& op, const limits& max) {
@@ -225,7 +224,7 @@ struct checker {
     if (const auto r = check_name("lock", c.name); !r) return r;
     if (c.permits != 0 && !c.shared) return fail(errc::bad_argument, "nobody can have a whole semaphore");
     if (c.permits > max.sharers_per_lock)
-      return fail(errc::limit, fmt::format("{} permits, at most {} are allowed", c.permits, max.sharers_per_lock));
+      return fail_too_large(fmt::format("{} permits, at most {} are allowed", c.permits, max.sharers_per_lock));
     if (c.delay < milliseconds(0) || c.delay > max.lock_delay_max)
       return fail(errc::bad_argument,
                   fmt::format("the delay of a lock is not between 0 and {} ms", max.lock_delay_max.count()));
@@ -237,7 +236,7 @@ struct checker {
 
   result<void> operator()(const schedule_job& c) const {
     if (const auto r = check_name("job", c.id); !r) return r;
-    if (c.due.size() > due_limit(max)) return fail(errc::limit, fmt::format("{} fires are due at once", c.due.size()));
+    if (c.due.size() > due_limit(max)) return fail_too_large(fmt::format("{} fires are due at once", c.due.size()));
     for (const auto& f : c.due)
       if (f.id != c.id) return fail(errc::bad_argument, "a fire of another job");
     return check_config(c.config, max);
@@ -254,7 +253,7 @@ struct checker {
         c.what != outcome::unavailable)
       return fail(errc::bad_argument, "a run ends as success, failed or aborted");
     if (c.output.size() > max.output_bytes)
-      return fail(errc::limit, fmt::format("the output of a run is longer than {} bytes", max.output_bytes));
+      return fail_too_large(fmt::format("the output of a run is longer than {} bytes", max.output_bytes));
     return check_name("job", c.id);
   }
 
@@ -266,14 +265,14 @@ struct checker {
       if (const auto r = check_name("lock", c.guard->lock); !r) return r;
     if (c.items.empty()) return fail(errc::bad_argument, "there is nothing to append: give at least one entry");
     if (c.items.size() > max.items_per_append)
-      return fail(errc::limit,
-                  fmt::format("{} entries at once, at most {} are allowed", c.items.size(), max.items_per_append));
+      return fail_too_large(
+          fmt::format("{} entries at once, at most {} are allowed", c.items.size(), max.items_per_append));
     for (const auto& item : c.items) {
       if (const auto r = check_points("type", item.type, max.journal_type_points); !r) return r;
       if (const auto r = check_points("message", item.message, max.journal_message_points); !r) return r;
       if (item.message.size() > max.journal_message_most)
-        return fail(errc::limit, fmt::format("the message has {} bytes, at most {} are allowed", item.message.size(),
-                                             max.journal_message_most));
+        return fail_too_large(fmt::format("the message has {} bytes, at most {} are allowed", item.message.size(),
+                                          max.journal_message_most));
     }
     return {};
   }
@@ -287,8 +286,8 @@ struct checker {
   result<void> operator()(const step_kv& c) const {
     if (c.ops.empty()) return fail(errc::bad_argument, "the step changes nothing: give at least one change");
     if (const auto parts = c.conditions.size() + c.ops.size(); parts > max.kv_step_parts)
-      return fail(errc::limit, fmt::format("a step with {} conditions and changes, at most {} are allowed", parts,
-                                           max.kv_step_parts));
+      return fail_too_large(
+          fmt::format("a step with {} conditions and changes, at most {} are allowed", parts, max.kv_step_parts));
     if (c.guard)
       if (const auto r = check_name("lock", c.guard->lock); !r) return r;
     for (const auto& condition : c.conditions)
@@ -296,7 +295,7 @@ struct checker {
     for (const auto& op : c.ops)
       if (const auto r = check_op(op, max); !r) return r;
     if (const auto size = bytes_of(c); size > max.kv_step_bytes)
-      return fail(errc::limit, fmt::format("a step with {} bytes, at most {} are allowed", size, max.kv_step_bytes));
+      return fail_too_large(fmt::format("a step with {} bytes, at most {} are allowed", size, max.kv_step_bytes));
     return {};
   }
   result<void> operator()(const end_kv&) const { return {}; }
@@ -325,16 +324,16 @@ struct checker {
     if (const auto r = check_journal(c.queue, "queue"); !r) return r;
     if (c.items.empty()) return fail(errc::bad_argument, "there is nothing to add: give at least one entry");
     if (c.items.size() > max.items_per_add)
-      return fail(errc::limit,
-                  fmt::format("{} entries at once, at most {} are allowed", c.items.size(), max.items_per_add));
+      return fail_too_large(
+          fmt::format("{} entries at once, at most {} are allowed", c.items.size(), max.items_per_add));
     for (const auto& item : c.items)
       if (const auto r = check_item(item, max); !r) return r;
     return {};
   }
   result<void> operator()(const queue_work& c) const {
     if (c.places > max.queue_places)
-      return fail(errc::limit, fmt::format("a node does at most {} entries of a queue at a time, not {}",
-                                           max.queue_places, c.places));
+      return fail_too_large(
+          fmt::format("a node does at most {} entries of a queue at a time, not {}", max.queue_places, c.places));
     return check_journal(c.queue, "queue");
   }
   result<void> operator()(const queue_end& c) const {

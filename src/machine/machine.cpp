@@ -24,7 +24,8 @@ bool is_past(const calendar::schedule& when, wall_time now) {
   return once != nullptr && once->at && *once->at <= now;
 }
 
-answer refusal(const failure& f) { return {f.code, f.first, f.second, f.message}; }
+// The kind of a limit stays out of the state, which must be equal on all versions.
+answer refusal(const failure& f) { return {f.code, f.first, f.code == errc::limit ? 0 : f.second, f.message}; }
 
 answer acknowledged(request_seq seq) {
   return refuse(errc::indeterminate,

@@ -20,7 +20,8 @@ concept one_of = (std::same_as<T, Of> || ...);
 /// Each of them ends something that was taken before, so there can't be more of them than of that.
 template <class T>
 concept ending = one_of<T, wire::release_lock, wire::tell_lock, wire::finish_job, wire::end_process, wire::stop_node,
-                        wire::leave_cluster, wire::answer_question, wire::end_entry, wire::end_work, wire::close_pages>;
+                        wire::leave_cluster, wire::answer_question, wire::end_entry, wire::end_work, wire::close_pages,
+                        wire::add_credit>;
 
 bool ends_something(const wire::request& r) {
   return std::visit([]<class T>(const T&) { return ending<T>; }, r);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/assert.hpp"
+#include "base/limit_kind.hpp"
 
 namespace coterie::swim {
 
@@ -298,14 +299,15 @@ bool membership::meets(const scope& s) const {
 result<void> membership::check_tags(const member_info& self, const options& o, statement_size size_of) {
   if (self.tags.contains("")) return fail(errc::bad_argument, "a tag needs a key: KEY=VALUE");
   if (const auto size = tag_bytes(self.tags); size > o.max_tag_bytes) {
-    return fail(errc::limit,
-                fmt::format("the tags take {} bytes: at most {} (max_tag_bytes) are allowed", size, o.max_tag_bytes));
+    return fail_too_large(
+        fmt::format("the tags take {} bytes: at most {} (max_tag_bytes) are allowed", size, o.max_tag_bytes));
   }
   // The signature comes on top of it, and a datagram has room for that.
   if (const auto size = size_of({self, {}, member_state::alive, {}}), most = o.max_datagram * 3 / 4; size > most) {
-    return fail(errc::limit, fmt::format("with {} tags this node's entry takes {} bytes: at most {} are allowed, use "
-                                         "fewer tags or a shorter name",
-                                         self.tags.size(), size, most));
+    return fail_too_large(
+        fmt::format("with {} tags this node's entry takes {} bytes: at most {} are allowed, use "
+                    "fewer tags or a shorter name",
+                    self.tags.size(), size, most));
   }
   return {};
 }

@@ -109,6 +109,7 @@ struct put_request {
     q.setKey(text(v.key));
     q.setPrefix(v.prefix);
     q.setKeysOnly(v.keys_only);
+    q.setMaxBytes(v.max_bytes);
     q.setAfter(text(v.part.after));
     q.setMost(v.part.max);
     put_staleness(v.stale);
@@ -192,6 +193,7 @@ struct put_request {
     q.setAfter(v.after);
     q.setMax(v.max);
     q.setWait(v.wait);
+    q.setMaxBytes(v.max_bytes);
   }
   void operator()(const list_consumers& v) { b.initListConsumers().setJournal(text(v.journal)); }
   void operator()(const remove_consumer& v) {
@@ -287,7 +289,15 @@ struct put_request {
     q.setQueue(text(v.queue));
     put_list(q.initItems(count(v.items)), v.items);
   }
-  void operator()(const work_queue& v) { put(b.initWorkQueue(), {v.queue, v.at_a_time}); }
+  void operator()(const work_queue& v) {
+    put(b.initWorkQueue(), {v.queue, v.at_a_time});
+    b.setWindow(v.window);
+  }
+  void operator()(const add_credit& v) {
+    auto q = b.initAddCredit();
+    q.setWorker(v.worker);
+    q.setMessageBytes(v.message_bytes);
+  }
   void operator()(const end_work& v) { b.setEndWork(v.worker); }
   void operator()(const end_entry& v) { put(b.initEndEntry(), v); }
   void operator()(const tell_progress& v) { put(b.initTellProgress(), v); }
@@ -417,7 +427,7 @@ request get_request(Request::Reader r) {
       return reset_journal{get_name(r.getResetJournal().getJournal()), get_name(r.getConsumer())};
     case Request::READ_JOURNAL: {
       const auto q = r.getReadJournal();
-      return read_journal{get_name(q.getJournal()), q.getAfter(), q.getMax(), q.getWait()};
+      return read_journal{get_name(q.getJournal()), q.getAfter(), q.getMax(), q.getWait(), q.getMaxBytes()};
     }
     case Request::LIST_CONSUMERS:
       return list_consumers{get_name(r.getListConsumers().getJournal())};
@@ -478,11 +488,9 @@ request get_request(Request::Reader r) {
       return get_successes{};
     case Request::GET_VALUES: {
       const auto q = r.getGetValues();
-      return get_kv{get_name(q.getKey()),
-                    q.getPrefix(),
-                    q.getKeysOnly(),
-                    get_staleness(r),
-                    {get_name(q.getAfter()), q.getMost()}};
+      return get_kv{
+          get_name(q.getKey()), q.getPrefix(), q.getKeysOnly(), get_staleness(r), {get_name(q.getAfter()), q.getMost()},
+          q.getMaxBytes()};
     }
     case Request::WATCH_VALUES: {
       const auto q = r.getWatchValues();
@@ -515,8 +523,10 @@ request get_request(Request::Reader r) {
     }
     case Request::WORK_QUEUE: {
       auto q = get(r.getWorkQueue());
-      return work_queue{std::move(q.queue), q.places};
+      return work_queue{std::move(q.queue), q.places, r.getWindow()};
     }
+    case Request::ADD_CREDIT:
+      return add_credit{r.getAddCredit().getWorker(), r.getAddCredit().getMessageBytes()};
     case Request::END_WORK:
       return end_work{r.getEndWork()};
     case Request::END_ENTRY:

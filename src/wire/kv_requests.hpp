@@ -11,6 +11,9 @@
 
 namespace coterie::wire {
 
+/// A node keeps at most this many watch_kv calls, and views of page_kv, open at once.
+inline constexpr std::size_t max_kv_watches = 1'000, max_paged_lists = 32;
+
 // ---- requests ------------------------------------------------------------------------------------------------------
 
 /// Puts or removes a value by key. Answer: kv_set.
@@ -30,6 +33,8 @@ struct get_kv {
   bool keys_only = false;
   std::optional<staleness> stale{};
   page part{};
+  /// If not 0, a larger response is not built: the call fails with limit_kind::response_too_large.
+  std::uint32_t max_bytes = 0;
 };
 
 /// A part of the values as they stood when the first part was asked for, which is linearizable. Answer: kv_list, which

@@ -17,6 +17,7 @@ sources = files(
   'codec_peer.cpp',
   'codec_request.cpp',
   'codec_response.cpp',
+  'response_size.cpp',
   'variants.cpp',
 )
 uses = [swim_dep, raft_dep, machine_dep, base_dep]

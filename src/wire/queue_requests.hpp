@@ -36,6 +36,13 @@ struct add_entries {
 struct work_queue {
   std::string queue;
   std::uint32_t at_a_time = 1;
+  /// If not 0, deliveries pause while this many bytes of messages have not been acknowledged by add_credit.
+  std::uint32_t window = 0;
+};
+
+/// Acknowledges this many bytes of the messages that were delivered to a worker with a window.
+struct add_credit {
+  std::uint64_t worker = 0, message_bytes = 0;
 };
 
 /// The worker gets no more entries, but those that are on their way to it. An entry that fails from now on was cut off.

@@ -260,6 +260,8 @@ struct read_journal {
   std::uint64_t after = 0;
   std::uint32_t max = 100;
   bool wait = false;  ///< answered when there is one, or a gap
+  /// If not 0, a larger response is not built: the call fails with limit_kind::response_too_large.
+  std::uint32_t max_bytes = 0;
 };
 
 /// Those of this node that have a cursor in it. Answer: consumer_list.
@@ -400,7 +402,8 @@ struct request
                    limit_messages, read_journal, list_consumers, remove_consumer, ask_nodes, take_questions,
                    answer_question, get_replaceable, set_places, set_queue, drop_queue, add_entries, work_queue,
                    end_work, end_entry, tell_progress, list_queues, list_aside, order_entry, step_kv, page_kv,
-                   close_pages, get_successes, add_token, remove_token, list_tokens, follow_tokens, set_lead_zone> {
+                   close_pages, get_successes, add_token, remove_token, list_tokens, follow_tokens, set_lead_zone,
+                   add_credit> {
   using compiled_once::compiled_once;
 };
 

@@ -234,6 +234,7 @@ void node::on_call(call& c) {
                    submit_from(level_with::queues, machine::queue_add{std::move(x.queue), std::move(x.items)});
                  },
                  [&](const wire::work_queue& x) { queues.add_worker(id, x); },
+                 [&](const wire::add_credit& x) { queues.add_credit(id, x); },
                  [&](const wire::end_work& x) { queues.end_worker(id, x); },
                  [&](const wire::end_entry& x) { queues.end(id, x); },
                  [&](const wire::tell_progress& x) { queues.tell_progress(id, x); },

@@ -105,6 +105,7 @@ constexpr admission admission_of(const wire::set_queue&) { return in_the_log; }
 constexpr admission admission_of(const wire::drop_queue&) { return in_the_log; }
 constexpr admission admission_of(const wire::add_entries&) { return in_the_log; }
 constexpr admission admission_of(const wire::work_queue&) { return in_the_log; }
+constexpr admission admission_of(const wire::add_credit&) { return {.needs_log = true, .while_stopping = true}; }
 constexpr admission admission_of(const wire::end_work&) { return {.needs_log = true, .while_stopping = true}; }
 constexpr admission admission_of(const wire::end_entry&) { return {.needs_log = true, .while_stopping = true}; }
 constexpr admission admission_of(const wire::tell_progress&) { return {.needs_log = true, .while_stopping = true}; }

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/limit_kind.hpp"
 #include "base/oldest_first.hpp"
 #include "engine/requests/admission.hpp"
 #include "machine/check.hpp"
@@ -33,9 +34,9 @@ void submissions::submit(call_id id, machine::command_body&& body, duration time
   const auto ok = replica_ ? replica_->machine().allows(body) : machine::check(body, ctx_.opt->limits);
   if (!ok) return ctx_.reply(id, ok.error());
   if (const auto size = machine::shared_size(body); size && *size > max_append_bytes)
-    return ctx_.refuse(
-        id, errc::limit,
-        fmt::format("{} bytes at once, at most {} are allowed: give less at a time", *size, max_append_bytes));
+    return ctx_.reply(id, limit_failure(limit_kind::request_too_large,
+                                        fmt::format("{} bytes at once, at most {} are allowed: give less at a time",
+                                                    *size, max_append_bytes)));
   auto expected = expected_of(body);
   const bool alone = replica_ && may_fill_queue(body, replica_->machine(), ctx_.opt->limits);
   const auto t = outbox_.submit(std::move(body), ctx_.now.steady + timeout, alone);
@@ -50,8 +51,11 @@ void submissions::on_answer(const outbox::answered& a) {
   for (auto it = first; it != last; ++it) {
     const auto& call = it->second;
     if (const auto by = find_oldest_first(by_call_, call.call); by != by_call_.end()) by_call_.erase(by);
-    if (a.what.ok())
-      ctx_.reply(call.call, response_to(call.expected, a.what, replica_->machine(), ctx_.zones.get()));
+    if (a.what.ok()) ctx_.reply(call.call, response_to(call.expected, a.what, replica_->machine(), ctx_.zones.get()));
+    // A full queue drains by itself. The other replicated limits, such as a counter's range, need an intervention.
+    else if (a.what.code == errc::limit && !std::holds_alternative<expects_ids>(call.expected))
+      ctx_.reply(call.call,
+                 limit_failure(limit_kind::stored_data, a.what.text.empty() ? describe(a.what.code) : a.what.text));
     else
       ctx_.refuse(call.call, a.what.code, a.what.text.empty() ? describe(a.what.code) : a.what.text);
   }

@@ -4,9 +4,11 @@
 
 #include <fmt/format.h>
 
+#include "base/limit_kind.hpp"
 #include "engine/services/rows.hpp"
 #include "machine/check.hpp"
 #include "machine/machine.hpp"
+#include "wire/response_size.hpp"
 
 namespace coterie::engine {
 
@@ -84,13 +86,14 @@ void journal_calls::read_entries(reading r, replica& rep) {
 
 void journal_calls::read_on(reading r) {
   const auto missing = r.max - r.found.size();
+  const std::size_t allowed = r.asked && r.asked->max_bytes != 0 ? r.asked->max_bytes : batch_bytes;
   const auto id = ctx_.fresh_read();
   ctx_.emit(coterie::engine::read{.id = id,
                                   .in = disk::space::state,
                                   .from = machine::entry_key(r.journal, r.from),
                                   .to = machine::entry_key(r.journal, ~0ull),
                                   .max_items = r.found.empty() ? first_blocks : missing * r.blocks / r.found.size() + 1,
-                                  .max_bytes = batch_bytes - r.bytes});
+                                  .max_bytes = std::min(allowed, batch_bytes - r.bytes)});
   reads_.emplace(id, std::move(r));
 }
 
@@ -231,6 +234,8 @@ void journal_calls::on_read(const read_done& d, replica& rep) {
       if (!r.place.empty()) next(r.place, rep);
       return;
     }
+  if (r.asked && r.asked->max_bytes != 0 && wire::response_size(r.found) > r.asked->max_bytes)
+    return ctx_.reply(r.call, limit_failure(limit_kind::response_too_large, "the entries exceed max_bytes"));
   if (!r.found.empty()) r.from = r.found.back().id + 1;
   // What was removed since the first blocks were read is a gap to be told: it begins the next batch.
   const auto* j = record_of(r.journal, rep.machine());

@@ -31,6 +31,7 @@ struct Request {
     none @67 :Void;  # however old
     some @68 :Int64;  # milliseconds
   }
+  window @162 :UInt32;  # workQueue: unacknowledged bytes at which deliveries pause; 0 = no limit
   consumer @117 :Text;  # of a journal: whose cursor is meant; empty = the node's own
   union {
     getStatus @1 :Void;
@@ -228,6 +229,7 @@ struct Request {
       keysOnly @110 :Bool;
       after @111 :Text;  # as of listLocks
       most @112 :UInt32;
+      maxBytes @160 :UInt32;  # a larger response is refused; 0 = no limit
     }
     watchValues :group {
       key @113 :Text;
@@ -246,6 +248,7 @@ struct Request {
       after @121 :UInt64;  # 0 = from the oldest entry; all bits = what comes from now on
       max @122 :UInt32;
       wait @123 :Bool;  # until there is one
+      maxBytes @161 :UInt32;  # as for getValues
     }
     listConsumers :group {
       journal @124 :Text;
@@ -288,6 +291,10 @@ struct Request {
     followTokens @156 :Void;
     setLeadZone @157 :Text;
     getMembersWithoutPlaces @158 :Void;
+    addCredit :group {
+      worker @163 :UInt64;
+      messageBytes @164 :UInt64;
+    }
   }
 }
 

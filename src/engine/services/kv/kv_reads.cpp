@@ -5,13 +5,14 @@
 
 #include <fmt/format.h>
 
+#include "base/limit_kind.hpp"
 #include "base/overloaded.hpp"
 #include "engine/services/rows.hpp"
 
 namespace coterie::engine {
 
 namespace {
-constexpr std::size_t max_paged_lists = 32, max_key_reads = 4;
+constexpr std::size_t max_key_reads = 4;
 constexpr std::uint32_t most_page_keys = 1'000;
 constexpr duration page_patience = 60s;
 }  // namespace
@@ -67,12 +68,14 @@ void kv_reads::serve(call_id id, const wire::get_kv& g, const std::optional<wire
   kv_answer a(names_, m.lived(), m.kv().end_after(m.lived()) ? replica_->lived() : m.lived(), g.part, g.keys_only);
   a.list.revision = m.globals().revision;
   a.list.as_of = as_of;
+  const auto fits = [&] { return g.max_bytes == 0 || a.size() <= g.max_bytes; };
   if (g.prefix) {
     auto it = g.part.after < g.key ? all.lower_bound(g.key) : all.upper_bound(g.part.after);
-    while (it != all.end() && it->first.starts_with(g.key) && a.add(it->first, it->second)) ++it;
+    while (it != all.end() && it->first.starts_with(g.key) && a.add(it->first, it->second) && fits()) ++it;
   } else if (const auto it = all.find(g.key); it != all.end()) {
     a.add(it->first, it->second);
   }
+  if (!fits()) return ctx_.reply(id, limit_failure(limit_kind::response_too_large, "the values exceed max_bytes"));
   texts_.reply(id, std::move(a));
 }
 
@@ -80,7 +83,7 @@ void kv_reads::serve(call_id id, const wire::get_kv& g, const std::optional<wire
 
 void kv_reads::serve(call_id id, wire::page_kv p) {
   if (p.view == 0) {
-    if (views_.size() >= max_paged_lists)
+    if (views_.size() >= wire::max_paged_lists)
       return ctx_.refuse(id, errc::limit,
                          fmt::format("{} lists are being read in pages on this node: try again later", views_.size()));
     const auto& m = replica_->machine();

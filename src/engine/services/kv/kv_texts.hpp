@@ -13,6 +13,7 @@
 #include "engine/log/replica.hpp"
 #include "engine/members/names.hpp"
 #include "engine/services/kv/recent_texts.hpp"
+#include "wire/response_size.hpp"
 
 namespace coterie::engine {
 
@@ -23,6 +24,8 @@ class kv_answer {
   kv_answer(const names& n, wall_time lived, wall_time now, const wire::page& part, bool keys_only = false);
   /// False: the part is full, and says that there is more.
   bool add(const std::string& key, const machine::kv_value&);
+  /// Returns the size that the response will have, including the values that are still on disk.
+  std::size_t size() const { return bytes_ + list.values.size() * wire::item_overhead; }
 
   wire::kv_list list;
 

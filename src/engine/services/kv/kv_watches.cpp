@@ -14,14 +14,13 @@ constexpr std::size_t kept_changes = 8'192, max_change_bytes = 16u << 20;   // t
 constexpr std::size_t most_untold = 65'536, most_untold_bytes = 64u << 20;  // so many when watchers have to hear them
 constexpr std::size_t work_a_turn = 8'192, work_of_telling = 16;            // to look at one is 1
 constexpr duration soon = std::chrono::microseconds(100);
-constexpr std::size_t max_watchers = 1'000;
 
 std::size_t size_of(const wire::kv_out& c) { return c.key.size() + (c.value ? c.value->size() : 0); }
 }  // namespace
 
 void kv_watches::watch(call_id id, const wire::watch_kv& w, const machine::machine& m) {
-  if (watchers_.size() >= max_watchers)
-    return ctx_.refuse(id, errc::limit, fmt::format("{} callers watch the kv store already", max_watchers));
+  if (watchers_.size() >= wire::max_kv_watches)
+    return ctx_.refuse(id, errc::limit, fmt::format("{} callers watch the kv store already", wire::max_kv_watches));
   const auto now = m.globals().revision;
   const auto first = (last_changes_.empty() ? now : forgotten_) + 1;  // that is known here
   const auto after = w.after.value_or(now);

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "base/big_endian.hpp"
+#include "base/limit_kind.hpp"
 #include "machine/check.hpp"
 
 namespace coterie::engine {
@@ -79,10 +80,12 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
     return ctx_.reply(id, ok.error());
   const auto most = ctx_.opt->max_cached;
   if (i.key && i.key->size() > most)
-    return ctx_.refuse(id, errc::limit, fmt::format("the key has {} bytes, the limit is {}", i.key->size(), most));
+    return ctx_.reply(id, limit_failure(limit_kind::request_too_large,
+                                        fmt::format("the key has {} bytes, the limit is {}", i.key->size(), most)));
   if (i.copy && i.copy->value && i.copy->value->size() > most)
-    return ctx_.refuse(id, errc::limit,
-                       fmt::format("the value has {} bytes, the limit is {}", i.copy->value->size(), most));
+    return ctx_.reply(
+        id, limit_failure(limit_kind::request_too_large,
+                          fmt::format("the value has {} bytes, the limit is {}", i.copy->value->size(), most)));
   if (!own_.contains(i.cache) && own_.size() >= max_caches)
     return ctx_.refuse(id, errc::limit, fmt::format("{} caches are in use on this node", max_caches));
   auto& mine = own_[i.cache];

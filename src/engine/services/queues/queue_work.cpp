@@ -36,10 +36,16 @@ void queue_work::add_worker(call_id id, const wire::work_queue& w) {
     return ctx_.refuse(id, errc::limit, fmt::format("this node works on {} queues", queues_.size()));
   auto& q = look_at(w.queue);
   if (auto ok = machine::check(machine::queue_work{w.queue, q.workers.places() + w.at_a_time}, max); !ok)
-    return ctx_.reply(id, ok.error());
-  q.workers.add(id, w.at_a_time);
+    return ctx_.refuse(id, ok.error().code, ok.error().message);  // temporary, because other workers may leave
+  q.workers.add(id, w.at_a_time, w.window);
   queue_of_[id] = w.queue;
   ctx_.reply(id, wire::working{id.value}, false);
+}
+
+void queue_work::add_credit(call_id id, const wire::add_credit& c) {
+  if (const auto it = queue_of_.find(call_id(c.worker)); it != queue_of_.end())
+    look_at(it->second).workers.add_credit(it->first, c.message_bytes);
+  ctx_.reply(id, wire::done{});
 }
 
 void queue_work::end_worker(call_id id, const wire::end_work& w) {
@@ -207,9 +213,12 @@ void queue_work::settle() {
 
 void queue_work::begin_waiting(const std::string& name, queue& q) {
   std::uint64_t unread = 0;  // the one that was taken first
+  bool is_paused = false;
   std::erase_if(q.waiting, [&](std::uint64_t fence) {
     auto& h = q.held.at(fence);
     if (!closed_) {
+      is_paused = is_paused || q.workers.waits_for_credit();
+      if (is_paused) return false;
       if (auto text = h.text ? std::nullopt : q.texts.take(h.card.id))
         h.text = std::make_shared<const machine::entry_text>(std::move(*text));
       if (!h.text && unread == 0) unread = h.card.id;
@@ -225,8 +234,21 @@ void queue_work::begin_waiting(const std::string& name, queue& q) {
     finish(name, q, h, {.what = work_outcome::handed_back});
     return true;
   });
+  if (is_paused) unload_waiting(q);
   if (unread == 0) return;
   if (const auto number = q.texts.fetch(ctx_, name, unread)) reads_[number] = name;
+}
+
+/// Entries that wait for a slow worker keep only a few messages in memory. The others are read from disk again.
+void queue_work::unload_waiting(queue& q) {
+  constexpr std::size_t max_kept = 4u << 20;
+  std::size_t total = 0;
+  for (const auto fence : q.waiting) {
+    auto& text = q.held.at(fence).text;
+    if (text) total += text->message.size();
+    if (total > max_kept) text.reset();
+  }
+  if (total > max_kept) replica_->save_state();
 }
 
 void queue_work::tell_ends(const std::string& name, queue& q) {

@@ -26,6 +26,7 @@ class queue_work {
       : ctx_(c), outbox_(o), session_(s), replica_(r) {}
 
   void add_worker(call_id, const wire::work_queue&);
+  void add_credit(call_id, const wire::add_credit&);
   void end_worker(call_id, const wire::end_work&);
   void end(call_id, const wire::end_entry&);
   void tell_progress(call_id, const wire::tell_progress&);
@@ -84,6 +85,7 @@ class queue_work {
 
   queue& look_at(const std::string& name);
   void look_at_all();
+  void unload_waiting(queue&);
   void begin_waiting(const std::string& name, queue&);
   void tell_ends(const std::string& name, queue&);
   void tell_places(const std::string& name, queue&);

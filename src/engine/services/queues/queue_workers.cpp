@@ -42,6 +42,19 @@ std::size_t queue_workers::room(const map::value_type& w) {
   return w.second.places - std::min<std::size_t>(w.second.places, w.second.has.size());
 }
 
+std::size_t queue_workers::deliverable(const map::value_type& w) {
+  return w.second.window != 0 && w.second.unacknowledged >= w.second.window ? 0 : room(w);
+}
+
+bool queue_workers::waits_for_credit() const {
+  return std::ranges::none_of(all_, deliverable) && std::ranges::any_of(all_, room);
+}
+
+void queue_workers::add_credit(call_id id, std::uint64_t message_bytes) {
+  if (const auto it = all_.find(id); it != all_.end())
+    it->second.unacknowledged -= std::min(it->second.unacknowledged, message_bytes);
+}
+
 std::size_t queue_workers::places_for_log(std::size_t running) const {
   if (places() == 0) return 0;
   for (const auto& w : all_) running += room(w);
@@ -49,8 +62,9 @@ std::size_t queue_workers::places_for_log(std::size_t running) const {
 }
 
 bool queue_workers::give(wire::entry_given entry) {
-  const auto best = std::ranges::max_element(all_, {}, room);
-  if (best == all_.end() || room(*best) == 0) return false;
+  const auto best = std::ranges::max_element(all_, {}, deliverable);
+  if (best == all_.end() || deliverable(*best) == 0) return false;
+  best->second.unacknowledged += entry.entry.item.message.size();
   best->second.has.insert(entry.entry.fence);
   by_fence_.emplace(entry.entry.fence, best->first);
   ctx_.reply(best->first, std::move(entry), false);

@@ -15,7 +15,12 @@ class queue_workers {
  public:
   explicit queue_workers(context& c) : ctx_(c) {}
 
-  void add(call_id id, std::uint32_t places) { all_[id].places = places; }
+  void add(call_id id, std::uint32_t places, std::uint32_t window = 0) {
+    all_[id] = {.places = places, .window = window};
+  }
+  void add_credit(call_id, std::uint64_t message_bytes);
+  /// Returns true if some workers have room, but all of those have a full window.
+  bool waits_for_credit() const;
   /// It gets no more, and its call ends with the last entry that it has. True: that is now.
   bool retire(call_id);
   /// Gives the fences of the entries that it had.
@@ -42,11 +47,13 @@ class queue_workers {
 
  private:
   struct worker {
-    std::uint32_t places = 0;               // 0 = it is retired
-    std::set<std::uint64_t> has{}, lost{};  // by fence; the second are among the first
+    std::uint32_t places = 0;                      // 0 = it is retired
+    std::set<std::uint64_t> has{}, lost{};         // by fence; the second are among the first
+    std::uint64_t window = 0, unacknowledged = 0;  // bytes of messages; see wire::work_queue
   };
   using map = std::map<call_id, worker>;
   static std::size_t room(const map::value_type&);
+  static std::size_t deliverable(const map::value_type&);
   bool end_if_done(map::iterator);
 
   context& ctx_;
