@@ -36,9 +36,13 @@ class byte_stream : public std::enable_shared_from_this<byte_stream> {
   /// The socket does not block. `certificate`: null = plain.
   byte_stream(socket, reader&, const secure::server_certificate* certificate);
 
+  /// For TCP: a peer that reads slowly stays connected, and one that acknowledges nothing for 10 s is disconnected.
+  void monitor_peer();
   void start() { wait_to_read(); }
   /// Goes out when the present handler is done, with all else that it writes.
   void write(std::string_view);
+  /// Sends as much as the kernel accepts right now, ahead of the other handlers that are ready.
+  void send_now();
   std::size_t unsent() const { return out_.size() - sent_; }
   /// Whether nothing more is read for now.
   void pause(bool);
@@ -54,6 +58,8 @@ class byte_stream : public std::enable_shared_from_this<byte_stream> {
   void on_last_byte();
   void flush_soon();
   void flush();
+  void check_peer_soon();
+  void linger(int stalled_periods);
   void end();
 
   socket socket_;
@@ -62,6 +68,9 @@ class byte_stream : public std::enable_shared_from_this<byte_stream> {
   std::string out_;
   std::size_t sent_ = 0;                         // of out_
   std::unique_ptr<asio::steady_timer> closing_;  // from close() on
+  std::unique_ptr<asio::steady_timer> monitor_;  // from monitor_peer() on
+  int unanswered_checks_ = 0;
+  bool checks_peer_ = false;
   bool reading_ = false, writing_ = false, paused_ = false, all_read_ = false, broken_ = false;
 };
 

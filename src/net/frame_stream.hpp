@@ -86,6 +86,8 @@ class frame_stream : public std::enable_shared_from_this<frame_stream> {
   /// Closes the socket at once.
   void abort();
 
+  /// Returns the number of bytes that wait to be sent.
+  std::size_t unsent() const { return queued_ + bulk_bytes_; }
   bool ended() const { return state_ == state::ended; }
   /// Whether its keys and certificates still count. Keys may have changed since the handshake began.
   bool trusted_by(const secure::tls_setup* present) const { return !present || !tls_ || tls_->trusted_by(*present); }

@@ -5,6 +5,7 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <asio/io_context.hpp>
@@ -41,6 +42,25 @@ void expect_answers(int fd, std::chrono::milliseconds stall) {
   set(IPPROTO_TCP, TCP_KEEPIDLE, std::max(1, static_cast<int>(stall.count() / 1'000)));
   set(IPPROTO_TCP, TCP_KEEPINTVL, 1);
   set(IPPROTO_TCP, TCP_KEEPCNT, 3);
+}
+
+void tolerate_full_window(int fd) {
+  // Window probes back off to two minutes, unless TCP_RTO_MAX_MS (Linux 6.15) caps their interval.
+  constexpr int rto_max_option = 44, rto_max_ms = 5'000, no_timeout = 0;
+  ::setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &no_timeout, sizeof no_timeout);
+  ::setsockopt(fd, IPPROTO_TCP, rto_max_option, &rto_max_ms, sizeof rto_max_ms);
+}
+
+delivery delivery_of(int fd) {
+  int queued = 0;
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  if (::ioctl(fd, TIOCOUTQ, &queued) != 0 || queued == 0 || ::getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
+    return delivery::complete;
+  // Both times are ages in milliseconds. A single unanswered probe may just have been lost.
+  const bool awaits_ack = info.tcpi_unacked > 0 && info.tcpi_last_data_sent < info.tcpi_last_ack_recv;
+  const bool is_silent = info.tcpi_last_ack_recv >= 1'000;
+  return is_silent && (awaits_ack || info.tcpi_probes > 1) ? delivery::unanswered : delivery::responsive;
 }
 
 result<listening> listen_at(const address& where) {
