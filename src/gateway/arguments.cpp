@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <cmath>
 #include <utility>
 
 #include <fmt/format.h>
@@ -36,23 +37,73 @@ std::optional<char> byte_at(std::string_view digits, std::size_t at) {
   return n ? std::optional(static_cast<char>(*n)) : std::nullopt;
 }
 
-/// A value costs many times its bytes, each member of an object is compared with all before it, and copies recurse.
-void check_extent(std::string_view text) {
-  constexpr std::size_t most_values = 200'000, most_members = 1'000;
-  std::array<std::size_t, 8> members{};
-  std::size_t depth = 0, values = 0;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const char c = text[i];
-    if (c == '"')
-      for (++i; i < text.size() && text[i] != '"'; ++i) i += text[i] == '\\' ? 1 : 0;
-    if ((c == '}' || c == ']') && depth > 0) members.at(depth--) = 0;
-    const bool opens = c == '{' || c == '[';
-    if ((opens && ++depth == members.size()) || ((opens || c == ',') && ++values > most_values) ||
-        (c == ':' && ++members.at(depth) > most_members))
-      refuse(errc::limit, fmt::format("JSON has at most {} levels, {} values, and {} members in an object",
-                                      members.size() - 1, most_values, most_members));
-  }
+/// Returns the decimal digits of a number or string. Many encoders write the whole number 5 as 5.0.
+std::string digits_of(const json& v) {
+  constexpr double exact_below = 0x1p53;
+  if (v.is_number_float())
+    if (const auto d = v.get<double>(); std::abs(d) < exact_below && std::trunc(d) == d)
+      return fmt::to_string(static_cast<std::int64_t>(d));
+  if (!v.is_string()) return text_of(v);
+  auto digits = v.get<std::string>();
+  if (const auto last = digits.find_last_not_of('0'); last != digits.npos && digits[last] == '.') digits.resize(last);
+  return digits;
 }
+
+bool is_json_space(char c) { return c == ' ' || c == '\n' || c == '\r' || c == '\t'; }
+
+/// A body that is cheap to parse, and cheap to refuse. In the parser a value costs many times its bytes, each member of
+/// an object is compared with all earlier ones, and copies recurse. Its error message quotes the last token with the
+/// white space around it, at a high cost for each line end, so white space is shortened first.
+class bounded_json {
+ public:
+  /// Throws a problem if the body exceeds a limit.
+  explicit bounded_json(std::string_view body) {
+    constexpr std::size_t max_values = 200'000, max_members = 1'000, max_token = 8u << 20;
+    std::array<std::size_t, 8> members{};
+    std::size_t depth = 0, values = 0, unquoted = 0;
+    text.reserve(body.size());
+    for (std::size_t i = 0; i < body.size();) {
+      const auto piece = piece_at(body, i);
+      const char c = piece.front();
+      if ((c == '}' || c == ']') && depth > 0) members.at(depth--) = 0;
+      const bool opens = c == '{' || c == '[';
+      if ((opens && ++depth == members.size()) || ((opens || c == ',') && ++values > max_values) ||
+          (c == ':' && ++members.at(depth) > max_members) || piece.size() > max_token || ++unquoted > max_token)
+        throw oversized(
+            fmt::format("JSON may have at most {} levels, {} values, {} members in an object, and {} bytes in a string",
+                        members.size() - 1, max_values, max_members, max_token));
+      text += piece;
+    }
+  }
+
+  /// Translates a position in `text` into one in the body. Both count from 1.
+  static std::size_t position_in(std::string_view body, std::size_t position) {
+    for (std::size_t i = 0; i < body.size();) {
+      const auto start = i;
+      const auto size = piece_at(body, i).size();
+      if (position <= size) return start + position;
+      position -= size;
+    }
+    return body.size() + position;
+  }
+
+  std::string text;
+
+ private:
+  /// Returns a whole string, one space for a run of white space, or one other byte, and advances `i` past it.
+  static std::string_view piece_at(std::string_view body, std::size_t& i) {
+    const auto start = i++;
+    if (is_json_space(body[start])) {
+      while (i < body.size() && is_json_space(body[i])) ++i;
+      return " ";
+    }
+    if (body[start] == '"') {
+      while (i < body.size() && body[i] != '"') i += body[i] == '\\' ? 2 : 1;
+      ++i;
+    }
+    return body.substr(start, i - start);
+  }
+};
 
 }  // namespace
 
@@ -84,11 +135,11 @@ arguments arguments::of_query(std::string_view query, std::string_view allowed) 
 
 arguments arguments::of_json(std::string_view text, std::string_view shape) {
   if (text.empty()) return {};
-  check_extent(text);
   try {
-    return of_object(json::parse(text), shape);
+    return of_object(json::parse(bounded_json(text).text), shape);
   } catch (const json::parse_error& e) {
-    refuse(errc::bad_argument, fmt::format("the body is no JSON in UTF-8: see byte {}", e.byte));
+    refuse(errc::bad_argument,
+           fmt::format("the body is no JSON in UTF-8: see byte {}", bounded_json::position_in(text, e.byte)));
   } catch (const json::out_of_range&) {
     refuse(errc::bad_argument, "a number in the body is too large");
   }
@@ -148,7 +199,7 @@ bool arguments::flag(const char* name, bool usual) const {
 std::int64_t arguments::integer(const char* name, std::int64_t usual) const {
   const auto* v = find(name);
   if (v == nullptr) return usual;
-  const auto n = number_in<std::int64_t>(v->is_string() ? text(name) : text_of(*v));
+  const auto n = number_in<std::int64_t>(digits_of(*v));
   if (!n) is_not(name, "a whole number of 64 bits");
   return *n;
 }
@@ -156,7 +207,7 @@ std::int64_t arguments::integer(const char* name, std::int64_t usual) const {
 std::optional<std::uint64_t> arguments::up_to(const char* name, std::uint64_t most) const {
   const auto* v = find(name);
   if (v == nullptr) return std::nullopt;
-  const auto n = number_in<std::uint64_t>(v->is_string() ? text(name) : text_of(*v));
+  const auto n = number_in<std::uint64_t>(digits_of(*v));
   if (!n || *n > most) is_not(name, fmt::format("a whole number from 0 to {}", most));
   return n;
 }

@@ -41,8 +41,8 @@ class arguments {
   std::int64_t integer(const char* name, std::int64_t usual) const;
   /// Also from a text, as fences are.
   template <class T = std::uint64_t>
-  T number(const char* name, T usual = 0) const {
-    return static_cast<T>(up_to(name, std::numeric_limits<T>::max()).value_or(usual));
+  T number(const char* name, T usual = 0, T max = std::numeric_limits<T>::max()) const {
+    return static_cast<T>(up_to(name, max).value_or(usual));
   }
   std::optional<milliseconds> span(const char* name) const;
   std::optional<wall_time> time(const char* name) const;

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "gateway/exchange.hpp"
+#include "wire/response_size.hpp"
 
 namespace coterie::gateway {
 
@@ -22,6 +23,7 @@ std::string_view phrase_of(unsigned status) {
                                                      {201, "Created"},
                                                      {202, "Accepted"},
                                                      {204, "No Content"},
+                                                     {304, "Not Modified"},
                                                      {400, "Bad Request"},
                                                      {401, "Unauthorized"},
                                                      {403, "Forbidden"},
@@ -30,11 +32,27 @@ std::string_view phrase_of(unsigned status) {
                                                      {409, "Conflict"},
                                                      {410, "Gone"},
                                                      {412, "Precondition Failed"},
+                                                     {413, "Content Too Large"},
                                                      {429, "Too Many Requests"},
+                                                     {431, "Request Header Fields Too Large"},
                                                      {503, "Service Unavailable"},
                                                      {504, "Gateway Timeout"}});
   const auto* found = std::ranges::find(all, status, &phrase::first);
   return found == all.end() ? "" : found->second;
+}
+
+/// RFC 9110, 5.6.7. The names must not depend on the application's locale.
+std::string http_date(wall_time t) {
+  constexpr std::string_view weekdays = "SunMonTueWedThuFriSat", months = "JanFebMarAprMayJunJulAugSepOctNovDec";
+  constexpr std::size_t letters = 3;
+  const auto day = std::chrono::floor<std::chrono::days>(t);
+  const std::chrono::year_month_day date(day);
+  const auto second = (t - day) / 1s;
+  return fmt::format("{}, {:02} {} {} {:02}:{:02}:{:02} GMT",
+                     weekdays.substr(letters * std::chrono::weekday(day).c_encoding(), letters),
+                     static_cast<unsigned>(date.day()),
+                     months.substr(letters * (static_cast<unsigned>(date.month()) - 1), letters),
+                     static_cast<int>(date.year()), second / 3'600, second / 60 % 60, second % 60);
 }
 
 }  // namespace
@@ -44,20 +62,27 @@ connection::connection(hub& h, link& l, door d)
       link_(l),
       door_(std::move(d)),
       late_(h, [this] { on_late(); }),
+      account_(h.shares.account_of(door_.role ? door_.peer : "", false)),
       is_known_(door_.role && !door_.is_surplus) {
   late_.set_in(is_known_ ? time_to_idle : time_to_send);
 }
 
 // Only the client's own kernel closes a Unix socket. A reset of TCP may come from anything between.
-connection::~connection() {
-  leave_exchange(door_.role.has_value());
-  hub_.buffered -= counted_;
-}
+connection::~connection() { leave_exchange(door_.role.has_value()); }
 
-void connection::count_buffers() {
-  hub_.buffered -= counted_;
-  counted_ = in_.size() + body_.size() + link_.unsent();
-  hub_.buffered += counted_;
+// The exchange reserves the memory for a whole body. Only the unfinished line of a streamed body is counted here.
+void connection::count_buffers() { buffers_.resize((as_it_comes_ ? body_.size() : 0) + link_.unsent()); }
+
+void connection::charge_to(const std::shared_ptr<account>& caller_account) {
+  if (slot_ && caller_account == account_) return;
+  slot_.reset();
+  slot_ = hub_.shares.take(shared_table::connections, caller_account);
+  if (!slot_) {
+    keeps_alive_ = false;
+    throw hub_.overloaded_by("this token has its share of the node's connections: close some");
+  }
+  account_ = caller_account;
+  buffers_.move_to(account_);
 }
 
 void connection::leave_exchange(bool in_order) {
@@ -84,6 +109,7 @@ void connection::on_last_byte() {
 }
 
 void connection::on_drained() {
+  count_buffers();
   if (const auto x = exchange_) x->on_drained();
   advance();
 }
@@ -105,7 +131,7 @@ void connection::advance() {
     leave_exchange(true);
   }
   if (in_.empty() || stage_ == stage::closed) std::string().swap(in_);
-  link_.pause(in_.size() > most_ahead);
+  link_.pause(in_.size() > (stage_ == stage::admission ? 0 : most_ahead));
   count_buffers();
   advancing_ = false;
 }
@@ -116,7 +142,11 @@ bool connection::read_head() {
   const bool begins = !parser_;
   if (begins) parser_ = std::make_unique<parser>();
   const auto used = parser_->take(in_, body_);
-  if (!used) return give_up(problem_of(used.error())), false;
+  if (!used) {
+    auto why = problem_of(used.error());
+    if (why.too_large != 0) why.too_large = 431;
+    return give_up(why), false;
+  }
   in_.erase(0, *used);
   if (begins && !parser_->has_all()) late_.set_in(time_to_send);
   if (!parser_->has_head()) return false;
@@ -141,9 +171,28 @@ void connection::read_body(std::size_t most, bool as_it_comes) {
   most_body_ = most;
   as_it_comes_ = as_it_comes;
   if (!as_it_comes && x->asked.length > most)
-    refuse(errc::limit, fmt::format("the body has {} bytes, at most {} are taken here", x->asked.length, most));
-  if (x->asked.expects_continue && parser_ && !is_old_) link_.write("HTTP/1.1 100 Continue\r\n\r\n");
-  stage_ = parser_ && !as_it_comes ? stage::body : stage::answer;
+    throw oversized(fmt::format("the body has {} bytes, at most {} are taken here", x->asked.length, most));
+  has_reserved_ = false;
+  x->asked.length > wire::small_payload ? reserve_body(x->asked.length) : begin_body();
+}
+
+// The time that the client has for sending does not run while the node makes it wait.
+void connection::reserve_body(std::size_t size) {
+  stage_ = stage::admission;
+  has_reserved_ = true;
+  late_.set(never);
+  std::shared_ptr(exchange_)->reserve_body(size, [this] {
+    late_.set_in(time_to_send);
+    body_.reserve(exchange_->asked.length);
+    begin_body();
+  });
+}
+
+void connection::begin_body() {
+  const auto x = exchange_;
+  if (std::exchange(x->asked.expects_continue, false) && parser_ && !is_old_)
+    link_.write("HTTP/1.1 100 Continue\r\n\r\n");
+  stage_ = parser_ && !as_it_comes_ ? stage::body : stage::answer;
   if (stage_ == stage::answer) {
     late_.set(never);
     x->serve({});
@@ -166,8 +215,13 @@ bool connection::read_more_body() {
     x->on_lines(lines);
   }
   if (body_.size() > most_body_)
-    return give_up({"limit", fmt::format("at most {} bytes are taken here at once", most_body_)}), false;
-  if (!body_.empty() && !has_all && hub_.is_full()) return give_up(too_much_held()), false;
+    return give_up(oversized(fmt::format("at most {} bytes are taken here at once", most_body_))), false;
+  if (body_.size() > wire::small_payload && !has_all && !has_reserved_) {
+    if (!as_it_comes_)
+      reserve_body(most_body_);  // a chunked body does not announce its size
+    else if (hub_.is_overdrawn(*account_))
+      return give_up(hub_.out_of_memory()), false;
+  }
   if (has_all && !as_it_comes_) {
     stage_ = stage::answer;
     late_.set(never);
@@ -187,21 +241,22 @@ void connection::give_up(const problem& why) {
 
 void connection::write_head(unsigned status, std::string_view type, std::string_view headers) {
   keeps_alive_ = keeps_alive_ && status != 401 && (!parser_ || streams_);
-  link_.write(
-      fmt::format("HTTP/1.1 {} {}\r\n{}{}{}Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n{}{}\r\n",
-                  status, phrase_of(status), type.empty() ? "" : "Content-Type: ", type, type.empty() ? "" : "\r\n",
-                  keeps_alive_ ? "" : "Connection: close\r\n", headers));
+  link_.write(fmt::format(
+      "HTTP/1.1 {} {}\r\nDate: {}\r\n{}{}{}Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n{}{}\r\n",
+      status, phrase_of(status), http_date(hub_.node.now().wall), type.empty() ? "" : "Content-Type: ", type,
+      type.empty() ? "" : "\r\n", keeps_alive_ ? "" : "Connection: close\r\n", headers));
 }
 
 void connection::answer(unsigned status, std::string_view type, std::string_view body, std::string_view headers) {
   write_head(status, type,
-             status == 204 ? std::string(headers) : fmt::format("{}Content-Length: {}\r\n", headers, body.size()));
+             status == 204 || status == 304 ? std::string(headers)
+                                            : fmt::format("{}Content-Length: {}\r\n", headers, body.size()));
   if (!head_only_) link_.write(body);
   on_answered();
 }
 
 void connection::answer(const problem& p, std::string_view headers) {
-  const auto status = p.kind().status;
+  const auto status = p.status();
   answer(status, "application/problem+json", text_of(document_of(p)) + "\n",
          fmt::format("{}{}{}", headers, status == 401 ? "WWW-Authenticate: Bearer\r\n" : "",
                      p.passes ? "Retry-After: 1\r\n" : ""));
@@ -224,7 +279,9 @@ void connection::end_stream() {
   on_answered();
 }
 
-bool connection::is_slow() const { return link_.unsent() > (hub_.is_full() ? 0 : most_unsent); }
+bool connection::is_slow() const {
+  return link_.unsent() > (account_->is_over_share() ? wire::small_payload : most_unsent);
+}
 
 // The next request is read when this answer has gone out. Here it might end another client's stream, whose next request
 // ends a third one, and so on, all on one stack.

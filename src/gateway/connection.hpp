@@ -43,6 +43,9 @@ class connection {
 
   // ---- for its exchange ----
   const door& entrance() const { return door_; }
+  /// Charges the connection and its unsent bytes to this caller. Throws if the caller has too many connections.
+  void charge_to(const std::shared_ptr<account>&);
+  const std::shared_ptr<account>& payer() const { return account_; }
   /// The exchange is admitted, and gets its body now: whole, or as it comes.
   void read_body(std::size_t most, bool as_it_comes);
   /// `headers` has whole lines.
@@ -58,6 +61,8 @@ class connection {
   enum class stage : std::uint8_t { head, admission, body, answer, closed };
   void advance();
   bool read_head();
+  void reserve_body(std::size_t size);
+  void begin_body();
   bool read_more_body();
   void give_up(const problem&);
   void write_head(unsigned status, std::string_view type, std::string_view headers);
@@ -74,7 +79,11 @@ class connection {
   std::unique_ptr<parser> parser_;  // while a request is being read
   std::shared_ptr<exchange> exchange_;
   alarm late_;
-  std::size_t most_body_ = 0, counted_ = 0;  // the second is its share of hub::buffered
+  std::shared_ptr<account> account_;  // the caller of the latest request
+  quotas::slot slot_;
+  reservation buffers_{account_};
+  std::size_t most_body_ = 0;
+  bool has_reserved_ = false;  // for the present request's body
   stage stage_ = stage::head;
   bool advancing_ = false, all_read_ = false, is_known_ = false;
   // Of the present request.

@@ -5,10 +5,12 @@
 
 #include <fmt/format.h>
 
+#include "base/limit_kind.hpp"
 #include "gateway/connection.hpp"
 #include "gateway/page.hpp"
 #include "gateway/shapes.hpp"
 #include "http/items.hpp"
+#include "wire/response_size.hpp"
 
 namespace coterie::gateway {
 
@@ -16,16 +18,31 @@ namespace {
 constexpr duration beat_period = 4s;  // a quiet stream is found after two of these at most
 constexpr std::string_view version_1 = "/v1/";
 constexpr std::size_t most_unwanted_body = 1'024;
-constexpr std::size_t small_answer = 16u << 10;  // it is given also while the hub is full
+constexpr milliseconds max_wait_for_memory = 5s;
+constexpr std::size_t usual_response = 128u << 10;
+constexpr std::size_t max_waiting_bodies = 256;  // for each caller; each has been read up to 64 KiB
+
+/// Returns the size limit of a read whose size the engine can check before it builds the response, or null.
+std::uint32_t* max_bytes_of(wire::request& r) {
+  if (auto* get = std::get_if<wire::get_kv>(&r)) return &get->max_bytes;
+  auto* journal = std::get_if<wire::read_journal>(&r);
+  return journal != nullptr ? &journal->max_bytes : nullptr;
+}
+
+/// Percent-encodes all but printable ASCII, so that a client cannot write control characters to the log.
+std::string loggable(std::string_view text) {
+  std::string out;
+  for (const char c : text.substr(0, 300))
+    out += c >= ' ' && c <= '~' ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
+  return out;
+}
 }  // namespace
 
 void activity::on_gone(bool) { x.finish(); }
 void activity::beat() { x.say_text(R"({"type":"beat"})"); }
 
 exchange::exchange(hub& h, connection& c, request r)
-    : all(h), asked(std::move(r)), client_(&c), peer_(c.entrance().peer), began_(h.now()), beat_(h, guarded([this] {
-                                                                                                   on_beat();
-                                                                                                 })) {}
+    : all(h), asked(std::move(r)), client_(&c), peer_(c.entrance().peer), began_(h.now()), account_(c.payer()) {}
 
 template <class F>
 void exchange::guard_run(F f) {
@@ -36,7 +53,8 @@ void exchange::guard_run(F f) {
   } catch (const problem& p) {
     cut(p);
   } catch (const std::exception& e) {
-    all.node.log(log_level::error, fmt::format("api: {} {:.300} failed: {}", asked.method, asked.path(), e.what()));
+    all.node.log(log_level::error,
+                 fmt::format("api: {} {} failed: {}", asked.method, loggable(asked.path()), e.what()));
     cut({"indeterminate", "the node failed to serve this: its log says why"});
   }
 }
@@ -51,7 +69,7 @@ void exchange::admit() {
   all.exchanges.emplace(this, shared_from_this());
   guard_run([this] {
     const auto& door = client_->entrance();
-    if (door.is_surplus) throw problem{"limit", "this node takes no more connections", nullptr, true};
+    if (door.is_surplus) throw all.overloaded_by("this node takes no more connections");
     check_site(asked, door, all.options.names);
     if (asked.path() == "/" && (asked.method == "GET" || asked.method == "HEAD")) return serve_page(*this);
     find_route();
@@ -95,6 +113,10 @@ void exchange::look_up_token() {
 
 void exchange::let_in() {
   is_in_ = true;
+  if (!who.id.empty()) account_ = all.shares.account_of(who.id, true);
+  body_memory_.move_to(account_);
+  response_memory_.move_to(account_);
+  client_->charge_to(account_);
   if (route_ == nullptr && other_methods_.empty())
     refuse(errc::not_found, "there is no such route: /v1/openapi.json has all");
   if (route_ == nullptr) throw problem{"other_method", "this path takes " + other_methods_};
@@ -128,12 +150,16 @@ void exchange::let_in() {
 
 void exchange::serve(std::string whole_body) {
   asked.body = std::move(whole_body);
+  if (!is_finished_) body_memory_.resize(asked.body.size() * wire::payload_copies);
   guard_run([this] {
     need_token();  // the body may have taken its time
     // curl -d wait_ms=0 must not wait for ever.
     if (route_->body.empty() && asked.body.find_first_not_of("{} \r\n") != std::string::npos)
       refuse(errc::bad_argument, "this route takes no body: options stand in the query");
     route_->serve(*this);
+    if (!lasts()) return;
+    body_memory_.release();
+    watch_expiry();
   });
   std::string().swap(asked.body);
   asked.authorization.reset();
@@ -143,14 +169,21 @@ void exchange::serve(std::string whole_body) {
 void exchange::need_token() {
   if (who.id.empty()) return;
   const auto* known = all.token(who.id);
-  if (known == nullptr && all.token_lists() == token_lists_) return;
+  if (known == nullptr && all.token_lists() == token_lists_) known = &who;
   if (!is_valid(who, known, all.node.now().wall) || known->may < who.may || known->names != who.names)
     throw problem{"no_token", "the token was removed or changed, or has ended"};
   who.ends = known->ends;
 }
 
 void exchange::check_token() {
-  if (is_in_ && client_ != nullptr && lasts()) guard_run([this] { need_token(); });
+  if (is_in_ && client_ != nullptr && lasts()) guard_run([this] { watch_expiry(); });
+}
+
+// The wall clock may jump, so a distant expiry is checked periodically.
+void exchange::watch_expiry() {
+  if (client_ == nullptr) return;
+  need_token();
+  if (who.ends != wall_time()) token_expiry_.set_in(std::min<milliseconds>(who.ends - all.node.now().wall, 4s));
 }
 
 bool exchange::has_caller_of(const exchange& other) const {
@@ -182,9 +215,65 @@ std::uint32_t exchange::limit() const {
   return n;
 }
 
+// ---- the memory budget ---------------------------------------------------------------------------------------------
+
+void exchange::reserve(reservation& memory, std::size_t size, std::function<void()> then) {
+  if (memory.try_reserve(size * wire::payload_copies)) return then();
+  memory_deadline_.set_in(std::min(timeout_.value_or(max_wait_for_memory), max_wait_for_memory));
+  memory.wait_for(size * wire::payload_copies, guarded([this, granted = std::move(then)] {
+                    memory_deadline_.set(never);
+                    granted();
+                  }));
+}
+
+void exchange::on_waited_too_long() {
+  if (!streams_) fail(all.out_of_memory());
+}
+
+void exchange::reserve_body(std::size_t size, std::function<void()> then) {
+  if (account_->waiting() >= max_waiting_bodies) return fail(all.out_of_memory());
+  reserve(body_memory_, size, std::move(then));
+}
+
+void exchange::reserve_response(std::size_t size, std::function<void()> then) {
+  reserve(response_memory_, size, std::move(then));
+}
+
+bool exchange::has_room_for(std::size_t size) const {
+  return size <= wire::small_payload || response_memory_.size() > 0 || !account_->is_over_share();
+}
+
 // ---- the node ------------------------------------------------------------------------------------------------------
 
+// Most reads that could be large are small. Such a read is first tried with a size limit, without waiting. Only if it
+// exceeds that limit does it reserve memory for the largest response, and run again.
 call_number exchange::call(wire::request r, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of f) {
+  const auto size = wire::expected_response_size(r);
+  if (size <= wire::small_payload || is_finished_) return submit(std::move(r), timeout, is_stream, std::move(f));
+  // The connection charges the bytes that `f` writes, and `f` may begin the next read.
+  const hub::on_answer_of deliver = [this, then = std::move(f)](const wire::response& a, bool last) {
+    if (last || std::holds_alternative<wire::entries>(a)) release_response();
+    then(a, last);
+  };
+  auto limited = r;
+  auto* journal = std::get_if<wire::read_journal>(&r);
+  const bool is_long_poll = journal != nullptr && std::exchange(journal->wait, false);
+  auto read_all = [=, this, whole = std::move(r)] { submit(whole, timeout, is_stream, deliver); };
+  auto* max_bytes = max_bytes_of(limited);
+  if (max_bytes == nullptr) return reserve_response(size, std::move(read_all)), 0;
+  const bool has_room = !is_long_poll && response_memory_.try_reserve(usual_response * wire::payload_copies);
+  *max_bytes = static_cast<std::uint32_t>(has_room ? usual_response : wire::small_payload);
+  submit(std::move(limited), timeout, is_stream,
+         [=, this, again = std::move(read_all)](const wire::response& a, bool last) {
+           const auto* why = std::get_if<failure>(&a);
+           why != nullptr&& is_limit(*why, limit_kind::response_too_large) ? reserve_response(size, again)
+                                                                           : deliver(a, last);
+         });
+  return 0;
+}
+
+call_number exchange::submit(wire::request r, std::optional<milliseconds> timeout, bool is_stream,
+                             hub::on_answer_of f) {
   if (is_finished_) return 0;
   if (timeout_) timeout = timeout_;
   const auto own = std::make_shared<call_number>();
@@ -210,7 +299,9 @@ void exchange::finish() {
   if (std::exchange(is_finished_, true)) return;
   for (const auto& [number, is_stream] : std::exchange(calls_, {})) all.forget(number, is_stream);
   if (const auto it = all.named.find(named_); it != all.named.end() && it->second == this) all.named.erase(it);
-  beat_.set(never);
+  for (auto* a : {&beat_, &memory_deadline_, &token_expiry_}) a->set(never);
+  body_memory_.release();
+  response_memory_.release();
   all.exchanges.erase(this);
 }
 
@@ -221,9 +312,10 @@ void exchange::log(unsigned status, std::string_view more) {
   const bool changes = route_ != nullptr && route_->method != "GET";
   const bool counts = all.options.audit ? changes || status >= 400 : changes && route_->needs == role::operate;
   if (!is_refused && !counts) return;
-  auto line = fmt::format("api: {}{} {} {:.300}{}: {}{}{}", is_in_ && !who.id.empty() ? "token " + who.id + " at " : "",
-                          peer_, asked.method, asked.path(), query.has("name") ? " " + text_of(name) : "", status,
-                          more.empty() ? "" : " ", more);
+  auto line =
+      fmt::format("api: {}{} {} {}{}: {}{}{}", is_in_ && !who.id.empty() ? "token " + who.id + " at " : "", peer_,
+                  asked.method, loggable(asked.path()), query.has("name") ? " " + loggable(text_of(name)) : "", status,
+                  more.empty() ? "" : " ", more);
   if (is_in_ && (all.options.audit || !is_refused))
     all.node.log(log_level::info, std::move(line));
   else
@@ -236,17 +328,16 @@ void exchange::reply(const json& j) {
   j.is_null() ? reply("", "", "") : reply("application/json", text_of(j) + "\n", "");
 }
 
-void exchange::reply(std::string_view type, std::string_view content, std::string_view headers) {
-  if (content.size() > small_answer && all.is_full() && asked.method == "GET") return fail(too_much_held());
+void exchange::reply(std::string_view type, std::string_view content, std::string_view headers, unsigned status) {
   const auto alive = shared_from_this();
-  const auto status = route_ != nullptr ? route_->status : 200;
+  if (status == 0) status = route_ != nullptr ? route_->status : 200;
   log(status, "");
   finish();
   if (auto* const c = std::exchange(client_, nullptr)) c->answer(status, type, content, headers);
 }
 
 void exchange::write_end(const problem* p) {
-  if (p != nullptr) log(p->kind().status, p->code);
+  if (p != nullptr) log(p->status(), p->code);
   auto* const c = std::exchange(client_, nullptr);
   if (c == nullptr) return;
   if (!streams_ && p != nullptr)
@@ -291,7 +382,8 @@ void exchange::begin() {
 }
 
 void exchange::say_text(std::string_view line) {
-  if (all.is_overfull() && asked.method == "GET" && client_ != nullptr && client_->is_slow()) throw too_much_held();
+  if (all.is_overdrawn(*account_) && asked.method == "GET" && client_ != nullptr && client_->is_slow())
+    throw all.out_of_memory();
   begin();
   has_spoken_ = true;
   if (client_ != nullptr) client_->write_line(line);
@@ -301,7 +393,6 @@ bool exchange::is_slow() const { return client_ == nullptr || client_->is_slow()
 std::int64_t exchange::age_ms() const { return (all.now() - began_) / 1ms; }
 
 void exchange::on_beat() {
-  if (who.ends != wall_time()) check_token();
   if (client_ == nullptr) return;
   if (!has_spoken_ && !is_slow()) activity_->beat();
   has_spoken_ = false;
@@ -323,7 +414,11 @@ void exchange::on_drained() {
 
 void exchange::on_gone(bool in_order) {
   client_ = nullptr;
-  guard_run([&] { activity_ ? activity_->on_gone(in_order) : finish(); });
+  // The node carries out a change that it has received. Its outcome belongs in the log, and its memory in the budget.
+  const auto is_single = [](const auto& c) { return !c.second; };
+  if (is_in_ && !activity_ && route_ != nullptr && route_->method != "GET" && std::ranges::any_of(calls_, is_single))
+    return;
+  guard_run([&] { activity_ && !response_memory_.is_waiting() ? activity_->on_gone(in_order) : finish(); });
 }
 
 json with_age(json j, const std::optional<wire::as_of>& as_of) {

@@ -77,17 +77,25 @@ class exchange : public std::enable_shared_from_this<exchange> {
   }
   /// One answer, which may be a failure.
   void ask_any(wire::request r, hub::on_answer_of f) { call(std::move(r), {}, false, std::move(f)); }
-  /// All answers, failures too.
+  /// All answers, failures too. Returns the number for cancel(), or 0 for a read that needs a reservation.
   call_number follow(wire::request r, hub::on_answer_of f) { return call(std::move(r), {}, true, std::move(f)); }
   /// The node ends the call, and no answer comes any more.
   void cancel(call_number);
+  /// Reserves memory for a response of this size, and calls `then`, now or later. The request is refused if it waits
+  /// too long, unless its stream has begun. Reads do this by themselves, so an exchange makes one large read at a time.
+  void reserve_response(std::size_t size, std::function<void()> then);
+  void release_response() { response_memory_.release(); }
+  /// Returns false if an event of this size should wait, or be dropped, because the caller holds too much memory.
+  bool has_room_for(std::size_t size) const;
+  /// Returns null if the caller already has its share of the table.
+  quotas::slot take_slot(shared_table t) { return all.shares.take(t, account_); }
   /// For an alarm of its activity.
   std::function<void()> guarded(std::function<void()>);
 
   // ---- the answer: each of these three finishes the exchange ----
   /// With the route's status; null is no body.
   void reply(const json& = nullptr);
-  void reply(std::string_view type, std::string_view body, std::string_view headers);
+  void reply(std::string_view type, std::string_view body, std::string_view headers, unsigned status = 0);
   /// As the answer, or as the last line.
   void fail(const problem&);
   void fail(const failure&);
@@ -123,6 +131,8 @@ class exchange : public std::enable_shared_from_this<exchange> {
 
   // ---- for its connection and its hub ----
   void admit();
+  /// Like reserve_response(). The memory stays reserved until the node has answered.
+  void reserve_body(std::size_t size, std::function<void()> then);
   void serve(std::string body);
   void on_lines(std::string_view);
   void on_drained();
@@ -134,6 +144,10 @@ class exchange : public std::enable_shared_from_this<exchange> {
 
  private:
   call_number call(wire::request, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of);
+  call_number submit(wire::request, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of);
+  void reserve(reservation&, std::size_t size, std::function<void()> then);
+  void on_waited_too_long();
+  void watch_expiry();
   template <class F>
   void guard_run(F);
   void find_route();
@@ -152,7 +166,11 @@ class exchange : public std::enable_shared_from_this<exchange> {
   std::uint64_t token_lists_ = 0;                    // as the hub counted them when the token was taken
   std::vector<std::pair<call_number, bool>> calls_;  // with whether each is a stream
   std::string named_, other_methods_;
-  alarm beat_;
+  std::shared_ptr<account> account_;
+  reservation body_memory_{account_}, response_memory_{account_};
+  alarm beat_{all, guarded([this] { on_beat(); })};
+  alarm memory_deadline_{all, guarded([this] { on_waited_too_long(); })};
+  alarm token_expiry_{all, guarded([this] { watch_expiry(); })};
   bool is_in_ = false, streams_ = false, has_spoken_ = false, is_finished_ = false;
   std::unique_ptr<activity> activity_;
 };

@@ -82,6 +82,27 @@ void hub::tick() {
   }
 }
 
+// ---- the memory budget ---------------------------------------------------------------------------------------------
+
+void hub::admit_waiting() {
+  memory.admit();
+  admit_.set(memory.has_waiters() ? now() + 20ms : never);
+}
+
+problem hub::overloaded_by(std::string detail) const {
+  ++options.budget->refused;
+  return {"limit", std::move(detail), nullptr, true};
+}
+
+problem hub::out_of_memory() const {
+  return overloaded_by("this caller's share of the memory budget is in use: retry later, or raise --memory-budget");
+}
+
+// A single large request can exceed a small budget, which must not end the caller's streams.
+bool hub::is_overdrawn(const account& a) const {
+  return a.used() > std::max<std::size_t>(options.budget->limit, 128u << 20);
+}
+
 // ---- tokens --------------------------------------------------------------------------------------------------------
 
 // A node that has no state yet refuses.

@@ -17,12 +17,14 @@
 
 #include "base/log.hpp"
 #include "base/time.hpp"
+#include "gateway/quotas.hpp"
 #include "wire/request.hpp"
 
 namespace coterie::gateway {
 
 class exchange;
 class hub;
+struct problem;
 
 /// Numbers the calls of one hub.
 using call_number = std::uint64_t;
@@ -52,6 +54,8 @@ struct hub_options {
   bool audit = false;                ///< each change and refusal is logged
   bool has_port = false;             ///< then the tokens are followed
   std::uint64_t nonce = 0;           ///< tickets of other nodes, and of earlier starts, have another one
+  std::shared_ptr<memory_budget> budget = std::make_shared<memory_budget>();
+  std::size_t max_connections = 20'000;  ///< the size of the table that tokens share
 };
 
 /// Calls its function once when the time has come that it was set to last.
@@ -113,26 +117,29 @@ class hub {
   /// At most some lines a second: who is refused decides how often.
   void log_refusal(std::string);
 
+  /// Counts a refusal, and returns a `limit` with Retry-After.
+  problem overloaded_by(std::string detail) const;
+  problem out_of_memory() const;
+  /// Returns true if data that cannot wait has taken a caller beyond the whole budget. Its slow streams then end.
+  bool is_overdrawn(const account&) const;
+
+  budget_queue memory{options.budget, [this] { admit_.set(now()); }};
+  quotas shares{memory, options.max_connections};
   /// Exchanges that are not finished, which may outlive their connections.
   std::map<exchange*, std::shared_ptr<exchange>> exchanges;
   /// Those that other requests can name: holds by their lock and fence, work by its ticket.
   std::map<std::string, exchange*, std::less<>> named;
   std::uint64_t last_worker = 0;
-  /// Bytes of requests that are being read, and of answers that clients have not taken.
-  std::size_t buffered = 0;
-  bool is_full() const { return buffered > most_buffered; }
-  /// Then streams that only tell are ended, unless their clients keep up.
-  bool is_overfull() const { return buffered > most_buffered + most_buffered / 4; }
 
  private:
   friend alarm;
-  static constexpr std::size_t most_buffered = 256u << 20;
   struct open_call {
     std::uint64_t of_node = 0;
     std::shared_ptr<on_answer_of> answer;
     std::string awaited_lock{};  // the lock that the call waits for, until its first answer
   };
   void follow_tokens();
+  void admit_waiting();
   void release_unseen(call_number, const wire::response&);
 
   std::set<std::pair<instant, alarm*>> alarms_;
@@ -143,6 +150,7 @@ class hub {
   call_number last_call_ = 0;
   std::map<std::string, machine::token_record, std::less<>> tokens_;
   alarm ask_again_{*this, [this] { follow_tokens(); }};
+  alarm admit_{*this, [this] { admit_waiting(); }};
   instant logged_{};
   std::uint64_t token_lists_ = 0;
   bool halted_ = false, passive_ = false;

@@ -8,6 +8,7 @@ sources = files(
   'page.cpp',
   'parser.cpp',
   'problems.cpp',
+  'quotas.cpp',
   'shapes.cpp',
   'routes/cluster.cpp',
   'routes/job_json.cpp',

@@ -6,6 +6,8 @@
 #include <fmt/format.h>
 #include <boost/beast/http/basic_parser.hpp>
 
+#include "base/limit_kind.hpp"
+
 namespace coterie::gateway {
 
 namespace bh = boost::beast::http;
@@ -15,6 +17,7 @@ struct parser::beast final : bh::basic_parser<true> {
   using error = boost::beast::error_code;
 
   request head;
+  std::optional<std::string> authority;
   std::string* body = nullptr;
   std::size_t head_bytes = 0;
   bool has_fields = false, names_coding = false;
@@ -23,7 +26,17 @@ struct parser::beast final : bh::basic_parser<true> {
   void on_request_impl(bh::verb, text method, text target, int version, error&) override {
     head.method.assign(method.data(), method.size());
     head.target.assign(target.data(), target.size());
+    split_absolute_target();
     head.is_old = version < 11;
+  }
+  /// RFC 9112, 3.2.2: the authority of an absolute target replaces the Host header.
+  void split_absolute_target() {
+    const auto start = lowered(std::string_view(head.target).substr(0, 8));
+    if (!start.starts_with("http://") && start != "https://") return;
+    const auto first = start.find('/') + 2, end = head.target.find_first_of("/?", first);
+    authority = head.target.substr(first, end - first);
+    head.target.erase(0, end);
+    if (!head.target.starts_with('/')) head.target.insert(0, 1, '/');
   }
   std::optional<std::string>* place_of(const std::string& name) {
     if (name == "host") return &head.host;
@@ -41,12 +54,16 @@ struct parser::beast final : bh::basic_parser<true> {
       wrong = "no other Transfer-Encoding than chunked is known here";
     if (known == bh::field::content_encoding && lowered(said) != "identity")
       wrong = "bodies are taken as they are: send none with a Content-Encoding";
+    if (known == bh::field::content_range) wrong = "Content-Range is not supported: send the whole body";
     auto* const place = place_of(lowered({name.data(), name.size()}));
     if (place == nullptr) return;
     if (*place) wrong = "a header that may stand once stands twice";
     *place = said;
   }
-  void on_header_impl(error&) override { has_fields = true; }
+  void on_header_impl(error&) override {
+    has_fields = true;
+    if (authority) head.host = authority;
+  }
   std::size_t on_body_impl(text part, error&) override {
     body->append(part.data(), part.size());
     return part.size();
@@ -75,7 +92,7 @@ result<std::size_t> parser::take(std::string_view in, std::string& body) {
   if (!had_head) b.head_bytes += used;
   const bool waits = e == bh::error::need_more;
   if (e == bh::error::header_limit || b.head_bytes > most_head_bytes || (waits && in.size() - used > most_head_bytes))
-    return fail(errc::limit, fmt::format("the head of a request has at most {} bytes", most_head_bytes));
+    return fail_too_large(fmt::format("the head of a request has at most {} bytes", most_head_bytes));
   if (e && !waits) return fail(errc::bad_argument, fmt::format("this is no request of HTTP/1.1 ({})", e.message()));
   if (b.wrong != nullptr) return fail(errc::bad_argument, b.wrong);
   if (had_head || !has_head()) return used;

@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "base/limit_kind.hpp"
+
 namespace coterie::gateway {
 
 namespace {
@@ -50,12 +52,14 @@ const problem_kind& problem::kind() const {
 }
 
 problem problem_of(const failure& f) {
+  if (is_limit(f, limit_kind::request_too_large)) return oversized(f.message);
   problem p{to_string(f.code), f.message};
   if (f.code == errc::bad_cron) p.more = {{"position", f.first}};
+  p.passes = is_limit(f, limit_kind::temporary);
   return p;
 }
 
-problem too_much_held() { return {"limit", "this node holds too much for its clients", nullptr, true}; }
+problem oversized(std::string detail) { return {"limit", std::move(detail), nullptr, false, 413}; }
 
 void refuse(errc code, std::string detail) { throw problem{to_string(code), std::move(detail)}; }
 
@@ -71,6 +75,11 @@ json document_of(const problem_kind& k) {
 json document_of(const problem& p) {
   auto j = document_of(p.kind());
   j["detail"] = p.detail;
+  j["status"] = p.status();
+  if (p.too_large != 0) {
+    j["repeat"] = "no";
+    j["remedy"] = "Make the request smaller than the limit that the detail names.";
+  }
   if (p.more.is_object()) j.update(p.more);
   return j;
 }

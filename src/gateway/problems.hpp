@@ -25,13 +25,16 @@ const problem_kind* find_problem_kind(std::string_view code);
 struct problem {
   std::string_view code;  ///< of problem_kinds()
   std::string detail;
-  json more = nullptr;  ///< further members
-  bool passes = false;  ///< the node is too busy now: the client is told when to come again
+  json more = nullptr;     ///< further members
+  bool passes = false;     ///< the node is too busy now: the client is told when to come again
+  unsigned too_large = 0;  ///< 413 or 431 for a `limit` that the request can never meet
 
   const problem_kind& kind() const;
+  unsigned status() const { return too_large != 0 ? too_large : kind().status; }
 };
 problem problem_of(const failure&);
-problem too_much_held();
+/// Returns a `limit` with status 413, which clients must not retry.
+problem oversized(std::string detail);
 [[noreturn]] void refuse(errc, std::string detail);
 
 json document_of(const problem_kind&);

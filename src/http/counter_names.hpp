@@ -11,6 +11,8 @@ namespace coterie::http {
 
 /// `part.what`. New ones belong here.
 inline constexpr std::array counter_names = std::to_array<std::string_view>({
+    "budget.delayed",
+    "budget.refused",
     "cache.bad_digest",
     "cache.digest_refused",
     "cache.other_settings",

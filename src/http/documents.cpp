@@ -34,8 +34,10 @@ std::optional<wall_time> parse_rfc3339(std::string_view s) {
   }
   if (i >= s.size()) return std::nullopt;
   if ((s[i] == 'Z' || s[i] == 'z') && i + 1 == s.size()) return t;
-  if ((s[i] != '+' && s[i] != '-') || s.size() != i + 6 || s[i + 3] != ':') return std::nullopt;
-  const int oh = number(i + 1, 2), om = number(i + 4, 2);
+  // strftime's %z writes the offset without a colon.
+  const bool has_colon = s.size() == i + 6 && s[i + 3] == ':';
+  if ((s[i] != '+' && s[i] != '-') || (!has_colon && s.size() != i + 5)) return std::nullopt;
+  const int oh = number(i + 1, 2), om = number(s.size() - 2, 2);
   if (oh < 0 || om < 0) return std::nullopt;
   const auto offset = hours(oh) + minutes(om);
   return s[i] == '+' ? t - offset : t + offset;

@@ -101,6 +101,11 @@ void add_job(families& f, const wire::job_success& j) {
 constexpr const char* other_plugins = "setup.other_components";
 constexpr const char* other_home = "setup.other_shared_home";
 constexpr const char* longest_turn = "loop.longest_turn_us";
+constexpr const char* budget_limit = "budget.limit_bytes";
+constexpr const char* budget_used = "budget.used_bytes";
+constexpr const char* budget_waiting = "budget.waiting";
+constexpr auto gauges_among_counters = std::to_array<std::string_view>(
+    {other_plugins, other_home, longest_turn, budget_limit, budget_used, budget_waiting});
 
 }  // namespace
 
@@ -145,12 +150,15 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all,
   for (const auto& [name, m] : measured)
     f.gauge("round_trip_seconds", "To another member, measured", *m->rtt_ms / 1e3, {{"member", name}});
   f.gauge("longest_turn_seconds", "The longest turn of the node's loop", present(longest_turn) / 1e6);
+  f.gauge("budget_limit_bytes", "The memory budget for requests, responses and watches", present(budget_limit));
+  f.gauge("budget_used_bytes", "The part of the memory budget that is reserved or in use", present(budget_used));
+  f.gauge("budget_waiting", "Requests that are waiting for the memory budget", present(budget_waiting));
   for (const auto& q : queues) add_queue(f, q);
   for (const auto& j : jobs) add_job(f, j);
   for (const auto name : counter_names) f.counter(name, 0);
   for (const auto& [part, name] : bare_counter_names) f.counter(name, 0);
   for (const auto& [name, n] : s.counters)
-    if (name != longest_turn && name != other_plugins && name != other_home) f.counter(name, n);
+    if (std::ranges::count(gauges_among_counters, std::string_view(name)) == 0) f.counter(name, n);
   return f.text();
 }
 

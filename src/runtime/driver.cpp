@@ -126,6 +126,8 @@ struct driver::impl {
   inbox calls{{.messages_per_second = opt.engine.messages.per_second}};
   const std::shared_ptr<lease_page> page = std::make_shared<lease_page>();
   const std::shared_ptr<contact_page> contact = std::make_shared<contact_page>();
+  const std::shared_ptr<memory_budget> budget =
+      std::make_shared<memory_budget>(opt.memory_budget_bytes != 0 ? opt.memory_budget_bytes : default_memory_budget);
   node_id self;
   address bound;
   std::filesystem::path control_path;
@@ -316,7 +318,7 @@ result<void> driver::impl::serve_control(const std::shared_ptr<const secure::key
   if (names->warning()) log(log_level::warn, *names->warning());
   control_path = names->path();
   auto opened = control_doors::open(
-      io, names->take(), {opt.control, opt.read_socket}, keys,
+      io, names->take(), {opt.control, opt.read_socket, budget}, keys,
       {[this](wire::request&& what, inbox::on_answer answer, std::optional<std::chrono::milliseconds> timeout) {
          gathered += event_bytes;
          return submit(std::move(what), std::move(answer), {.timeout = timeout});
@@ -344,7 +346,8 @@ result<void> driver::impl::serve_api() {
        [this](engine::call_id id) {
          if (calls.end_runner(id)) wake_loop();
        },
-       [this](log_level level, std::string text) { log(level, std::move(text)); }, page, opt.engine.session_ttl},
+       [this](log_level level, std::string text) { log(level, std::move(text)); }, page, opt.engine.session_ttl,
+       budget},
       api_names->take(), opt.api);
   if (!started) return tl::unexpected(started.error());
   api = std::move(*started);
@@ -553,6 +556,11 @@ void driver::impl::answer(engine::answer& a) {
       s->counters["loop.slow_turns"] = slow.turns;
       s->counters["loop.longest_turn_us"] = static_cast<std::uint64_t>(slow.longest / 1us);
     }
+    s->counters["budget.limit_bytes"] = budget->limit;
+    s->counters["budget.used_bytes"] = budget->used;
+    s->counters["budget.waiting"] = budget->waiting;
+    s->counters["budget.delayed"] = budget->delayed;
+    s->counters["budget.refused"] = budget->refused;
     if (busy_waits > 0) s->counters["loop.busy_waits"] = busy_waits;
     if (const auto n = calls.refused_messages(); n > 0) s->counters["message.refused"] = n;
     for (const auto* trouble : {&key_trouble, &certificate_trouble})

@@ -34,6 +34,7 @@ struct driver_options {
   address control;                    ///< where other machines' administrators get in, with the key; empty = nowhere
   std::filesystem::path read_socket;  ///< a Unix socket that only shows things; empty = none
   api_options api;
+  std::size_t memory_budget_bytes = 0;  ///< 0 = the default
   bool rejoin = false;
   std::function<void(const log_line&)> log;  ///< any thread, one call at a time; may be empty
 };

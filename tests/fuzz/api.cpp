@@ -26,7 +26,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     }
     if (!c.got.empty() && !c.got.starts_with("HTTP/1.1 ")) std::abort();
   }
-  if (!s.errors.empty() || !s.hub->exchanges.empty() || s.hub->buffered != 0 || s.hub->next_wake() != never)
+  if (!s.errors.empty() || !s.hub->exchanges.empty() || s.hub->options.budget->used != 0 || s.hub->next_wake() != never)
     std::abort();
   return 0;
 }

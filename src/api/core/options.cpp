@@ -83,6 +83,7 @@ result<runtime::driver_options> driver_options_of(const node_options& o, const s
   auto api = api_options_of(t);
   if (!api) return tl::unexpected(api.error());
   d.api = std::move(*api);
+  d.memory_budget_bytes = t.memory_budget_mib << 20;
   const auto id = id_to_give_up(t);
   if (!id) return tl::unexpected(id.error());
   d.engine.gives_up = *id;

@@ -14,6 +14,16 @@ void order_for_job(exchange& x, machine::job_order what) {
   x.ask<wire::job_ordered>(wire::order_job{x.name, what}, [&x](const auto& o) { x.reply({{"count", o.count}}); });
 }
 
+/// A token with prefixes may start only jobs whose runner it reaches.
+void start_job(exchange& x, machine::job_order what) {
+  if (x.who.names.empty()) return order_for_job(x, what);
+  x.ask<wire::job_list>(wire::list_jobs{x.name, ""}, [&x, what](const wire::job_list& l) {
+    if (l.jobs.empty()) refuse(errc::not_found, fmt::format("there is no job '{}'", x.name));
+    x.check_reach(l.jobs.front().job.config.runner);
+    order_for_job(x, what);
+  });
+}
+
 }  // namespace
 
 void serve::list_jobs(exchange& x) {
@@ -48,7 +58,7 @@ void serve::put_job(exchange& x) {
 void serve::patch_job(exchange& x) {
   const auto a = x.body("job_patch");
   a.need({"paused"});
-  order_for_job(x, a.flag("paused") ? machine::job_order::pause : machine::job_order::resume);
+  a.flag("paused") ? order_for_job(x, machine::job_order::pause) : start_job(x, machine::job_order::resume);
 }
 
 void serve::remove_job(exchange& x) {
@@ -63,7 +73,7 @@ void serve::list_runs(exchange& x) {
   });
 }
 
-void serve::run_job(exchange& x) { order_for_job(x, machine::job_order::run); }
+void serve::run_job(exchange& x) { start_job(x, machine::job_order::run); }
 void serve::cancel_runs(exchange& x) { order_for_job(x, machine::job_order::cancel); }
 
 }  // namespace coterie::gateway

@@ -18,7 +18,7 @@ class message_lines final : public activity {
       if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
       const auto* m = std::get_if<wire::message_out>(&r);
       if (m == nullptr) return beat();
-      if (x.is_slow()) return;
+      if (x.is_slow() || !x.has_room_for(m->body.size())) return;
       json line{{"type", "message"},
                 {"channel", m->channel},
                 {"sender", m->sender},

@@ -13,7 +13,7 @@ machine::queue_item item_of(const arguments& a, std::string message, std::string
           std::move(message),
           std::move(key),
           a.text("group"),
-          a.number<std::uint8_t>("priority", machine::queue_item().priority),
+          a.number<std::uint8_t>("priority", machine::queue_item().priority, machine::priorities - 1),
           a.span("delay_ms").value_or(0ms),
           a.span("expires_ms").value_or(0ms)};
 }
@@ -70,6 +70,8 @@ void serve::add_entries(exchange& x) {
 }
 
 void serve::set_queue(exchange& x) {
+  if (x.asked.body.empty())
+    refuse(errc::bad_argument, "the body is empty: send the options, or {} to reset all of them");
   const auto a = x.body("queue_options");
   machine::queue_options o;
   o.attempts = a.number("attempts", o.attempts);

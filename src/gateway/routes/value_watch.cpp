@@ -12,6 +12,7 @@ class value_watch final : public activity {
  public:
   value_watch(exchange& of, std::string key, bool is_prefix)
       : activity(of), key_(std::move(key)), is_prefix_(is_prefix) {
+    if (!slot_) throw x.all.overloaded_by("this token has its share of the node's watches: close some");
     if (!x.query.has("after")) {
       list();
       return;
@@ -25,6 +26,7 @@ class value_watch final : public activity {
 
  private:
   static constexpr std::uint32_t keys_at_once = 1'000;
+  static constexpr duration retry_pause = 100ms;  // while all views are in use
 
   // The node has few views, and most lists need none.
   void list() {
@@ -36,16 +38,21 @@ class value_watch final : public activity {
   }
 
   void list_from(std::string last) {
+    if (!view_slot_) view_slot_ = x.take_slot(shared_table::paged_lists);
+    if (!view_slot_) return retry_.set_in(retry_pause);
     is_paging_ = true;
     x.ask_any(wire::page_kv{key_, view_, {std::move(last), keys_at_once}}, [this](const wire::response& r, bool) {
       is_paging_ = false;
       const auto* page = std::get_if<wire::kv_list>(&r);
+      const bool is_first = view_ == 0;
       view_ = page != nullptr && page->more ? page->view : 0;
+      if (view_ == 0) view_slot_.reset();
       if (!x.has_client()) return x.finish();
       if (page != nullptr) return on_values(*page);
       const auto& why = std::get<failure>(r);
       if (why.code == errc::retention_gap) return list();
-      x.fail(problem{to_string(why.code), why.message, nullptr, why.code == errc::limit});
+      if (is_first && why.code == errc::limit) return retry_.set_in(retry_pause);
+      x.fail(why);
     });
   }
 
@@ -75,11 +82,21 @@ class value_watch final : public activity {
         return;
       }
       const auto& why = std::get<failure>(r);
+      x.release_response();
+      is_in_revision_ = false;
       why.code == errc::retention_gap ? when_taken([this] { list(); }) : x.fail(why);
     });
   }
 
   void on_change(const wire::kv_out& c) {
+    // The node keeps recent changes once for all watchers, so a large one can wait there.
+    if (c.value && !is_in_revision_ && !x.has_room_for(c.value->size())) {
+      x.cancel(call_);
+      after_ = c.revision - 1;
+      return x.reserve_response(c.value->size(), [this] { watch(); });
+    }
+    x.release_response();
+    is_in_revision_ = c.more;
     json line{{"type", c.value ? "put" : "removed"}, {"key", c.key}, {"revision", c.revision}};
     if (c.value) http::put_bytes(line, "value", *c.value);
     if (c.ended) line["ended"] = true;
@@ -105,7 +122,9 @@ class value_watch final : public activity {
   const bool is_prefix_;
   std::optional<std::uint64_t> after_;  // the client has all changes up to there; nothing while it is listed
   std::uint64_t view_ = 0;
-  bool is_paging_ = false;
+  quotas::slot slot_ = x.take_slot(shared_table::watches), view_slot_;
+  alarm retry_{x.all, x.guarded([this] { list_from({}); })};
+  bool is_paging_ = false, is_in_revision_ = false;
   call_number call_ = 0;
   std::function<void()> next_;
 };

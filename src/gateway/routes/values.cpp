@@ -26,6 +26,11 @@ std::optional<std::uint64_t> expected_by(const request& r) {
   return n;
 }
 
+/// Returns true if the list of entity tags in a condition matches the revision of an existing key.
+bool matches_revision(std::string_view tags, std::uint64_t revision) {
+  return tags == "*" || tags == fmt::to_string(revision) || tags.find(fmt::format("\"{}\"", revision)) != tags.npos;
+}
+
 [[noreturn]] void has_other_revision(const std::string& key, std::uint64_t revision) {
   throw problem{"other_revision",
                 revision == 0 ? fmt::format("'{}' is not there: nothing was done", key)
@@ -62,6 +67,20 @@ void take_step(exchange& x, machine::step_kv step, F then) {
                             then(s);
                           });
 }
+
+/// Serves `If-Match: *`. The state machine compares only revisions, so this retries when another writer intervenes.
+void change_existing(exchange& x, const machine::kv_op& op, int attempts = 16) {
+  if (attempts == 0) throw problem{"limit", "the key is changing too often for If-Match: *", nullptr, true};
+  x.ask<wire::kv_list>(wire::get_kv{x.name, false, true}, [&x, op, attempts](const wire::kv_list& l) {
+    if (l.values.empty()) has_other_revision(x.name, 0);
+    x.ask<wire::kv_stepped>(wire::step_kv{{{{x.name, l.values.front().revision}}, {op}, x.guard()}},
+                            [&x, op, attempts](const wire::kv_stepped& s) {
+                              s.done ? reply_revision(x, s.revision) : change_existing(x, op, attempts - 1);
+                            });
+  });
+}
+
+bool needs_existing(const request& r) { return r.if_match == "*" && !r.if_none_match; }
 
 /// To the node 0 means for ever.
 milliseconds ttl_in(const arguments& a) {
@@ -102,12 +121,17 @@ void serve::get_value(exchange& x) {
   if (x.query.flag("watch")) return watch_values(x, x.name, false);
   x.ask<wire::kv_list>(wire::get_kv{x.name, false, false, x.staleness()}, [&x](const wire::kv_list& l) {
     if (l.values.empty()) has_no_value(x.name);
-    x.reply("application/octet-stream", l.values.front().value,
-            fmt::format("ETag: \"{}\"\r\n", l.values.front().revision));
+    const auto& v = l.values.front();
+    if (x.asked.if_match && !matches_revision(*x.asked.if_match, v.revision)) has_other_revision(x.name, v.revision);
+    const auto tag = fmt::format("ETag: \"{}\"\r\n", v.revision);
+    if (x.asked.if_none_match && matches_revision(*x.asked.if_none_match, v.revision)) return x.reply("", "", tag, 304);
+    x.reply("application/octet-stream", v.value, tag);
   });
 }
 
 void serve::put_value(exchange& x) {
+  if (needs_existing(x.asked))
+    return change_existing(x, {machine::kv_action::put, x.name, std::move(x.asked.body), 0, ttl_in(x.query)});
   if (!x.query.has("ttl_ms")) return change_value(x, std::move(x.asked.body));
   machine::step_kv step{
       {}, {{machine::kv_action::put, x.name, std::move(x.asked.body), 0, ttl_in(x.query)}}, x.guard()};
@@ -115,7 +139,10 @@ void serve::put_value(exchange& x) {
   take_step(x, std::move(step), [&x](const wire::kv_stepped& s) { reply_revision(x, s.revision); });
 }
 
-void serve::remove_value(exchange& x) { change_value(x, std::nullopt); }
+void serve::remove_value(exchange& x) {
+  needs_existing(x.asked) ? change_existing(x, {machine::kv_action::remove, x.name, "", 0, 0ms})
+                          : change_value(x, std::nullopt);
+}
 
 void serve::transact(exchange& x) {
   const auto body = x.body("transaction");

@@ -128,6 +128,7 @@ void work::on_line(std::string_view line) {
     if (stream != tickets_begin_) is_not_out();
     if (auto word = settle(number, a)) {
       ++results_under_way_;
+      x.note("result for " + ticket(number));
       x.ask_any(std::move(*word), [this, tell](const wire::response& r, bool) {
         --results_under_way_;
         if (const auto* f = std::get_if<failure>(&r)) tell(problem_of(*f));

@@ -15,7 +15,7 @@ using result_kind = work_result::kind;
 class queue_worker final : public work {
  public:
   explicit queue_worker(exchange& of) : work(of, true) {
-    x.follow(wire::work_queue{x.name, x.query.number<std::uint32_t>("at_a_time", 1)},
+    x.follow(wire::work_queue{x.name, x.query.number<std::uint32_t>("at_a_time", 1), window},
              [this](const wire::response& r, bool) { on_answer(r); });
   }
 
@@ -33,6 +33,13 @@ class queue_worker final : public work {
     if (given == nullptr) return;
     if (!x.has_client()) return x.all.tell(ended(given->entry.fence, machine::work_outcome::handed_back));
     give(given->entry.fence, {}, "entry", http::to_json(x.name, given->entry), given->epoch);
+    unacknowledged_ += given->entry.item.message.size();
+    if (!x.is_slow()) on_drained();
+  }
+
+  // The node pauses its deliveries until the client has read the earlier ones.
+  void on_drained() override {
+    if (unacknowledged_ >= window / 2) x.all.tell(wire::add_credit{worker_, std::exchange(unacknowledged_, 0)});
   }
 
   wire::end_entry ended(std::uint64_t fence, machine::work_outcome what) const {
@@ -57,7 +64,8 @@ class queue_worker final : public work {
     end_if_over();
   }
 
-  std::uint64_t worker_ = 0;
+  static constexpr std::uint32_t window = 256u << 10;
+  std::uint64_t worker_ = 0, unacknowledged_ = 0;
 };
 
 class job_runner final : public work {

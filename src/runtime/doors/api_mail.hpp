@@ -1,15 +1,21 @@
-// The answers of the loop on their way to the API's thread. The loop never waits: when that thread is far behind,
-// streams that have no end of their own are failed. Thread-safe.
+// The loop's responses on their way to the API's thread. Those that carry a lease go first, and small responses
+// overtake large pages; the responses to one call stay in order. The loop never waits: when the API's thread is far
+// behind, streams without flow control are failed. Thread-safe.
 #pragma once
 
+#include <algorithm>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
+#include <memory>
 #include <mutex>
 #include <utility>
 #include <vector>
 
-#include "base/overloaded.hpp"
+#include "base/memory_budget.hpp"
 #include "wire/request.hpp"
+#include "wire/response_size.hpp"
 
 namespace coterie::runtime {
 
@@ -19,51 +25,88 @@ class api_mail {
     std::uint64_t call = 0;  ///< zero: the node has halted
     wire::response what;
     bool last = true;
+    std::size_t bytes = 0;
+  };
+  /// The state of one call, which the caller keeps between its responses.
+  struct sender {
+    std::uint64_t call = 0;
+    bool is_urgent = false;
+    bool has_sent = false, is_over = false;
   };
 
-  /// True: the reader has to be woken. `is_over` belongs to the call, and is set when it is failed here.
-  bool add(std::uint64_t call, const wire::response& what, bool last, bool& is_over) {
-    if (is_over) return false;
-    const auto size = size_in_stream(what);
-    letter l{call, what, last};
-    const std::scoped_lock lock(mutex_);
-    is_over = size > 0 && bytes_ > most_bytes;
-    if (is_over) l = {call, failure{errc::unavailable, "this node has more to tell than it can send: begin again"}};
-    bytes_ += size;
-    letters_.push_back(std::move(l));
-    return letters_.size() == 1;
+  explicit api_mail(std::shared_ptr<memory_budget> b) : budget_(std::move(b)) {}
+
+  /// Workers are included because a stop request must not be overtaken by a heartbeat that extends the work's validity.
+  static bool is_urgent(const wire::request& r) {
+    return std::holds_alternative<wire::acquire_lock>(r) || std::holds_alternative<wire::release_lock>(r) ||
+           std::holds_alternative<wire::work_queue>(r) || std::holds_alternative<wire::add_runner>(r);
   }
 
-  /// `to` is empty.
-  void take(std::vector<letter>& to) {
+  /// Returns true if the reader must be woken. It then calls take_turn() until that returns false.
+  bool add(sender& from, const wire::response& what, bool last) {
+    if (from.is_over) return false;
+    letter l{from.call, what, last, sizeof(letter) + wire::response_size(what)};
+    const bool is_first = !std::exchange(from.has_sent, true);
     const std::scoped_lock lock(mutex_);
-    to.swap(letters_);
-    bytes_ = 0;
+    if (from.is_urgent) {
+      urgent_.push_back(std::move(l));
+      has_urgent_ = true;
+    } else if (is_first && last && l.bytes > bytes_a_turn) {
+      pages_.push_back(std::move(l));  // its request has reserved the memory
+    } else {
+      from.is_over = is_pushed(what) && bytes_ > std::max(budget_->limit / 2, min_backlog);
+      if (from.is_over)
+        l = {from.call, failure{errc::unavailable, "the node cannot send events as fast as they occur: reconnect"}};
+      bytes_ += l.bytes;
+      budget_->used += l.bytes;
+      ordinary_.push_back(std::move(l));
+    }
+    return !std::exchange(is_awake_, true);
+  }
+
+  bool has_urgent() const { return has_urgent_; }
+  std::vector<letter> take_urgent() {
+    const std::scoped_lock lock(mutex_);
+    has_urgent_ = false;
+    return std::exchange(urgent_, {});
+  }
+
+  /// Appends a bounded amount of the other responses, with at most one large page. Returns true if more are waiting.
+  bool take_turn(std::vector<letter>& to) {
+    const std::scoped_lock lock(mutex_);
+    std::size_t taken = 0;
+    for (; !ordinary_.empty() && taken < bytes_a_turn; ordinary_.pop_front())
+      taken += to.emplace_back(std::move(ordinary_.front())).bytes;
+    bytes_ -= taken;
+    budget_->used -= taken;
+    // While both kinds are waiting, they get an equal share of the bytes.
+    owed_ = ordinary_.empty() ? 0 : owed_ - std::min(owed_, taken);
+    if (!pages_.empty() && owed_ == 0) {
+      owed_ = to.emplace_back(std::move(pages_.front())).bytes;
+      pages_.pop_front();
+    }
+    is_awake_ = !ordinary_.empty() || !pages_.empty() || !urgent_.empty();
+    return is_awake_;
   }
 
  private:
-  static constexpr std::size_t most_bytes = 64u << 20;
+  static constexpr std::size_t bytes_a_turn = 256u << 10, min_backlog = 16u << 20;
 
-  /// Zero for what comes once, or only as often as it was asked for.
-  static std::size_t size_in_stream(const wire::response& r) {
-    constexpr auto each = sizeof(letter);
-    return std::visit(overloaded{
-                          [](const wire::kv_out& x) { return each + (x.value ? x.value->size() : 0); },
-                          [](const wire::message_out& x) { return each + x.body.size(); },
-                          [](const wire::question_out& x) { return each + x.body.size(); },
-                          [](const wire::invalidation_out& x) {
-                            return each + (x.key ? x.key->size() : 0) +
-                                   (x.copy && x.copy->value ? x.copy->value->size() : 0);
-                          },
-                          [](const wire::event_out&) { return 2 * each; },
-                          [](const auto&) { return std::size_t{0}; },
-                      },
-                      r);
+  /// Returns true for events that arrive whether or not the client keeps up.
+  static bool is_pushed(const wire::response& r) {
+    return std::holds_alternative<wire::kv_out>(r) || std::holds_alternative<wire::message_out>(r) ||
+           std::holds_alternative<wire::question_out>(r) || std::holds_alternative<wire::invalidation_out>(r) ||
+           std::holds_alternative<wire::event_out>(r);
   }
 
+  const std::shared_ptr<memory_budget> budget_;
   std::mutex mutex_;
-  std::vector<letter> letters_;
-  std::size_t bytes_ = 0;
+  std::vector<letter> urgent_;
+  std::deque<letter> ordinary_, pages_;
+  std::size_t bytes_ = 0;  // of ordinary_
+  std::size_t owed_ = 0;   // to ordinary_, before the next page
+  std::atomic<bool> has_urgent_{false};
+  bool is_awake_ = false;
 };
 
 }  // namespace coterie::runtime

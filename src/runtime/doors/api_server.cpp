@@ -71,8 +71,8 @@ class api_server::impl final : gateway::surroundings {
     asio::post(io_, [this, is] { hub_->on_passive(is); });
   }
   void look_at_certificate();
-  void on_answer(std::uint64_t call, const wire::response& what, bool last, bool& is_over) {
-    if (mail_.add(call, what, last, is_over)) asio::post(io_, [this] { read_mail(); });
+  void on_answer(api_mail::sender& from, const wire::response& what, bool last) {
+    if (mail_.add(from, what, last)) read_mail_soon();
   }
   address port;
 
@@ -89,7 +89,10 @@ class api_server::impl final : gateway::surroundings {
   void take(door&, int listening);
   void accept(door&);
   void admit(const door&, any_socket::socket);
-  void read_mail();
+  void read_mail_soon();
+  bool read_mail();
+  void serve_urgent();
+  void deliver(const std::vector<api_mail::letter>&);
   void arm();
   std::array<secure::file_mark, 2> marks() const {
     return {secure::mark_of(opt_.certificate), secure::mark_of(opt_.key)};
@@ -97,9 +100,8 @@ class api_server::impl final : gateway::surroundings {
 
   std::uint64_t submit(gateway::call_number call, wire::request r,
                        std::optional<std::chrono::milliseconds> t) override {
-    const auto told = [this, call, is_over = false](const wire::response& a, bool last) mutable {
-      on_answer(call, a, last, is_over);
-    };
+    const auto told = [this, from = api_mail::sender{call, api_mail::is_urgent(r)}](
+                          const wire::response& a, bool last) mutable { on_answer(from, a, last); };
     return node_.submit(std::move(r), told, t).value;
   }
   void cancel(std::uint64_t call) override { node_.cancel(engine::call_id(call)); }
@@ -112,14 +114,15 @@ class api_server::impl final : gateway::surroundings {
   const node node_;
   const api_options opt_;
   asio::io_context io_{1};
-  api_mail mail_;
+  api_mail mail_{node_.budget};
   std::array<secure::file_mark, 2> marks_{};  // of the certificate, for who looks at it
   std::filesystem::path group_socket_;        // when it was made
 
   // The thread owns these.
   asio::steady_timer timer_{io_};
   instant armed_ = never;
-  bool is_sooner_ = false;
+  bool is_sooner_ = false, is_urgent_ = false;
+  std::vector<std::shared_ptr<net::byte_stream>> urgent_streams_;  // written to while is_urgent_ is set
   std::shared_ptr<const secure::server_certificate> certificate_;
   std::list<door> doors_;
   std::vector<api_mail::letter> letters_;
@@ -145,7 +148,10 @@ struct api_server::impl::client final : net::byte_stream::reader, gateway::link 
     if (talk.entrance().is_surplus) server.refused_.remove(this);
     server.clients_.erase(place);
   }
-  void write(std::string_view b) override { stream->write(b); }
+  void write(std::string_view b) override {
+    stream->write(b);
+    if (server.is_urgent_) server.urgent_streams_.push_back(stream);
+  }
   std::size_t unsent() const override { return stream->unsent(); }
   void pause(bool p) override { stream->pause(p); }
   void close() override { stream->close(); }
@@ -179,7 +185,8 @@ result<void> api_server::impl::open(int own) {
     take(doors_.emplace_back(door{any_socket::acceptor(io_), std::nullopt}), at->fd);
   }
   hub_.emplace(static_cast<surroundings&>(*this),
-               gateway::hub_options{node_.session_ttl, opt_.names, opt_.audit, bool(opt_.port), random_word()});
+               gateway::hub_options{node_.session_ttl, opt_.names, opt_.audit, bool(opt_.port), random_word(),
+                                    node_.budget, std::max(most_api_clients(), kept_for_sockets) - kept_for_sockets});
   thread_ = start_thread("coterie-api", [this] { run(); });
   return {};
 }
@@ -187,7 +194,7 @@ result<void> api_server::impl::open(int own) {
 api_server::impl::~impl() {
   if (thread_.joinable()) {
     asio::post(io_, [this] {
-      read_mail();
+      while (read_mail()) continue;
       io_.stop();
     });
     thread_.join();
@@ -213,6 +220,7 @@ void api_server::impl::run() noexcept {
   while (!io_.stopped()) {
     try {
       io_.run_one();
+      serve_urgent();
     } catch (const std::exception& e) {
       log(log_level::error, fmt::format("an exception from the API: {}", e.what()));
     }
@@ -229,17 +237,37 @@ void api_server::impl::arm() {
     if (ec) return;
     armed_ = never;
     is_sooner_ = true;
-    read_mail();  // a renewal that is here counts
-    hub_->tick();
   });
 }
 
-void api_server::impl::read_mail() {
+// This runs after every handler, so a renewal or heartbeat waits for at most one of them, however many are ready.
+void api_server::impl::serve_urgent() {
+  if (!mail_.has_urgent() && hub_->next_wake() > read_steady()) return;
+  is_urgent_ = true;
+  deliver(mail_.take_urgent());  // before the alarms, so that a renewal that has arrived counts
+  hub_->tick();
+  is_urgent_ = false;
+  for (const auto& stream : urgent_streams_) stream->send_now();
+  urgent_streams_.clear();
+}
+
+void api_server::impl::deliver(const std::vector<api_mail::letter>& letters) {
+  for (const auto& l : letters) l.call == 0 ? hub_->on_halted() : hub_->on_answer(l.call, l.what, l.last);
+}
+
+void api_server::impl::read_mail_soon() {
+  asio::post(io_, [this] { read_mail(); });
+}
+
+/// Handles one turn of responses. If more are waiting, it schedules the next turn and returns true.
+bool api_server::impl::read_mail() {
   letters_.clear();
-  mail_.take(letters_);
-  for (const auto& l : letters_) l.call == 0 ? hub_->on_halted() : hub_->on_answer(l.call, l.what, l.last);
+  const bool has_more = mail_.take_turn(letters_);
+  if (has_more) read_mail_soon();
+  serve_urgent();  // after taking the turn, so that the notice of a halt precedes the failures that it causes
+  deliver(letters_);
   letters_.clear();
-  if (letters_.capacity() > 1'024) letters_.shrink_to_fit();
+  return has_more;
 }
 
 void api_server::impl::take(door& d, int listening) {
@@ -275,6 +303,7 @@ void api_server::impl::admit(const door& d, any_socket::socket s) {
                                   gateway::door{d.role ? user_at(fd) : address_at(fd), d.role, is_surplus});
   c.place = std::prev(clients_.end());
   if (is_surplus) refused_.push_back(&c);
+  if (!d.role) c.stream->monitor_peer();
   c.stream->start();
 }
 
@@ -294,8 +323,8 @@ void api_server::on_passive(bool is) { impl_->on_passive(is); }
 const address& api_server::port() const { return impl_->port; }
 
 void api_server::on_halted() {
-  bool is_over = false;
-  impl_->on_answer(0, wire::done{}, true, is_over);
+  api_mail::sender halt{.call = 0, .is_urgent = true};
+  impl_->on_answer(halt, wire::done{}, true);
 }
 
 }  // namespace coterie::runtime

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "base/log.hpp"
+#include "base/memory_budget.hpp"
 #include "base/result.hpp"
 #include "engine/seam.hpp"
 #include "runtime/api_options.hpp"
@@ -27,6 +28,7 @@ class api_server {
     std::function<void(log_level, std::string)> log;
     std::shared_ptr<const lease_page> lease;
     duration session_ttl;
+    std::shared_ptr<memory_budget> budget;
   };
 
   /// `own`: the socket of the node's user, which listens; owned from now on; -1 = none yet. Refuses a port or path that

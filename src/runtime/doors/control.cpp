@@ -19,6 +19,7 @@
 #include "net/sockets.hpp"
 #include "secure/tls.hpp"
 #include "wire/codec.hpp"
+#include "wire/response_size.hpp"
 
 namespace coterie::runtime {
 
@@ -26,15 +27,35 @@ using local = asio::local::stream_protocol;
 
 namespace {
 constexpr auto accept_pause = std::chrono::milliseconds(100);  // when descriptors have run out
-constexpr std::size_t descriptors_kept = 64;                   // by clients, for the store and the other nodes
-constexpr std::size_t most_surplus = 16;                       // of these
+constexpr std::chrono::milliseconds max_wait_for_memory{5'000};
+constexpr std::size_t descriptors_kept = 64;  // by clients, for the store and the other nodes
+constexpr std::size_t most_surplus = 16;      // of these
+
+/// Returns the memory to reserve before a read of a list. Calls that may wait indefinitely reserve nothing, and neither
+/// do reads of single values, which clients pipeline by the thousand.
+std::size_t memory_for(const wire::request& r) {
+  const auto* get = std::get_if<wire::get_kv>(&r);
+  const auto* journal = std::get_if<wire::read_journal>(&r);
+  if ((get != nullptr && !get->prefix) || (journal != nullptr && journal->wait) ||
+      std::holds_alternative<wire::begin_process>(r))
+    return 0;
+  const auto size = wire::expected_response_size(r);
+  return size > wire::small_payload ? size * wire::payload_copies : 0;
+}
 }  // namespace
 
 struct control_server::impl : std::enable_shared_from_this<control_server::impl> {
+  struct large_read {
+    explicit large_read(std::shared_ptr<budget_account> a) : memory(std::move(a)) {}
+    reservation memory;
+    std::unique_ptr<asio::steady_timer> deadline;  // while it waits for the memory
+  };
   struct client {
     std::shared_ptr<net::frame_stream> stream;
     std::map<std::uint64_t, engine::call_id> calls;  // by the client's numbers; zero while it is being submitted
     std::unique_ptr<asio::steady_timer> proof;       // until it has shown a key
+    std::shared_ptr<budget_account> account;
+    std::map<std::uint64_t, large_read> reads;  // by the client's numbers
 
     /// As calls.find(): most clients count their calls upwards.
     auto newest_first(std::uint64_t call) {
@@ -63,6 +84,9 @@ struct control_server::impl : std::enable_shared_from_this<control_server::impl>
   void accepted(local::socket);
   void on_frame(std::uint64_t id, wire::frame_kind, const bytes&);
   void on_request(std::uint64_t id, client&, const bytes&);
+  void reserve(std::uint64_t id, client&, wire::decoded_request, std::size_t size);
+  void submit(std::uint64_t id, client&, wire::decoded_request&&);
+  void flush();
   void on_answer(std::uint64_t id, std::uint64_t call, const wire::response&, bool last);
   void end(std::uint64_t id, const char* counter);
   void stop();
@@ -73,8 +97,10 @@ struct control_server::impl : std::enable_shared_from_this<control_server::impl>
   asio::steady_timer pause_;
   std::shared_ptr<net::stream_group> group_;
   std::shared_ptr<const secure::tls_setup> tls_;  // null without keys
+  budget_queue memory_{opt_.budget};
   std::unordered_map<std::uint64_t, client> clients_;
-  std::map<std::uint64_t, int> surplus_;  // clients beyond a limit, with their descriptors: who asks is told so
+  std::map<std::uint64_t, reservation> unsent_;  // by client, for those whose responses may still be queued
+  std::map<std::uint64_t, int> surplus_;         // clients beyond a limit, with their descriptors: who asks is told so
   std::uint64_t last_client_ = 0;
   counters stats_;
   bool stopped_ = false;
@@ -165,6 +191,7 @@ void control_server::impl::accepted(local::socket s) {
             if (const auto self = weak.lock()) self->on_trusted(id);
           }});
   clients_[id].stream = stream;
+  clients_[id].account = std::make_shared<budget_account>(memory_);
   if (tls_) {
     auto& proof = clients_[id].proof = std::make_unique<asio::steady_timer>(pause_.get_executor(), opt_.proof_timeout);
     proof->async_wait([weak, id](const std::error_code& ec) {
@@ -184,7 +211,8 @@ void control_server::impl::on_frame(std::uint64_t id, wire::frame_kind kind, con
   if (known == it->second.calls.end()) return;  // answered meanwhile
   const auto ours = known->second;
   it->second.calls.erase(known);
-  on_.cancel(ours);
+  it->second.reads.erase(*call);
+  if (ours) on_.cancel(ours);
 }
 
 void control_server::impl::on_request(std::uint64_t id, client& c, const bytes& body) {
@@ -219,12 +247,37 @@ void control_server::impl::on_request(std::uint64_t id, client& c, const bytes& 
     return;
   }
   c.calls.try_emplace(c.calls.end(), call);
+  if (const auto size = memory_for(r->what)) return reserve(id, c, std::move(*r), size);
+  submit(id, c, std::move(*r));
+}
+
+void control_server::impl::reserve(std::uint64_t id, client& c, wire::decoded_request r, std::size_t size) {
+  auto& read = c.reads.try_emplace(r.call, c.account).first->second;
+  if (read.memory.try_reserve(size)) return submit(id, c, std::move(r));
+  read.deadline = std::make_unique<asio::steady_timer>(
+      pause_.get_executor(), std::min(r.timeout.value_or(max_wait_for_memory), max_wait_for_memory));
+  read.deadline->async_wait([weak = weak_from_this(), id, call = r.call](const std::error_code& ec) {
+    const auto self = weak.lock();
+    if (!self || ec) return;
+    ++self->opt_.budget->refused;
+    self->on_answer(id, call,
+                    failure{errc::limit, "the node's memory budget is in use: retry later, or raise --memory-budget"},
+                    true);
+  });
+  read.memory.wait_for(size, [this, id, &c, &read, waiting = std::move(r)]() mutable {
+    read.deadline.reset();
+    submit(id, c, std::move(waiting));
+  });
+}
+
+void control_server::impl::submit(std::uint64_t id, client& c, wire::decoded_request&& r) {
+  const auto call = r.call;
   const auto ours = on_.submit(
-      std::move(r->what),
+      std::move(r.what),
       [weak = weak_from_this(), id, call](const wire::response& what, bool last) {
         if (const auto self = weak.lock()) self->on_answer(id, call, what, last);
       },
-      r->timeout);
+      r.timeout);
   // Unless it is answered already.
   if (const auto it = c.newest_first(call); it != c.calls.end()) it->second = ours;
 }
@@ -236,7 +289,18 @@ void control_server::impl::on_answer(std::uint64_t id, std::uint64_t call, const
   const auto open = find_oldest_first(calls, call);
   if (open == calls.end()) return;
   if (last) calls.erase(open);
-  it->second.stream->send(wire::encode(call, what, last));
+  auto& c = it->second;
+  if (last) c.reads.erase(call);
+  c.stream->send(wire::encode(call, what, last));
+  if (const auto n = c.stream->unsent(); n > wire::small_payload)
+    unsent_.try_emplace(id, c.account).first->second.resize(n);
+}
+
+void control_server::impl::flush() {
+  group_->flush();
+  for (auto& [id, memory] : unsent_) memory.resize(clients_.at(id).stream->unsent());
+  std::erase_if(unsent_, [](const auto& u) { return u.second.size() == 0; });
+  memory_.admit();
 }
 
 /// The client is gone: so is whatever it holds or waits for.
@@ -247,8 +311,10 @@ void control_server::impl::end(std::uint64_t id, const char* counter) {
   const auto gone = std::move(it->second);
   clients_.erase(it);
   surplus_.erase(id);
+  unsent_.erase(id);
   gone.stream->abort();
-  for (const auto& [call, ours] : gone.calls) on_.cancel(ours);
+  for (const auto& [call, ours] : gone.calls)
+    if (ours) on_.cancel(ours);
 }
 
 void control_server::impl::stop() {
@@ -258,6 +324,7 @@ void control_server::impl::stop() {
   pause_.cancel();
   for (auto& [id, c] : clients_) c.stream->close();
   clients_.clear();
+  unsent_.clear();
 }
 
 control_server::control_server(asio::io_context& io, int listening, handlers h, control_options o)
@@ -266,7 +333,7 @@ control_server::~control_server() { impl_->stop(); }
 void control_server::use(std::shared_ptr<const secure::keyring> keys) { impl_->use(std::move(keys)); }
 void control_server::start() { impl_->accept(); }
 void control_server::listen(int fd) { impl_->listen(fd); }
-void control_server::flush() { impl_->group_->flush(); }
+void control_server::flush() { impl_->flush(); }
 std::size_t control_server::clients() const { return impl_->clients_.size(); }
 const counters& control_server::stats() const { return impl_->stats_; }
 

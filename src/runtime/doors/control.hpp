@@ -10,6 +10,7 @@
 #include <optional>
 
 #include "base/counters.hpp"
+#include "base/memory_budget.hpp"
 #include "engine/seam.hpp"
 #include "secure/keyring.hpp"
 #include "wire/request.hpp"
@@ -27,6 +28,7 @@ struct control_options {
   bool read_only = false;              ///< what changes something is refused
   std::shared_ptr<const secure::keyring> keys{};    ///< with them it is encrypted, and clients prove that they have one
   std::chrono::milliseconds proof_timeout{10'000};  ///< by then
+  std::shared_ptr<memory_budget> budget = std::make_shared<memory_budget>();
 };
 
 class control_server {
@@ -48,7 +50,7 @@ class control_server {
   void listen(int);
   /// Other keys from now on. Who got in by one that is gone is hung up on.
   void use(std::shared_ptr<const secure::keyring>);
-  /// Writes what was answered since the last time.
+  /// Writes what was answered since the last time, and admits the reads for which there is memory now.
   void flush();
   std::size_t clients() const;
   /// control.*: what was refused.

@@ -18,6 +18,7 @@ namespace coterie::runtime {
 struct door_options {
   address remote;                     ///< empty = none; needs keys
   std::filesystem::path read_socket;  ///< empty = none; for the user's group
+  std::shared_ptr<memory_budget> budget;
 };
 
 class control_doors {

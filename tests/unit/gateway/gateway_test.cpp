@@ -244,19 +244,6 @@ TEST_CASE("api: a token that is removed while a body comes begins nothing") {
   CHECK(s.last<wire::acquire_lock>() == 0);
 }
 
-TEST_CASE("api: while clients leave too much unread, only small answers are given") {
-  stage s;
-  player hoarder(s);
-  hoarder.behind = 400u << 20;
-  hoarder.talk->on_bytes("G");
-  const auto size = GENERATE(10u, 100'000u);
-  const player c(s, asking("GET /v1/values/a"));
-  wire::kv_list one;
-  one.values.emplace_back().value.resize(size);
-  s.answer<wire::get_kv>(one, true);
-  CHECK(c.has(size == 10 ? "200 OK" : "Retry-After"));
-}
-
 TEST_CASE("api: the view of a list is closed though its client went before the first page") {
   stage s;
   player c(s, asking("GET /v1/values?watch=true"));

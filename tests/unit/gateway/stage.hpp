@@ -16,6 +16,7 @@ struct stage final : gateway::surroundings {
   std::map<std::uint64_t, wire::request> calls;  ///< in the order in which they came
   std::vector<std::uint64_t> cancelled, runners_ended;
   std::vector<std::string> errors;
+  std::string last_logged;
   duration age{0}, lease = 5s;
   std::optional<gateway::hub> hub;
 
@@ -33,6 +34,7 @@ struct stage final : gateway::surroundings {
   times now() override { return {instant(age), boot_instant(age), wall_time(duration_cast<wire::milliseconds>(age))}; }
   duration lease_left(session_epoch) override { return lease; }
   void log(log_level level, std::string text) override {
+    last_logged = text;
     if (level == log_level::error) errors.push_back(std::move(text));
   }
   void wake_sooner() override {}

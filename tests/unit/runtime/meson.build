@@ -1,4 +1,5 @@
 sources = files(
+  'api_mail_test.cpp',
   'busy_wait_test.cpp',
   'control_test.cpp',
   'credentials_test.cpp',

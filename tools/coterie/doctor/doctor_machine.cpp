@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "doctor/doctor.hpp"
+#include "run/cgroup.hpp"
 #include "run/run_notes.hpp"
 
 namespace coterie::command {
@@ -66,62 +67,15 @@ finding open_files(const std::string& process, const std::string& whose) {
 
 // ---- control groups ------------------------------------------------------------------------------------------------
 
-struct group {
-  fs::path place, top;  ///< the process is in `place`, which is below `top`, or it
-  bool unified = false;
-};
-std::optional<group> group_of(const std::string& process, const std::string& controller) {
-  std::ifstream in("/proc/" + process + "/cgroup");
-  const fs::path root = "/sys/fs/cgroup";
-  std::error_code ec;
-  std::optional<group> unified;
-  for (std::string line; std::getline(in, line);) {
-    const auto a = line.find(':'), b = line.find(':', a + 1);
-    if (b == line.npos) continue;
-    const auto names = "," + line.substr(a + 1, b - a - 1) + ",";
-    const auto path = line.substr(std::min(b + 2, line.size()));
-    if (names == ",,") {
-      unified = group{root / path, root, true};
-    } else if (names.find("," + controller + ",") != names.npos) {
-      const auto top = root / controller;
-      return group{fs::exists(top / path, ec) ? top / path : top, top, false};  // a container sees its own as the top
-    }
-  }
-  if (unified && !fs::exists(unified->place, ec)) unified->place = root;
-  return unified;
-}
-
-std::optional<std::uint64_t> number_in(const fs::path& file) {
-  std::ifstream in(file);
-  std::uint64_t n = 0;
-  return in >> n ? std::optional(n) : std::nullopt;  // "max" is none
-}
-
-/// The least limit of the group and those above it, and how much of it is used there.
-struct quota {
-  std::uint64_t limit = 0, used = 0;
-};
-std::optional<quota> quota_of(const group& g, const std::string& limit, const std::string& used) {
-  std::optional<quota> least;
-  for (auto at = g.place;; at = at.parent_path()) {
-    const auto n = number_in(at / limit);
-    if (n && (!least || *n < least->limit)) least = quota{*n, number_in(at / used).value_or(0)};
-    if (at == g.top || !at.has_relative_path()) return least;
-  }
-}
-
 finding memory(const std::string& process, const std::string& whose) {
   const auto of_machine =
       static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
   auto limit = of_machine;
   std::string from = "the machine's";
-  if (const auto g = group_of(process, "memory"))
-    if (const auto q = quota_of(*g, g->unified ? "memory.max" : "memory.limit_in_bytes",
-                                g->unified ? "memory.current" : "memory.usage_in_bytes");
-        q && q->limit < limit) {
-      limit = q->limit;
-      from = "of the control group" + whose;
-    }
+  if (const auto of_group = cgroup::memory_limit(process); of_group && *of_group < limit) {
+    limit = *of_group;
+    from = "of the control group" + whose;
+  }
   const auto value = fmt::format("{} MiB, {}", limit >> 20, from);
   const std::string remedy = "give it 256 MiB or more: MemoryMax= in the service, or the container's limit";
   if (limit < (64u << 20)) return {"memory", verdict::wrong, value, remedy};
@@ -132,14 +86,14 @@ finding memory(const std::string& process, const std::string& whose) {
 /// A node has some ten threads, and each run of a job one more, and a process.
 finding threads(const std::string& process, const std::string& whose) {
   constexpr std::uint64_t wanted = 64;
-  std::optional<quota> least;
+  std::optional<cgroup::quota> least;
   std::string from = "no limit" + whose;
-  if (const auto g = group_of(process, "pids"))
-    if ((least = quota_of(*g, "pids.max", "pids.current")))
+  if (const auto g = cgroup::group_of(process, "pids"))
+    if ((least = cgroup::quota_of(*g, "pids.max", "pids.current")))
       from = fmt::format("{} of {} used in the control group{}", least->used, least->limit, whose);
   // It doesn't hold for root.
   if (const auto n = hard_limit(process, "Max processes"); n && ::geteuid() != 0 && (!least || *n < least->limit)) {
-    least = quota{*n, 0};
+    least = cgroup::quota{*n, 0};
     from = fmt::format("at most {} of this user{}", *n, whose);
   }
   if (least && least->limit < least->used + wanted)

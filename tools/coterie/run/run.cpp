@@ -27,6 +27,7 @@
 #include "commands.hpp"
 #include "coterie/node.hpp"
 #include "net/control_place.hpp"
+#include "run/cgroup.hpp"
 #include "run/log.hpp"
 #include "run/manifests.hpp"
 #include "run/run_notes.hpp"
@@ -89,8 +90,10 @@ node start_node(const run_options& o, node_log& log) {
   node_options n = o;
   n.log = [&log](const std::string& line) { log.pass_on(line); };
   add_manifests(n, log);
+  start_terms terms = o;
+  if (terms.memory_budget_mib == 0) terms.memory_budget_mib = cgroup::memory_budget_mib();
   try {
-    return node::start(std::move(n), o);
+    return node::start(std::move(n), terms);
   } catch (const error& e) {
     throw error_of(e);
   }

@@ -1,0 +1,78 @@
+// The limits that control groups, version 1 or 2, place on a process, and the memory budget that follows from them.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <filesystem>
+#include <fstream>
+#include <optional>
+#include <string>
+
+namespace coterie::command::cgroup {
+
+struct group {
+  std::filesystem::path place, top;  ///< the process is in `place`, which is `top` or lies below it
+  bool unified = false;
+};
+
+/// Finds the group of a process, which is a pid or "self". `system` is the directory that contains proc and sys.
+inline std::optional<group> group_of(const std::string& process, const std::string& controller,
+                                     const std::filesystem::path& system = "/") {
+  std::ifstream in(system / "proc" / process / "cgroup");
+  const auto root = system / "sys/fs/cgroup";
+  std::error_code ec;
+  std::optional<group> unified;
+  for (std::string line; std::getline(in, line);) {
+    const auto a = line.find(':'), b = line.find(':', a + 1);
+    if (b == line.npos) continue;
+    const auto names = "," + line.substr(a + 1, b - a - 1) + ",";
+    const auto path = line.substr(std::min(b + 2, line.size()));
+    if (names == ",,") {
+      unified = group{root / path, root, true};
+    } else if (names.find("," + controller + ",") != names.npos) {
+      const auto top = root / controller;
+      return group{exists(top / path, ec) ? top / path : top, top, false};  // a container sees its own as the top
+    }
+  }
+  if (unified && !exists(unified->place, ec)) unified->place = root;
+  return unified;
+}
+
+inline std::optional<std::uint64_t> number_in(const std::filesystem::path& file) {
+  std::ifstream in(file);
+  std::uint64_t n = 0;
+  return in >> n ? std::optional(n) : std::nullopt;  // "max" means no limit
+}
+
+struct quota {
+  std::uint64_t limit = 0, used = 0;
+};
+
+/// Returns the lowest limit of the group and its ancestors, with the usage of the group that sets it.
+inline std::optional<quota> quota_of(const group& g, const std::string& limit, const std::string& used) {
+  std::optional<quota> least;
+  for (auto at = g.place;; at = at.parent_path()) {
+    const auto n = number_in(at / limit);
+    if (n && (!least || *n < least->limit)) least = quota{*n, number_in(at / used).value_or(0)};
+    if (at == g.top || !at.has_relative_path()) return least;
+  }
+}
+
+/// Returns the memory limit in bytes, if there is one.
+inline std::optional<std::uint64_t> memory_limit(const std::string& process,
+                                                 const std::filesystem::path& system = "/") {
+  constexpr std::uint64_t unlimited = 1ull << 62;  // version 1 reports nearly 2^63
+  const auto g = group_of(process, "memory", system);
+  if (!g) return std::nullopt;
+  const auto q = g->unified ? quota_of(*g, "memory.max", "memory.current")
+                            : quota_of(*g, "memory.limit_in_bytes", "memory.usage_in_bytes");
+  return q && q->limit < unlimited ? std::optional(q->limit) : std::nullopt;
+}
+
+/// Returns a quarter of this process's memory limit, or 0, which selects the default, if it has none.
+inline std::size_t memory_budget_mib(const std::filesystem::path& system = "/") {
+  const auto limit = memory_limit("self", system);
+  return limit ? std::clamp<std::size_t>((*limit / 4) >> 20, 16, 1'024) : 0;
+}
+
+}  // namespace coterie::command::cgroup
