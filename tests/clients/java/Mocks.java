@@ -42,6 +42,7 @@ final class Mocks {
       }
     });
     repeating();
+    reconnecting();
     holding();
     watching();
     working();
@@ -71,6 +72,29 @@ final class Mocks {
       node.next().refuse(429, "limit", "safe", "");
       done(put);
     });
+    mocked("an invalidation is retried after a lost answer", (node, client) -> {
+      var call = beside(() -> {
+        client.caches().invalidate("c", "k");
+        return true;
+      });
+      node.next().cut();
+      node.next().answer("{}");
+      holds(done(call));
+    });
+    mocked("a stream whose request is too large is not opened again", (node, client) -> {
+      var watch = beside(() -> client.values().watch("").listen(event -> { }));
+      node.next().stream("'type':'reset'").cut();
+      node.next().refuse(429, "limit", "safe", "");
+      node.next().refuse(431, "limit", "no", "");
+      holds(done(watch).ended().await(LONG));
+      same(done(watch).failure().get().code(), "limit");
+    });
+    mocked("tryLock does not retry beyond its time", (node, client) -> {
+      var lock = beside(() -> fails("no_quorum", () -> client.tryLock("x")));
+      node.next().refuse(503, "no_quorum", "safe", "Retry-After: 3\r\n");
+      done(lock);
+      holds(node.asked.isEmpty());
+    });
     mocked("an append is repeated with its key, and a later refusal is not sure", (node, c) -> {
       var append = beside(() -> fails("indeterminate", () -> c.journal("j").append("t", "m")));
       var first = node.next();
@@ -79,6 +103,16 @@ final class Mocks {
       same(second.key(), first.key());
       second.refuse(409, "lock_lost", "no", "");
       done(append);
+    });
+  }
+
+  private static void reconnecting() {
+    mocked("a wait that ends with a temporary limit is retried", (node, client) -> {
+      var lock = beside(() -> fails("held", () -> client.lock("x")));
+      node.next().stream("'type':'end','error':{'code':'limit','repeat':'safe','retry_after':1}")
+          .cut();
+      node.next().refuse(409, "held", "no", "");
+      done(lock);
     });
     mocked("a connection that the node has closed is not used", (node, client) -> {
       for (long i = 1; i < 20; i++) {
@@ -180,6 +214,36 @@ final class Mocks {
   }
 
   private static void working() {
+    test("closing waits for a run that outlasts the drain, and reports it as lost", () -> {
+      try (var node = new Mock(); var client = Coterie.builder().addresses(node.path.toString())
+          .drain(Duration.ofMillis(50)).connect()) {
+        var began = new LinkedBlockingQueue<Signal>();
+        var mayEnd = new Semaphore(0);
+        var started = beside(() -> client.scheduler().registerJobRunner("r", run -> {
+          began.add(run.stop());
+          mayEnd.acquireUninterruptibly();
+          return Result.back();
+        }));
+        var stream = node.next().stream("'type':'ready','ticket':'w.0'", "'type':'work','ticket':"
+            + "'w.1','run':{'job':'j','scheduled':'2026-01-01T00:00:00Z','attempt':1,'fence':'1',"
+            + "'params':{}}");
+        var stop = next(began);
+        var runner = done(started);
+        var closed = beside(() -> {
+          runner.close();
+          return true;
+        });
+        node.next().answer("{}");
+        boolean waits = stop.await(LONG) && !runner.ended().await(Duration.ofMillis(300));
+        mayEnd.release();
+        holds(waits);
+        var result = node.next();
+        holds(result.body().contains("lost"));
+        result.answer("{}");
+        stream.say("'type':'end','error':null").cut();
+        holds(done(closed));
+      }
+    });
     mocked("a gap ends processing unless it is dealt with", (node, client) -> {
       var calls = new AtomicInteger();
       var worker = beside(() -> client.journal("j").process("c", 9, entries -> {
@@ -196,6 +260,17 @@ final class Mocks {
       holds(done(worker).ended().await(LONG));
       same(done(worker).failure().get().code(), "retention_gap");
       same(calls.get(), 0);
+    });
+    mocked("a handler can close its own client", (node, client) -> {
+      var closed = new CountDownLatch(1);
+      beside(() -> client.journal("j").process("c", 9, entries -> {
+        client.close();
+        closed.countDown();
+        return Result.done();
+      }));
+      node.next().stream("'type':'ready','ticket':'w.0'",
+          "'type':'work','ticket':'w.1','entries':[]");
+      eventually(() -> closed.getCount() == 0);
     });
     mocked("processEntries throws a gap", (node, client) -> {
       var call = beside(() -> fails(GapException.class,

@@ -11,7 +11,7 @@ import time
 from unittest import mock
 
 import coterie
-from coterie._core import client, http, validity
+from coterie._core import client, holds, http, validity
 
 from .support import PATIENCE, beside, equal, raises, take, until
 
@@ -29,6 +29,11 @@ def answer(status, body, more=""):
     text = json.dumps(body)
     return (f"HTTP/1.1 {status} X\r\nContent-Type: {kind}\r\n{more}"
             f"Content-Length: {len(text)}\r\n\r\n{text}").encode()
+
+
+def limit(status, repeat):
+    return answer(status, {"code": "limit", "repeat": repeat},
+                  "Connection: close\r\nRetry-After: 0\r\n")
 
 
 class script:
@@ -138,6 +143,28 @@ def case_what_is_safe_is_repeated_and_a_limit_of_the_request_is_not(folder):
         equal(len(node.requests), 4)
 
 
+def case_a_request_that_is_too_large_is_never_retried(folder):
+    for status in (413, 431):
+        refusal = limit(status, "no")
+        with script(folder, refusal, STREAM + lines({"type": "beat", "after": 1}), refusal) as node:
+            raises(coterie.Limit, node.cluster.values.put, "k", "v")
+            raises(coterie.Limit, take, node.cluster.journal("j").follow())
+            equal(len(node.requests), 3)
+
+
+def case_an_invalidation_is_retried_after_a_lost_answer(folder):
+    with script(folder, b"", answer(200, {})) as node:
+        node.cluster.cache("c").invalidate("k")
+        equal(len(node.requests), 2)
+
+
+def case_a_limited_wait_is_not_retried_without_a_quorum(folder):
+    with script(folder, answer(503, {"code": "no_quorum", "repeat": "safe"})) as node:
+        with mock.patch.object(holds, "ELECTION_TIME", 0):
+            equal(raises(coterie.Unavailable, node.cluster.lock, "x", wait=0).code, "no_quorum")
+        equal(len(node.requests), 1)
+
+
 def case_a_connection_that_the_node_has_closed_is_not_used(folder):
     go = threading.Event()
 
@@ -212,7 +239,7 @@ def case_a_slow_reader_is_not_read_ahead_of(folder):
         assert full.is_set()
 
 
-def case_work_stops_when_its_validity_ends_and_goes_back(folder):
+def case_a_run_stops_when_its_validity_ends_and_its_loss_is_reported_despite_a_limit(folder):
     go = threading.Event()
     run = {"job": "j", "scheduled": "2026-01-01T00:00:00Z", "attempt": 1, "fence": "1"}
 
@@ -222,14 +249,15 @@ def case_work_stops_when_its_validity_ends_and_goes_back(folder):
             {"type": "work", "ticket": "w.1", "run": run, "valid_ms": 600_000, "at_ms": 0}))
         go.wait(PATIENCE)
         peer.sendall(lines({"type": "beat", "valid_ms": 50, "at_ms": 1}))
-        until(lambda: len(node.requests) > 2)
+        until(lambda: len(node.requests) > 3)
 
     taken = b"HTTP/1.1 204 X\r\nConnection: close\r\n\r\n"
-    with script(folder, step, taken, taken) as node, node.cluster.jobs.runner("r") as runner:
+    steps = step, limit(429, "safe"), taken, taken
+    with script(folder, *steps) as node, node.cluster.jobs.runner("r") as runner:
         with take(runner) as piece:
             go.set()
             stopped = piece.stop.wait(PATIENCE)
-        assert stopped and '"what":"back"' in node.requests[1], node.requests
+        assert stopped and '"what":"lost"' in node.requests[2], node.requests
 
 
 def case_what_is_no_address_or_token_is_refused_and_not_shown(folder):

@@ -1,8 +1,11 @@
 """Each service, on a cluster that is well."""
 
 import asyncio
+import contextlib
+import logging
 import threading
 from datetime import datetime, timedelta, timezone
+from unittest import mock
 
 import coterie
 
@@ -119,6 +122,69 @@ def case_closing_a_worker_finishes_what_has_begun_and_hands_back_the_rest(nodes)
         raises(coterie.LockLost, taken.__enter__)
         until(lambda: (info := queue.info()).due == 4 and info.taken == 0)
         equal(queue.info().totals, {"added": 5, "done": 1, "failed": 0, "expired": 0})
+
+
+def case_closing_a_worker_waits_for_a_handler_that_outlasts_the_timeout(nodes):
+    with nodes.connect() as cluster:
+        queue = cluster.queue("slow")
+        queue.add("one")
+        worker = queue.work()
+        task = take(worker)
+        client = worker._feed.client
+        with task, mock.patch.object(logging.getLogger("coterie"), "warning") as warning:
+            with mock.patch.object(client, "timeout", 0), mock.patch.object(client, "patience", 2):
+                worker.close()  # does not wait for its caller
+                until(lambda: warning.called)
+        worker.close()
+        until(lambda: queue.info().totals["done"] == 1)
+
+
+def case_a_handler_can_close_its_own_client(nodes):
+    with nodes.connect() as cluster:
+        cluster.queue("own").add("one")
+        worker = cluster.queue("own").work()
+        with take(worker):
+            worker._feed.client.timeout = worker._feed.client.patience = 0.05
+            cluster.close()
+        raises(coterie.Closed, cluster.status)
+
+
+def case_a_run_that_the_program_interrupts_is_lost(nodes):
+    with nodes.connect() as cluster:
+        cluster.jobs.put("deploy", runner="deploy", cron="0 0 0 1 1 ? 2099")
+        with contextlib.suppress(SystemExit), cluster.jobs.runner("deploy") as runner:
+            cluster.jobs.run("deploy")
+            with take(runner):
+                raise SystemExit
+        until(lambda: [run.outcome for run in cluster.jobs.history("deploy")] == ["lost"])
+
+
+def case_each_with_has_its_own_hold(nodes):
+    with nodes.connect() as cluster:
+        for acquire in (cluster.lock, cluster.lead):
+            with acquire("reused." + acquire.__name__) as held:
+                raises(RuntimeError, held.__enter__)
+            raises(RuntimeError, held.__enter__)
+
+    async def main():
+        async with coterie.aio.connect(nodes.paths("a"), timeout=PATIENCE) as cluster:
+            shared = cluster.lock("reused", permits=2)
+            entered, left = asyncio.Event(), asyncio.Event()
+
+            async def second():
+                async with shared as held:
+                    entered.set()
+                    await left.wait()
+                    async with shared as third:
+                        holders = (await cluster.lock_info("reused")).holders
+                        equal({holder.fence for holder in holders}, {held.fence, third.fence})
+
+            async with shared:
+                other = asyncio.create_task(second())
+                await entered.wait()
+            left.set()
+            await other
+    asyncio.run(main())
 
 
 def case_journals(nodes):

@@ -185,6 +185,42 @@ await test("work that has run out is stopped, or not begun", async (use) => {
   assert.deepEqual(seen.slice(1).map(({ body }) => JSON.parse(body).what), ["back", "back"]);
 });
 
+await test("a run that close() interrupts is lost, not handed back", async (use) => {
+  const run = { type: "work", ticket: "w.1", run: { job: "j" }, valid_ms: 1e6, at_ms: 0 };
+  const result = (response, seen) => {
+    if (seen.length === 3) seen[0].response.end(textOf([END]));
+    response.writeHead(204).end();
+  };
+  const { cluster, seen } = await mock(use, lines({ type: "ready", ticket: "w.0" }, run), result);
+  const begun = gate();
+  const runner = await cluster.jobs.runner("r", async (_, { signal }) => {
+    begun.open();
+    throw await aborted(signal);
+  }, { graceMs: 1 });
+  await begun;
+  await runner.close();
+  assert.deepEqual(seen.slice(1).map(({ body }) => JSON.parse(body).what), ["done", "lost"]);
+});
+
+await test("an invalidation is retried, and a request that is too large never", async (use) => {
+  const retried = await mock(use, cut, json({}));
+  await retried.cluster.cache("c").invalidate({ key: "k" });
+  assert.equal(retried.seen.length, 2);
+  for (const status of [413, 431]) {
+    const refusal = problem(status, "limit", "no", { "Retry-After": "1" });
+    const { cluster, seen } = await mock(use, linesAndCut({ type: "beat", after: 1 }), refusal);
+    await assert.rejects(cluster.values.watch().next(), { status });
+    await assert.rejects(cluster.values.put("k", ""), { status });
+    assert.equal(seen.length, 3);
+  }
+});
+
+await test("a wait that ends with a temporary limit is retried", async (use) => {
+  const error = { status: 429, code: "limit", repeat: "safe", retry_after: 0 };
+  const { cluster } = await mock(use, linesAndCut({ ...END, error }), problem(409, "held", "no"));
+  await assert.rejects(cluster.lock("l"), { code: "held" });
+});
+
 await test("memory is bounded", async (use) => {
   const flood = (text) => async (response) => {
     while (!response.destroyed) await new Promise((written) => response.write(text, written));

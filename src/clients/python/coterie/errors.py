@@ -97,7 +97,7 @@ _BY_CODE: dict[str, type[Error]] = {
     "held": Busy, "exists": Exists, "lock_lost": LockLost, "indeterminate": Indeterminate}
 _BY_STATUS: dict[int, type[Error]] = {
     400: BadArgument, 401: NotAllowed, 403: NotAllowed, 404: NotFound, 412: OtherRevision,
-    413: Limit, 429: Limit}
+    413: Limit, 429: Limit, 431: Limit}
 
 
 def error_of(problem: Mapping[str, Any]) -> Error:

@@ -41,7 +41,8 @@ export class Cache {
   async invalidate(options: InvalidateOptions = {}): Promise<void> {
     const { name } = this;
     const query = { key: options.key, mark: options.mark, wait: options.wait };
-    await this.#transport.send({ method: "DELETE", path: "caches", name, query }, options);
+    const request = { method: "DELETE", path: "caches", name, query, isIdempotent: true } as const;
+    await this.#transport.send(request, options);
   }
 
   follow(options: FeedOptions = {}): Feed<CacheEvent> {

@@ -66,11 +66,14 @@ export interface Problem extends Details {
   code: string;
   title: string;
   detail?: string;
+  /** Seconds. The last line of a stream has this in place of the header Retry-After. */
+  retryAfter?: number;
 }
 
 /** @internal */
 export function errorOf(problem: Problem, retryAfterMs?: number): CoterieError {
   const { code, title, detail, repeat, status, remedy, key, revision, position } = problem;
+  if (problem.retryAfter !== undefined) retryAfterMs ??= 1_000 * problem.retryAfter;
   const details = { repeat, status, remedy, key, revision, position, retryAfterMs };
   return new CoterieError(code, detail || title, details);
 }

@@ -161,6 +161,7 @@ export class Jobs {
   ): Promise<Worker> {
     return Worker.start<{ run: DueRun }>(this.#transport, options, {
       request: { path: "work/jobs", name },
+      startsOnce: true,
       async perform({ run }, { signal }, result) {
         const said = await handler(run, { signal });
         if (typeof said === "string") result.message = said.slice(0, 10_000);

@@ -15,7 +15,7 @@ export type WorkLine<W> = Timed & (
 );
 
 export interface Result {
-  what: "done" | "again" | "failed" | "back";
+  what: "done" | "again" | "failed" | "back" | "lost";
   message?: Data | undefined;
   pauseMs?: number | undefined;
   upto?: number | undefined;
@@ -26,6 +26,8 @@ export interface Trade<W> {
   request: Omit<Request, "method">;
   /** The first node keeps something for the worker, so no other will do. */
   stays?: boolean;
+  /** Work that has started is never handed back, because another node would start it again. */
+  startsOnce?: boolean;
   /** While so many are under way no line is read. Only for work without validity. */
   most?: number;
   /** Calls the handler, and notes in `result` what the node is told beside the outcome. */
@@ -37,6 +39,7 @@ export interface Trade<W> {
 interface Piece {
   stop: Scope;
   isTimed: boolean;
+  isStoppedByNode?: boolean;
 }
 
 /** Wraps what `onGap` has thrown. */
@@ -114,9 +117,13 @@ export class Shift<W> {
         this.#ticket = line.ticket;
         if (this.#hasEnough) this.finish();
         break;
-      case "stop":
-        this.#pieces.get(line.ticket)?.stop.abort(new CoterieError("closed", "the node says stop"));
+      case "stop": {
+        const piece = this.#pieces.get(line.ticket);
+        if (!piece) break;
+        piece.isStoppedByNode = true;
+        piece.stop.abort(new CoterieError("closed", "the node says stop"));
         break;
+      }
       case "gap":
         try {
           await this.#trade.onGap?.({ first: line.first, last: line.last });
@@ -137,10 +144,15 @@ export class Shift<W> {
 
   async #work(line: W & Timed & { ticket: string }): Promise<void> {
     const stop = new Scope();
-    this.#pieces.set(line.ticket, { stop, isTimed: line.validMs !== undefined });
+    const piece: Piece = { stop, isTimed: line.validMs !== undefined };
+    this.#pieces.set(line.ticket, piece);
     this.#validity.check();
     const begins = !this.#hasEnough && !stop.signal.aborted;
     const result: Result = begins ? await this.#perform(line, stop) : { what: "back" };
+    if (begins && result.what === "back" && this.#trade.startsOnce) {
+      // A node of 0.3.0 refuses `lost`. The stream is then closed, which has the same effect.
+      result.what = piece.isStoppedByNode ? "failed" : "lost";
+    }
     this.#pieces.delete(line.ticket);
     await this.#enoughTold;
     await this.#tell(line.ticket, result);

@@ -12,7 +12,7 @@ const FIRST_PATIENCE_MS = 2_000;
 const MARGIN_MS = 1_000;
 
 export interface Course extends CallOptions {
-  /** After a cut: `free` has left nothing behind, `keyed` is not done twice, `once` may be. */
+  /** After a cut: `free` has left nothing behind, `keyed` is safe to retry, `once` is not. */
   kind: "free" | "keyed" | "once";
   /** No other node will do. */
   door?: Door | undefined;
@@ -37,12 +37,12 @@ export interface Opened<L extends Line> {
 /** Neither time nor another node mends it. */
 export function isFinal(error: unknown): boolean {
   if (!(error instanceof CoterieError) || error.code === "bad_answer") return true;
-  return error.status !== undefined && error.status < 409;
+  return error.status !== undefined && (error.status < 409 || [413, 431].includes(error.status));
 }
 
 function mayRepeat(error: CoterieError, course: Course): boolean {
   if (course.lasting) return !isFinal(error);
-  if (error.code === "limit") return error.retryAfterMs !== undefined;
+  if (error.code === "limit") return error.retryAfterMs !== undefined && !isFinal(error);
   return error.repeat === "safe" || (error.repeat === "same_key" && course.kind !== "once");
 }
 
@@ -126,7 +126,7 @@ export class Transport {
   }
 
   send(request: Request, options: Omit<Course, "kind" | "lasting">): Promise<Answer> {
-    const isKeyed = request.headers?.["Idempotency-Key"] !== undefined;
+    const isKeyed = request.isIdempotent ?? request.headers?.["Idempotency-Key"] !== undefined;
     const kind = request.method === "GET" ? "free" : isKeyed ? "keyed" : "once";
     const { signal, timeoutMs, door, tidies } = options;
     return this.persist({ kind, signal, timeoutMs, door, tidies }, (turn) => {

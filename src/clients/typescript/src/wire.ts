@@ -6,6 +6,8 @@ import type { Content, Data, Guard } from "./types.js";
 export const MOST_BYTES = 64 << 20;
 
 export interface Request {
+  /** Doing it twice does no harm, so it is retried after a lost answer. */
+  isIdempotent?: true;
   method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   /** Below `/v1/`. */
   path: string;

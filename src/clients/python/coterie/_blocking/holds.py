@@ -21,6 +21,7 @@ class Hold(HoldFacts):
     """When the event `lost` is set, stop: leaving the `with` raises LockLost then.
 
     `ending` asks to finish while it is still valid, for its node stops. It is set with `lost`, too.
+    A hold is one acquisition: a second `with` raises RuntimeError.
     """
 
     def __init__(self, thread: LoopThread, inner: aio.Hold) -> None:
@@ -38,6 +39,7 @@ class Hold(HoldFacts):
                 raise LockLost(f"{self.name} was lost: the client was closed") from None
 
     def __enter__(self) -> Hold:
+        self._held.enter()
         return self
 
     def __exit__(self, kind: Any, error: BaseException | None, trace: Any) -> None:

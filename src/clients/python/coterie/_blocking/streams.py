@@ -68,8 +68,8 @@ class Watch(Generic[T]):
 class Worker(Watch[T]):
     """Gives work, each piece for a `with`. Several threads may take from one worker.
 
-    Closing asks for no more, hands back what has not begun, and waits for the rest: for the
-    client's timeout, and after a `stop` for a third of that.
+    Closing asks for no more, hands back what has not begun, and waits for running handlers,
+    unless one of them is the caller. After the client's timeout it sets their `stop`.
     """
 
     _feed: WorkFeed

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import functools
+import threading
 from typing import Any, TypeVar
 
 from .. import aio
+from .._core import handlers
 from .._core.work import Piece
 from ..errors import Closed
 from ..records import Asked, DueRun, Entries, Gap, QueueEntry
@@ -19,13 +22,19 @@ class Work(Facade[aio.Work]):
 
     The end of the body is `done`. An exception is logged, and is `again`; the program goes on
     behind the body. When the event `stop` is set the body is to end, and the work is handed `back`.
+    An interrupted run of a job is lost instead. A body that never reads `stop` cannot have ended
+    early, so its end is `done`.
     """
 
     def __init__(self, thread: LoopThread, piece: Piece) -> None:
         Facade.__init__(self, thread, aio.Work(piece))
         vars(self).update(vars(piece.record))
         self._piece = piece
-        self.stop = piece.stop.for_threads
+
+    @functools.cached_property
+    def stop(self) -> threading.Event:
+        self._piece.may_see_stop = True
+        return self._piece.stop.for_threads
 
     done = call(aio.Work.done)
     again = call(aio.Work.again)
@@ -36,6 +45,7 @@ class Work(Facade[aio.Work]):
         async def begin() -> None:
             self._piece.begin()
         self._thread.run(begin, undo=lambda _: self._piece.settle("back"))
+        handlers.enter(self._piece)
         return self
 
     def __exit__(self, kind: Any, error: BaseException | None, trace: Any) -> bool:

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import Any, AsyncIterator, Awaitable, Callable, Coroutine, TypeVar
 
 from ..errors import Closed, Error, Indeterminate, Limit, Unavailable, error_of
-from . import sockets
+from . import handlers, sockets
 from .http import Connection, Request
 from .nodes import Node
 from .shapes import Json, ms, parse
@@ -42,7 +42,12 @@ class Reply:
 def passes(error: Error) -> bool:
     """Whether nothing was done, and it may go better later or elsewhere."""
     return isinstance(error, Unavailable) or (
-        isinstance(error, Limit) and "retry_after" in error.problem)
+        isinstance(error, Limit) and "retry_after" in error.problem and not is_too_large(error))
+
+
+def is_too_large(error: Error) -> bool:
+    """Whether the request can never succeed because of its size."""
+    return error.problem.get("status") in (413, 431)
 
 
 class Tries:
@@ -110,7 +115,7 @@ class Client:
                     if not request.may_repeat:
                         self.avoid(node)
                         raise
-                    if request.key:
+                    if request.method != "GET":
                         doubt, error.key = error, request.key
                     await tries.after(node, Unavailable(str(error)))
                 except Error as error:
@@ -121,6 +126,17 @@ class Client:
             if doubt:  # what later attempts met says nothing of the earlier one
                 raise doubt from error
             raise
+
+    async def call_only(self, node: Node, request: Request) -> Reply:
+        """Calls one node, and retries only while that node reports a temporary limit."""
+        tries = Tries(self, self.timeout)
+        while True:
+            try:
+                return await self.call_at(node, request, self.patience, self.patience)
+            except Limit as error:
+                if not passes(error):
+                    raise
+                await tries.after(node, error)
 
     async def call_at(self, node: Node, request: Request, patience: float, waits: float) -> Reply:
         """One attempt."""
@@ -255,6 +271,8 @@ class Client:
 
     async def close(self) -> None:
         if not self.is_inherited():
+            for piece in handlers.of_caller():
+                piece.on_closing(self)
             self._closing = self._closing or asyncio.ensure_future(self._close())
             await asyncio.shield(self._closing)
 

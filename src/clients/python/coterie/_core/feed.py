@@ -10,7 +10,7 @@ from typing import Any, Generic, TypeVar
 
 from ..errors import BadArgument, Closed, Error, Exists, Indeterminate, NotAllowed, NotFound
 from ..errors import Unavailable
-from .client import Client, Tries, log, passes
+from .client import Client, Tries, is_too_large, log, passes
 from .http import Connection, Request
 from .nodes import Node
 from .shapes import Json
@@ -118,7 +118,8 @@ class Feed(Generic[T]):
             if self._is_closed:
                 return
             if self._has_begun:
-                if isinstance(error, (BadArgument, NotAllowed, NotFound, Closed)):
+                if (isinstance(error, (BadArgument, NotAllowed, NotFound, Closed))
+                        or is_too_large(error)):
                     raise error
                 if heard:
                     log.warning("%s of %s goes on after: %s", self._request.route,

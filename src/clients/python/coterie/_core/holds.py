@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import threading
 import time
 
 from ..errors import Error, Indeterminate, LockLost, Unavailable
@@ -12,6 +13,8 @@ from .http import Connection, Request
 from .shapes import Json, ms
 from .validity import Timeline, Validity
 from .waiting import Signal
+
+ELECTION_TIME = 2.0  # a limited wait may last this much longer while the cluster elects a leader
 
 
 class Held:
@@ -29,9 +32,17 @@ class Held:
         self._timeline = timeline
         self._why = "its node has not renewed it in time"
         self._is_let_go = False
+        self._entered = threading.Lock()  # acquired by the first `with`, and never released
         self._releasing: asyncio.Task[None] | None = None
         self._reader = client.spawn(self._read())
         client.streams.add(self._close)
+
+    def enter(self) -> None:
+        """Raises unless this is the first `with` of a hold that has not been released."""
+        self._client.check_open()
+        if self._releasing or not self._entered.acquire(blocking=False):
+            raise RuntimeError(f"this hold of {self.name} has already been used: "
+                               "call lock() or lead() again for each `with`")
 
     def _has_run_out(self) -> bool:
         return self.validity.is_over() and not self._is_let_go
@@ -80,7 +91,7 @@ class Held:
             if frees:
                 free = Request("DELETE", "locks", self.name, {"fence": self.fence})
                 with contextlib.suppress(LockLost):  # the stream says why
-                    await client.call_at(node, free, client.patience, client.patience)
+                    await client.call_only(node, free)
                 await asyncio.wait([self._reader], timeout=client.patience)
             elif self._reader.cancel():
                 client.avoid(node)
@@ -127,6 +138,10 @@ async def acquire(client: Client, request: Request, wait: float | None) -> Held:
                 raise
         except Error as error:
             if not passes(error) and not isinstance(error, (Indeterminate, LockLost)):
+                raise
+            is_overdue = end is not None and time.monotonic() > end + ELECTION_TIME
+            if is_overdue and error.code == "no_quorum":
+                client.avoid(node)
                 raise
             if has_waited and error.code not in ("no_quorum", "timeout"):
                 tries = Tries(client, client.timeout)  # the cluster was there until now

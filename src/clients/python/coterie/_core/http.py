@@ -39,11 +39,12 @@ class Request:
     body: bytes = b""
     headers: dict[str, str] = field(default_factory=dict)
     key: str | None = None
+    is_idempotent: bool = False
 
     @property
     def may_repeat(self) -> bool:
         """Also when nobody knows what came of it."""
-        return self.method == "GET" or bool(self.key)
+        return self.method == "GET" or bool(self.key) or self.is_idempotent
 
     def encoded(self, node: Node, token: str | None, timeout_ms: int | None) -> bytes:
         # A name in the path would not pass every proxy as it is.

@@ -10,6 +10,7 @@ from typing import Any, Union
 
 from ..errors import Error, LockLost
 from ..records import Asked, DueRun, Entries, Gap, QueueEntry
+from . import handlers
 from .client import Client, log
 from .feed import Feed
 from .http import Connection, Request
@@ -45,6 +46,9 @@ class Piece:
         self.has_begun = False
         self.is_settled = False
         self.is_recalled = False  # by closing, before it began
+        self.may_see_stop = False  # otherwise a handler that returns has completed its work
+        self.is_stopped_by_node = False
+        self.closes_client = False  # its handler is blocked until the client has closed
         self.timer: asyncio.TimerHandle | None = None
         self._worker = worker
         self._shift = shift
@@ -57,6 +61,19 @@ class Piece:
             raise LockLost("this work was handed back when its worker closed")
         self.has_begun = True
 
+    def on_closing(self, client: Client) -> None:
+        """Notes that this piece's handler is about to wait for `client` to close."""
+        if client is self._worker.client:
+            self.closes_client = True
+            self._worker._bell.ring()
+
+    def _result_of_interruption(self) -> str:
+        """A started run is never handed back, because another node would start it again."""
+        if not (self.has_begun and isinstance(self.record, DueRun)):
+            return "back"
+        # A node of 0.3.0 refuses `lost`. The stream is then closed, which has the same effect.
+        return "failed" if self.is_stopped_by_node else "lost"
+
     async def end(self, error: BaseException | None) -> bool:
         """Gives the result that the user has not. True: the error is dealt with."""
         if self._worker.client.is_inherited():
@@ -67,8 +84,9 @@ class Piece:
         try:
             if self.is_settled:
                 pass
-            elif self.stop.is_set() or (error and not is_failure):
-                await self.settle("back")  # a handler that was told to stop may have left early
+            elif (self.stop.is_set() and (error or self.may_see_stop)) or (
+                    error and not is_failure):
+                await self.settle(self._result_of_interruption())
             elif error:
                 reason = f"{type(error).__name__}: {error}"[:MOST_REASON]
                 await self.settle("again", reason.encode(errors="replace").decode())
@@ -82,6 +100,8 @@ class Piece:
                      upto: int | None = None) -> None:
         if self.is_settled:
             raise LockLost("this work has had its result")
+        if what == "back" and self.stop.is_set():
+            what = self._result_of_interruption()
         await asyncio.shield(self.send({"what": what, "pause_ms": ms(pause), "upto": upto,
                                         **bytes_member("message", message)}))
 
@@ -118,7 +138,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         if kind == "ready":
             self._shift = Shift(connection, Timeline(connection.sent), line["ticket"])
             self._only_at = connection.node if self._stays_at_node else None
-            self.client.workers.add(self.close)
+            self.client.workers.add(self._drain)
         elif kind == "gap":
             self._items.append(parse(Gap, line))
             self._bell.ring()
@@ -129,6 +149,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         if "valid_ms" in line:
             self._renew(shift, shift.timeline.sure_until(line, time.monotonic()))
         if kind == "stop" and line["ticket"] in shift.out:
+            shift.out[line["ticket"]].is_stopped_by_node = True
             self._halt(shift.out[line["ticket"]])
         elif kind == "work":
             piece = shift.out[line["ticket"]] = Piece(self, shift, line)
@@ -177,13 +198,12 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         self._items.extend(gaps)
 
     async def report(self, shift: Shift, ticket: str, body: bytes) -> None:
-        """One attempt, for the node forgets a ticket with its first result."""
+        """Is not retried after a lost answer: the node forgets a ticket with its first result."""
         try:
             if shift.is_over:
                 raise LockLost("the stream that gave this work has ended")
-            patience = self.client.patience
-            await self.client.call_at(shift.connection.node, Request("POST", "results", body=body),
-                                      patience, patience)
+            await self.client.call_only(shift.connection.node,
+                                        Request("POST", "results", body=body))
         except Error as error:
             if not isinstance(error, LockLost):
                 shift.is_spoiled = True
@@ -204,8 +224,13 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
     async def close(self) -> None:
         if not self.client.is_inherited():
             self.finish()
-            assert self._closing
-            await asyncio.wait([self._closing])
+            if not any(piece._worker is self for piece in handlers.of_caller()):
+                await self._drain()
+
+    async def _drain(self) -> None:
+        self.finish()
+        assert self._closing
+        await asyncio.wait([self._closing])
 
     async def _close(self) -> None:
         try:
@@ -214,13 +239,17 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
             if shift := self._shift:
                 await self._end_shift(shift)
         finally:
-            self.client.workers.discard(self.close)
+            self.client.workers.discard(self._drain)
             await super().close()
 
     async def _end_shift(self, shift: Shift) -> None:
         def is_through() -> bool:
             return not shift.out or (shift.is_over and all(
                 piece.is_settled or not piece.has_begun for piece in shift.out.values()))
+
+        def handlers_have_ended() -> bool:
+            return all(piece.is_settled or not piece.has_begun or piece.closes_client
+                       for piece in shift.out.values())
 
         self._items.clear()
         recalled = [p for p in shift.out.values() if not p.has_begun and not p.is_settled]
@@ -236,6 +265,10 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         if not await self._bell.until(is_through, self.client.timeout):
             for piece in list(shift.out.values()):
                 self._halt(piece)
+            # Closing the stream would give running work to another worker.
+            if not await self._bell.until(handlers_have_ended, self.client.patience):
+                log.warning("closing %s waits for a handler that ignores its stop", self.name)
+                await self._bell.until(handlers_have_ended)
             await self._bell.until(is_through, self.client.patience)
         # Work that was on its way is handed back meanwhile.
         if not shift.out:

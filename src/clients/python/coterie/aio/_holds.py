@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import Any, AsyncContextManager, Awaitable, Callable, Generator, Generic, TypeVar
 
 from .._core.holds import Held
@@ -13,23 +14,32 @@ T = TypeVar("T", bound=AsyncContextManager[Any])
 
 
 class Opening(Generic[T]):
-    """For `async with`. Who awaits it instead has to close or release what it gives."""
+    """For `async with`. Who awaits it instead has to close or release what it gives.
+
+    Each `async with` gets its own hold or connection, so tasks may share this object.
+    """
 
     def __init__(self, make: Callable[[], Awaitable[T]]) -> None:
         self._make = make
-        self._entered: T | None = None
+        self._entered: list[tuple[object, T]] = []  # each with the task that entered it
 
     def __await__(self) -> Generator[Any, None, T]:
         return self._make().__await__()
 
     async def __aenter__(self) -> T:
-        self._entered = made = await self._make()
+        made = await self._make()
         await made.__aenter__()
+        self._entered.append((asyncio.current_task(), made))
         return made
 
     async def __aexit__(self, kind: Any, error: BaseException | None, trace: Any) -> None:
-        assert self._entered
-        await self._entered.__aexit__(kind, error, trace)
+        own = [use for use in self._entered if use[0] is asyncio.current_task()]
+        # Fixtures and exit stacks may exit in another task, which is unambiguous for a single use.
+        if not own and len(self._entered) != 1:
+            raise RuntimeError("a shared `async with` must be left by the task that entered it")
+        use = (own or self._entered)[-1]
+        self._entered.remove(use)
+        await use[1].__aexit__(kind, error, trace)
 
 
 class HoldFacts:
@@ -66,6 +76,7 @@ class Hold(HoldFacts):
         await self._held.release()
 
     async def __aenter__(self) -> Hold:
+        self._held.enter()
         self._interruption = Interruption(self.lost)
         return self
 

@@ -51,7 +51,7 @@ class Cache:
                          wait: bool = False) -> None:
         """A key, all entries with a mark, or everything. `wait`: until all live nodes have it."""
         query = {"key": key, "mark": mark, "wait": wait}
-        await self._client.call(Request("DELETE", "caches", self.name, query))
+        await self._client.call(Request("DELETE", "caches", self.name, query, is_idempotent=True))
 
     def watch(self) -> Watch[Invalidation]:
         """Begins with Reset. While its connection is down it is not Verified."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, TypeVar
 
+from .._core import handlers
 from .._core.waiting import Interruption
 from .._core.work import Piece
 from ..records import Asked, DueRun, Entries, QueueEntry
@@ -16,6 +17,7 @@ class Work:
 
     The end of the body is `done`. An exception is logged, and is `again`; the program goes on
     behind the body. When `stop` is set the body is cancelled, and the work is handed `back`.
+    An interrupted run of a job is lost instead.
     """
 
     def __init__(self, piece: Piece) -> None:
@@ -41,6 +43,8 @@ class Work:
 
     async def __aenter__(self: S) -> S:
         self._piece.begin()
+        self._piece.may_see_stop = True  # as a cancellation
+        handlers.enter(self._piece)
         self._interruption = Interruption(self.stop)
         return self
 

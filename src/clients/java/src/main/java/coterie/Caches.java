@@ -70,6 +70,6 @@ public final class Caches {
       here.cache().forget(key);
     }
     client.transport().call(new Request("DELETE", "caches", cache).option("key", key)
-        .option("mark", mark).option("wait", wait));
+        .option("mark", mark).option("wait", wait).repeatable());
   }
 }

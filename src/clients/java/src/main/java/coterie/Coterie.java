@@ -181,7 +181,7 @@ public final class Coterie implements AutoCloseable {
       return this;
     }
 
-    /** How long closing waits for callbacks before it stops them, and after that; else 10 s. */
+    /** How long closing waits for callbacks before it interrupts them. The default is 10 s. */
     public Builder drain(Duration span) {
       toFinish = span;
       return this;

@@ -18,6 +18,8 @@ import java.util.concurrent.atomic.AtomicBoolean;
 /** The request behind a {@link Hold}: it waits at one node after another, holds, and gives back. */
 final class Holding implements Exchange.Receiver, Client.Part {
   private static final Duration TIME_TO_RELEASE = Duration.ofSeconds(10);
+  /** A limited wait may last this much longer while the cluster elects a leader. */
+  private static final Duration ELECTION_TIME = Duration.ofSeconds(2);
 
   private final Client client;
   private final Transport transport;
@@ -37,6 +39,7 @@ final class Holding implements Exchange.Receiver, Client.Part {
   private Hold hold;
   private long openedAt;
   private long triesSince = began;
+  private int overdueFailures;
   private boolean releasing;
   private volatile CoterieException why;
 
@@ -188,7 +191,12 @@ final class Holding implements Exchange.Receiver, Client.Part {
       return;
     }
     long pause = attempts.pause(failure);
-    if (helps && System.nanoTime() + pause - triesSince < Threads.nanos(transport.timeout())) {
+    long next = System.nanoTime() + pause;
+    if (patience != null && next - began > Threads.nanos(patience) + ELECTION_TIME.toNanos()) {
+      // A silent node may have used up the caller's time, so the others are still asked once.
+      helps &= !failure.is("no_quorum") && ++overdueFailures < transport.nodes().size();
+    }
+    if (helps && next - triesSince < Threads.nanos(transport.timeout())) {
       again.setIn(pause);
     } else {
       granted.completeExceptionally(failure.error());

@@ -41,7 +41,7 @@ public final class Result {
     return new Result("failed", Map.of("message", shortened(why)));
   }
 
-  /** It is for another to do, and no attempt is counted. */
+  /** Hands the work back without counting an attempt. A run that was told to stop is lost. */
   public static Result back() {
     return new Result("back", Map.of());
   }
@@ -49,6 +49,11 @@ public final class Result {
   /** Of a journal's batch: it is done up to the entry with this id, and the rest comes again. */
   public static Result partial(long lastDone) {
     return new Result("again", Map.of("upto", lastDone));
+  }
+
+  /** A node of 0.3.0 refuses this. The stream is then closed, which has the same effect. */
+  static Result lost() {
+    return new Result("lost", Map.of());
   }
 
   static Result answer(byte[] body) {

@@ -13,7 +13,8 @@ public interface Subscription extends AutoCloseable {
   /**
    * Ends it, and waits for calls that run, unless one of them is the caller. A worker asks for no
    * more work and hands back what it has not begun. Calls that take longer than the client's drain
-   * are told to stop, are interrupted, and get as long again.
+   * are told to stop and are interrupted. A listener then gets as long again, while a worker keeps
+   * its work until its handlers have returned.
    */
   @Override
   void close();

@@ -10,7 +10,9 @@ import coterie.internal.Loop;
 import coterie.internal.Request;
 import coterie.internal.Threads;
 import coterie.internal.Transport;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayDeque;
+import java.util.Arrays;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -63,6 +65,10 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
     Shift(Exchange exchange) {
       this.exchange = exchange;
     }
+
+    boolean hasOnlyClosingHandler() {
+      return !pieces.isEmpty() && pieces.values().stream().allMatch(piece -> piece.closesClient);
+    }
   }
 
   /** From its line until its result was answered. A gap has no ticket. */
@@ -72,6 +78,8 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
     private final int length;
     private final Lease lease = new Lease(transport, () -> { });
     private Thread thread;
+    private volatile boolean stoppedByNode;
+    private volatile boolean closesClient;
 
     Piece(Shift shift, Json line, int length) {
       this.shift = shift;
@@ -85,6 +93,12 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
 
     synchronized boolean isCaller() {
       return thread == Thread.currentThread();
+    }
+
+    /** Whether the handler waits for close() itself, directly or through a shutdown hook. */
+    synchronized boolean waitsForClose() {
+      return closesClient || thread != null && Arrays.stream(thread.getStackTrace()).anyMatch(
+          at -> at.getClassName().equals("java.lang.Runtime") && at.getMethodName().equals("exit"));
     }
 
     synchronized void interrupt() {
@@ -137,6 +151,7 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
       waiting.add(piece);
       waitingBytes += length;
     } else if (type.equals("stop") && shift.pieces.containsKey(ticket)) {
+      shift.pieces.get(ticket).stoppedByNode = true;
       shift.pieces.get(ticket).lease.lose();
     }
     if (line.has("valid_ms")) {
@@ -182,7 +197,9 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
   @Override
   public void close() {
     beginToEnd();
-    end();
+    if (running.stream().noneMatch(Piece::isCaller)) {
+      end();
+    }
   }
 
   @Override
@@ -192,10 +209,12 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
 
   @Override
   public void end() {
-    if (running.stream().noneMatch(Piece::isCaller)) {
-      Threads.waitUntil(System.nanoTime() + 2 * Threads.nanos(client.drain()) + Exchange.SILENCE,
-          () -> over.getCount() == 0, nanos -> over.await(nanos, TimeUnit.NANOSECONDS));
-    }
+    running.stream().filter(Piece::isCaller).forEach(piece -> {
+      piece.closesClient = true;
+      transport.loop().post(this::advance);
+    });
+    Threads.waitUntil(System.nanoTime() + Threads.nanos(ChronoUnit.FOREVER.getDuration()),
+        () -> over.getCount() == 0, nanos -> over.await(nanos, TimeUnit.NANOSECONDS));
   }
 
   private void stopTaking() {
@@ -217,10 +236,14 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
   }
 
   private void onDrained() {
+    // Closing the stream would give running work to another worker.
+    if (impatient && !running.stream().allMatch(Piece::waitsForClose)) {
+      transport.threads().warn("closing waits for a handler for " + request
+          + " that ignores its stop", null);
+      drain.setIn(Exchange.SILENCE);
+      return;
+    }
     if (impatient || running.isEmpty() && shifts.stream().allMatch(one -> one.pieces.isEmpty())) {
-      if (!running.isEmpty()) {
-        transport.threads().warn("a handler for " + request + " ignores its stop", null);
-      }
       finish();
       return;
     }
@@ -257,7 +280,7 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
         shifts.remove(shift);
       }
     }
-    if (closing && shifts.isEmpty()) {
+    if (closing && shifts.stream().allMatch(Shift::hasOnlyClosingHandler)) {
       finish();
     }
   }
@@ -265,8 +288,8 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
   private void run(Piece piece) {
     var result = Result.again("the handler has failed");
     piece.runsOn(Thread.currentThread());
+    boolean begins = piece.lease.isValid() || !piece.line.has("ticket");
     try {
-      boolean begins = piece.lease.isValid() || !piece.line.has("ticket");
       result = Objects.requireNonNull(
           begins ? task.run(piece.line, piece.lease.lost()) : Result.back(), "a handler's result");
     } catch (Exception e) {
@@ -281,14 +304,27 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
     } finally {
       piece.runsOn(null);
       // A failure after a stop is none.
-      boolean goesBack = !piece.lease.isValid() && result.is("again") && result.upto() == null;
-      var said = goesBack ? Result.back() : result;
+      boolean interrupted = begins && !piece.lease.isValid()
+          && (result.is("back") || result.is("again") && result.upto() == null);
+      var said = interrupted ? resultOfInterruption(piece) : result;
       transport.loop().post(() -> {
         running.remove(piece);
+        if (impatient) {
+          // The result needs time to reach the node.
+          drain.setIn(Exchange.PATIENCE);
+        }
         report(piece, said);
         advance();
       });
     }
+  }
+
+  /** A started run is never handed back, because another node would start it again. */
+  private static Result resultOfInterruption(Piece piece) {
+    if (!piece.line.has("run")) {
+      return Result.back();
+    }
+    return piece.stoppedByNode ? Result.failed("") : Result.lost();
   }
 
   private void report(Piece piece, Result result) {

@@ -29,7 +29,7 @@ public final class Attempts {
 
   /** Goes on to the next node. True while it can help, whatever the attempt has done. */
   public boolean moveOn(Failure failure) {
-    if (failure.kind() == Failure.Kind.FINAL) {
+    if (failure.kind() == Failure.Kind.FINAL || failure.kind() == Failure.Kind.FULL) {
       return false;
     }
     boolean isRefused = failure.kind() == Failure.Kind.ELSEWHERE;

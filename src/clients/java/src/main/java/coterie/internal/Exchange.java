@@ -185,7 +185,9 @@ public final class Exchange implements Link.User {
     if (parser.isStream() && endLine == null) {
       failure = Failure.ofCut(node, new EOFException("its stream was cut"), true);
     } else if (parser.isStream() && endLine.has("error")) {
-      failure = Failure.ofProblem(endLine.object("error"), 0);
+      var problem = endLine.object("error");
+      failure = Failure.ofProblem(problem,
+          problem.has("retry_after") ? problem.number("retry_after") : 0);
     } else if (answer.status() >= 300) {
       failure = Failure.ofAnswer(node, answer);
     }

@@ -18,6 +18,8 @@ public record Failure(CoterieException error, Kind kind, long pause) {
     UNSURE,
     /** Nothing was done. This node would refuse it again, but another may not. */
     ELSEWHERE,
+    /** A limit without a time to retry: a call fails, but an established stream keeps trying. */
+    FULL,
     /** It would fail again. */
     FINAL
   }
@@ -66,8 +68,8 @@ public record Failure(CoterieException error, Kind kind, long pause) {
       default -> error(code, message);
     };
     boolean passes = repeat.equals("safe") && (!code.equals("limit") || afterSeconds > 0);
-    return new Failure(error, passes ? Kind.SAFE : Kind.FINAL,
-        TimeUnit.SECONDS.toNanos(afterSeconds));
+    var kind = passes ? Kind.SAFE : repeat.equals("safe") ? Kind.FULL : Kind.FINAL;
+    return new Failure(error, kind, TimeUnit.SECONDS.toNanos(afterSeconds));
   }
 
   public boolean is(String code) {

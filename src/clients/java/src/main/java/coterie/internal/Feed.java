@@ -104,7 +104,7 @@ public final class Feed implements Exchange.Receiver {
       attempts.reset();
     }
     // A node has one runner of a name, which may be this one's last stream.
-    boolean passes = told.is("exists") || started.isDone() && told.is("limit");
+    boolean passes = told.is("exists") || started.isDone() && told.kind() == Failure.Kind.FULL;
     var failure = passes ? new Failure(told.error(), Failure.Kind.ELSEWHERE, 0) : told;
     boolean helps = attempts.moveOn(failure);
     long next = System.nanoTime() + attempts.pause(failure);
