@@ -7,9 +7,9 @@ namespace coterie {
 std::size_t memory_budget::available() const { return limit - std::min(limit, used.load()); }
 
 // A request counts as half of the budget at most, so even the largest one is admitted when the node is quiet.
-bool budget_account::has_room(std::size_t bytes) const {
+bool budget_account::has_room(std::size_t amount) const {
   const auto& budget = queue_.budget();
-  return used_ + std::min(bytes, budget.limit / 2) <= budget.available();
+  return used_ + std::min(amount, budget.limit / 2) <= budget.available();
 }
 
 void budget_queue::admit() {
@@ -23,29 +23,29 @@ void budget_queue::admit() {
   }
 }
 
-void reservation::resize(std::size_t bytes) {
-  const auto before = std::exchange(bytes_, bytes);
-  if (bytes == before) return;
+void reservation::resize(std::size_t amount) {
+  const auto before = std::exchange(bytes_, amount);
+  if (amount == before) return;
   const auto& queue = account_->queue_;
-  account_->used_ += bytes - before;  // modulo 2^64, so it also subtracts
-  queue.budget().used += bytes - before;
-  if (bytes < before && queue.has_waiters() && queue.wake_) queue.wake_();
+  account_->used_ += amount - before;  // modulo 2^64, so it also subtracts
+  queue.budget().used += amount - before;
+  if (amount < before && queue.has_waiters() && queue.wake_) queue.wake_();
 }
 
-bool reservation::try_reserve(std::size_t bytes) {
+bool reservation::try_reserve(std::size_t amount) {
   release();
-  if (account_->waiting() > 0 || !account_->has_room(bytes)) return false;
-  resize(bytes);
+  if (account_->waiting() > 0 || !account_->has_room(amount)) return false;
+  resize(amount);
   return true;
 }
 
-void reservation::wait_for(std::size_t bytes, std::function<void()> on_granted) {
+void reservation::wait_for(std::size_t amount, std::function<void()> on_granted) {
   release();
   auto& queue = account_->queue_;
   auto& waiters = account_->waiters_;
   if (waiters.empty()) queue.turns_.push_back(account_.get());
   place_ = waiters.insert(waiters.end(), this);
-  wanted_ = bytes;
+  wanted_ = amount;
   on_granted_ = std::move(on_granted);
   ++queue.budget().waiting;
   ++queue.budget().delayed;
@@ -66,10 +66,10 @@ void reservation::release() {
 }
 
 void reservation::move_to(std::shared_ptr<budget_account> other) {
-  const auto bytes = bytes_;
+  const auto amount = bytes_;
   release();
   account_ = std::move(other);
-  resize(bytes);
+  resize(amount);
 }
 
 }  // namespace coterie

@@ -16,7 +16,7 @@ inline constexpr std::size_t default_memory_budget = 256u << 20;
 
 /// The totals of one node, which all its listeners share. Thread-safe.
 struct memory_budget {
-  explicit memory_budget(std::size_t bytes = default_memory_budget) : limit(bytes) {}
+  explicit memory_budget(std::size_t amount = default_memory_budget) : limit(amount) {}
   std::size_t available() const;
 
   const std::size_t limit;
@@ -62,7 +62,7 @@ class budget_account {
  private:
   friend budget_queue;
   friend reservation;
-  bool has_room(std::size_t bytes) const;
+  bool has_room(std::size_t amount) const;
 
   budget_queue& queue_;
   std::size_t used_ = 0;
@@ -80,12 +80,12 @@ class reservation {
   std::size_t size() const { return bytes_; }
   bool is_waiting() const { return static_cast<bool>(on_granted_); }
   /// Sets the charge without admission, for memory that is already in use.
-  void resize(std::size_t bytes);
-  /// Replaces the charge by `bytes` if they fit and no other reservation of the account is waiting. Otherwise it
+  void resize(std::size_t amount);
+  /// Replaces the charge by `amount` if it fits and no other reservation of the account is waiting. Otherwise it
   /// returns false and holds nothing.
-  bool try_reserve(std::size_t bytes);
+  bool try_reserve(std::size_t amount);
   /// Queues the reservation. budget_queue::admit() charges the bytes and then calls `on_granted`.
-  void wait_for(std::size_t bytes, std::function<void()> on_granted);
+  void wait_for(std::size_t amount, std::function<void()> on_granted);
   /// Returns the bytes, and stops waiting.
   void release();
   /// Moves the charge to another account, and stops waiting.
