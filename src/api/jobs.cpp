@@ -120,9 +120,7 @@ class runner_entry final : public subscription_state, public std::enable_shared_
       on_ ? on_(std::move(task)) : node_->runs(r.local).post(std::move(task));
       taken = true;
     });
-    if (taken) return;
-    forget(run.fence);
-    tell(not_begun(run.job, run.fence));
+    if (!taken) end(run.fence);  // an executor may throw after it has started the task
   }
 
   /// One that waits for a thread does not begin: another node gets it at once.
@@ -134,11 +132,14 @@ class runner_entry final : public subscription_state, public std::enable_shared_
       const auto it = runs_.find(fence);
       if (it == runs_.end()) return;
       watch = it->second.watch;
-      if (it->second.by == std::thread::id{}) unbegun = not_begun(it->second.job, fence);
+      if (it->second.by == std::thread::id{}) {
+        unbegun = not_begun(it->second.job, fence);
+        runs_.erase(it);  // under the same lock, so that execute() cannot start a run that is reported as unstarted
+      }
     }
     node_->watch().end(watch);
     if (!unbegun) return;
-    forget(fence);
+    node_->watch().remove(watch);
     tell(std::move(*unbegun));
   }
 

@@ -75,6 +75,7 @@ json document_of(const problem_kind& k) {
 json document_of(const problem& p) {
   auto j = document_of(p.kind());
   j["detail"] = p.detail;
+  if (p.passes) j["retry_after"] = 1;  // the last line of a stream has no headers
   j["status"] = p.status();
   if (p.too_large != 0) {
     j["repeat"] = "no";

@@ -12,7 +12,7 @@ namespace {
 constexpr auto all_shapes = std::to_array<shape>({
     {"problem", "Why a request failed, or a stream ended (RFC 9457).",
      "type:string title:string status:integer code:string remedy:string repeat:(safe|same_key|no) detail?:string "
-     "position?:integer key?:string revision?:integer"},
+     "position?:integer key?:string revision?:integer retry_after?:integer"},
     {"as_of", "How old the answer of a stale read may be.", "index:integer age_ms:integer?"},
     {"end_line", "The last line of a stream. Without it the stream was cut.", "type:(end) error:problem?"},
     {"beat_line", "The stream is alive. It says where to go on, or for how long what is held is sure.",
@@ -120,7 +120,8 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"stop_line", "End that work now, and send its result.", "type:(stop) ticket:string"},
     {"refused_line", "A result in the request's own body was not taken.", "type:(refused) ticket:string error:problem"},
     {"result", "How work has ended. The message is an answer, or says why it failed.",
-     "ticket:string what:(done|again|failed|back) message?:string message_hex?:string pause_ms?:integer upto?:integer"},
+     "ticket:string what:(done|again|failed|back|lost) message?:string message_hex?:string pause_ms?:integer "
+     "upto?:integer"},
 
     // The cluster
     {"status", "This node, as `coterie status --json` shows it.",

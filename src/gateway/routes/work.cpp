@@ -88,9 +88,10 @@ void work::beat() {
 
 std::optional<wire::request> work::settle(std::uint64_t number, const arguments& a) {
   a.need({"what"});
-  work_result r{a.word<work_result::kind>("what", {"done", "again", "failed", "back"}), a.bytes("message").value_or(""),
-                a.span("pause_ms")};
+  work_result r{a.word<work_result::kind>("what", {"done", "again", "failed", "back", "lost"}),
+                a.bytes("message").value_or(""), a.span("pause_ms")};
   if (a.has("upto")) r.upto = a.number("upto");
+  r.has_hex_message = a.has("message_hex");
   if (number == 0) {
     if (!std::exchange(has_enough_, true)) on_enough();
     return std::nullopt;

@@ -13,11 +13,12 @@ namespace coterie::gateway {
 
 /// How a client says that work has ended.
 struct work_result {
-  enum class kind : std::uint8_t { done, again, failed, back };
+  enum class kind : std::uint8_t { done, again, failed, back, lost };
   kind what = kind::done;
   std::string message{};
   std::optional<milliseconds> pause{};
   std::optional<std::uint64_t> upto{};
+  bool has_hex_message = false;
 };
 
 class work : public activity {

@@ -48,7 +48,7 @@ class queue_worker final : public work {
 
   wire::request on_result(std::uint64_t fence, const piece&, const work_result& r) override {
     using enum machine::work_outcome;
-    auto e = ended(fence, std::array{done, failed, refused, handed_back}.at(static_cast<std::size_t>(r.what)));
+    auto e = ended(fence, std::array{done, failed, refused, handed_back, lost}.at(static_cast<std::size_t>(r.what)));
     e.end.error = r.message;
     e.end.pause = r.pause;
     return e;
@@ -95,11 +95,15 @@ class job_runner final : public work {
 
   wire::request on_result(std::uint64_t fence, const piece& p, const work_result& r) override {
     using enum machine::outcome;
+    // The TypeScript client 0.3.0 sends `back` for a handler that close() interrupted, with its error as message_hex.
+    const bool is_lost =
+        r.what == result_kind::lost || (r.what == result_kind::back && has_enough() && r.has_hex_message);
     const auto what = r.what == result_kind::done   ? success
-                      : p.is_stopped                ? aborted
+                      : p.is_stopped || is_lost     ? aborted
                       : r.what == result_kind::back ? unavailable
                                                     : failed;
-    return wire::finish_job{{p.of, fence, what, r.message, p.began, std::max(x.all.node.now().wall - p.began, 0ms)}};
+    const auto took = std::max(x.all.node.now().wall - p.began, 0ms);
+    return wire::finish_job{{p.of, fence, what, r.message, p.began, took, {}, is_lost}};
   }
 
   // Only by its call does the node ask a run to stop. So that stays while runs are out, and new ones are handed back.

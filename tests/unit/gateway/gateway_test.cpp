@@ -218,6 +218,22 @@ TEST_CASE("api: a runner that wants no more still hears that its run is to stop"
   CHECK(s.runners_ended.size() == 1);
 }
 
+TEST_CASE("api: an interrupted run is cut off, and only an unstarted one is handed back") {
+  stage s;
+  const player c(s, asking("POST /v1/work/jobs/r"));
+  for (std::uint64_t fence = 1; fence <= 3; ++fence) give_run(s, fence);
+  const auto report = [&](const std::string& body) {
+    const player result(s, asking("POST /v1/results", body));
+    const auto run = s.asked<wire::finish_job>().run;
+    return std::tuple(run.fence, run.what, run.cut_off);
+  };
+  using enum machine::outcome;
+  CHECK(report(R"({"ticket":"w0-1.1","what":"lost"})") == std::tuple(1U, aborted, true));
+  const player enough(s, result_for(0));
+  CHECK(report(R"({"ticket":"w0-1.2","what":"back","message":"closing"})") == std::tuple(2U, unavailable, false));
+  CHECK(report(R"({"ticket":"w0-1.3","what":"back","message_hex":"41"})") == std::tuple(3U, aborted, true));
+}
+
 TEST_CASE("api: a request that ends another's hold does not serve that one's next request") {
   stage s;
   player holder(s, asking("POST /v1/locks/a") + asking("GET /v1/status"));

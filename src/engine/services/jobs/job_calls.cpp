@@ -191,7 +191,7 @@ void job_calls::finish(call_id id, const wire::finish_job& f) {
     seen_[end.fence] = false;
     if (!hands_back()) end.what = machine::outcome::aborted;
   }
-  end.cut_off = it->second.told_to_stop && knows_cuts();
+  end.cut_off = (end.cut_off || it->second.told_to_stop) && knows_cuts();
   running_.erase(it);
   if (const auto t = outbox_.submit(end, never)) {
     finishing_[t->id] = {id, f.run.fence};
