@@ -126,16 +126,16 @@ class duty_list {
   void unavailable() {
     const auto& all = jobs_.by_next();
     auto past = look_;  // later times wait
-    past.now = std::min(look_.now, look_.given_up);
     std::size_t waiting = 0;
     for (auto it = all.begin(); it != all.end() && !full() && waiting < max_waiting; ++it) {
       const auto& [owner, next, id] = *it;
-      if (owner || next > past.now) return;
+      if (owner || next > std::min(look_.now, look_.given_up)) return;
       const auto& job = *jobs_.find(id);
-      if (owners(job.config.runner).empty())
+      past.now = std::min(look_.now, look_.given_up_for(job.config.runner));
+      if (next <= past.now && owners(job.config.runner).empty())
         fire(job, {}, past);
       else
-        ++waiting;  // it has an owner soon, or who has the runner is silent
+        ++waiting;  // it gets an owner soon, or its runner is silent or restarting
     }
   }
 

@@ -102,7 +102,7 @@ void machine::prepare(command& c, const outlook& look) const {
   if (globals_.level >= level_with::job_places) {
     const auto& runner = old->config.runner;
     job->due = fires_due(*old, session_epoch(1), look, due_limit(max_), max_);
-    leave_to_others(*job, *old, registry_.returns(runner) ? wall_time::min() : look.given_up);
+    leave_to_others(*job, *old, registry_.returns(runner) ? wall_time::min() : look.given_up_for(runner));
     if (auto f = fire_delayed(*old, job->due.empty() ? old->next : job->due.back().next, look))
       job->due.push_back(std::move(*f));
     return skip_surplus(*job, *old);
@@ -113,7 +113,10 @@ void machine::prepare(command& c, const outlook& look) const {
   job->due = fires_due(*old, owner ? owner : session_epoch(1), look, due_limit(max_), max_);
   const bool waits = globals_.level >= level_with::owed_runs;
   if (!owner || (waits && !look.hears(owner)))
-    leave_to_others(*job, *old, owner ? wall_time::min() : waits ? look.given_up : wall_time::max());
+    leave_to_others(*job, *old,
+                    owner   ? wall_time::min()
+                    : waits ? look.given_up_for(old->config.runner)
+                            : wall_time::max());
   if (!waits) return;
   if (auto f = fire_delayed(*old, job->due.empty() ? old->next : job->due.back().next, look))
     job->due.push_back(std::move(*f));

@@ -224,7 +224,7 @@ bool placement::begin_due(const job_record& job, const group& g) {
 // Times at which no node has the runner, and for which it was waited long enough.
 bool placement::pass_over(const job_record& job, const group& g) {
   auto past = g.look;
-  past.now = std::min(look_.now, look_.given_up);
+  past.now = std::min(look_.now, look_.given_up_for(job.config.runner));
   for (const auto& run : job.owed)
     if (run.follows && !full() && jobs_.may_begin(job, run) && past.now > run.scheduled && is_over(job, run, past.now))
       add(next_attempt(run, {}));

@@ -111,6 +111,62 @@ TEST_CASE("a job outlives its runner, and a stop of all nodes") {
   REQUIRE(w.run_until([&] { return !w.runs(w.runners.begin()->second).empty(); }, 5s));
 }
 
+TEST_CASE("a due run waits for a minute after its runner was last registered") {
+  host_nodes w(GENERATE(1, 3));
+  const auto host = (*w.leader() + 1) % w.size();
+  w.offer(host);
+  w.run(65s);  // the grace period after the cluster's start is over
+  const auto due = w.now().wall + 20s;
+  auto job = host_nodes::every(24h);
+  job.job.config.when = calendar::interval_schedule{24h, due};
+  REQUIRE(is<wire::job_added>(w.ask(0, job)));
+  w.schedule("other", 20s, "never registered");
+  w.cancel(host, w.runners[host]);
+  w.run(55s);
+  REQUIRE_FALSE(w.record(0).last_outcome);
+  CHECK(w[0].look().machine->jobs().at("other").last_outcome == machine::outcome::unavailable);
+
+  SECTION("the runner returns") {}
+  SECTION("the leader restarts first") {
+    const auto leader = *w.leader();
+    w.kill(leader);
+    w.restart(leader);
+    REQUIRE(w.run_until_active());
+  }
+  SECTION("the new application replaces the job first") {
+    job.job.replace = true;
+    job.job.config.retries = 1;
+    REQUIRE(is<wire::job_added>(w.ask(0, job)));
+  }
+  SECTION("the runner stays away") {
+    w.run(7s);
+    CHECK(w.record(0).last_outcome == machine::outcome::unavailable);
+    CHECK(w.record(0).history_count == 1);
+    return;
+  }
+  w.offer(host);
+  CHECK(w.first_run(w.runners[host]).run.scheduled == due);
+  w.run(2s);
+  CHECK(w.all_runs().size() == 1);
+}
+
+TEST_CASE("a run that its application interrupts is lost, and starts again only with rerun_if_lost") {
+  host_nodes w(1);
+  w.offer(0);
+  auto job = host_nodes::every(10s);
+  job.job.config.rerun_if_lost = GENERATE(false, true);
+  REQUIRE(is<wire::job_added>(w.ask(0, job)));
+  machine::finish_run f;
+  f.id = "j";
+  f.fence = w.first_run(w.runners[0]).run.fence;
+  f.what = machine::outcome::aborted;
+  f.cut_off = true;
+  REQUIRE(is<wire::done>(w.ask(0, wire::finish_job{f})));
+  CHECK(w.record(0).last_outcome == machine::outcome::lost);
+  w.run(3s);
+  CHECK(w.runs(w.runners[0]).size() == (job.job.config.rerun_if_lost ? 2U : 1U));
+}
+
 TEST_CASE("a runner is offered once on a node, and by as many nodes as like") {
   host_nodes w(GENERATE(1, 3, 5));
   w.offer_everywhere();

@@ -7,6 +7,17 @@ void job_watch::on_lead() {
   led_ = opened_ = ctx_.now.steady;
   looked_ = wall_time::min();
   waiting_.clear();
+  withdrawn_.clear();
+}
+
+void job_watch::on_withdrawn(const std::string& runner) {
+  constexpr std::size_t max_withdrawn = 1'000;
+  if (withdrawn_.size() >= max_withdrawn) {
+    // One grace period for all runners covers those that are forgotten here.
+    withdrawn_.clear();
+    on_opened();
+  }
+  withdrawn_[runner] = ctx_.now.steady + ctx_.opt->runner_patience;
 }
 
 // A node renews each third of its TTL. What is claimed for one that died is lost, so half of it is waited at most.
@@ -25,10 +36,12 @@ machine::outlook job_watch::look(wall_time now) {
   o.tags = &tags_;
   o.waiting = &waiting_;
   const auto patience = ctx_.opt->runner_patience;
+  o.withdrawn = &withdrawn_;
+  o.grace = std::chrono::floor<std::chrono::milliseconds>(patience);
   if (o.steady < led_ + patience)
     o.given_up = wall_time::min();
   else if (o.steady < opened_ + patience)
-    o.given_up = now - std::chrono::floor<std::chrono::milliseconds>(patience);
+    o.given_up = now - o.grace;
   return o;
 }
 

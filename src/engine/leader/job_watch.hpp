@@ -18,6 +18,9 @@ class job_watch {
   void on_lead();
   /// A node begins, and its host registers its runners by and by; or one has ended, and may be about to begin again.
   void on_opened() { opened_ = ctx_.now.steady; }
+  /// Starts the grace period of a runner that a node no longer offers, since its application may be restarting.
+  /// This need not be replicated: a new leader waits a whole grace period for every runner.
+  void on_withdrawn(const std::string& runner);
   void on_renewed(const machine::session_record&);
   /// Silent until it renews again, or for good.
   void on_silent(session_epoch e) { heard_.erase(e); }
@@ -36,6 +39,7 @@ class job_watch {
   std::map<session_epoch, instant> heard_;  // until when
   std::map<node_id, std::map<std::string, std::string>> tags_;
   std::map<std::string, wall_time, std::less<>> waiting_;  // as of outlook
+  std::map<std::string, instant, std::less<>> withdrawn_;  // see outlook
   instant led_ = instant::min(), opened_ = instant::min();
   wall_time looked_ = wall_time::min(), settled_ = wall_time::min();
 };

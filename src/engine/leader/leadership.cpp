@@ -239,6 +239,16 @@ void leadership::on_session_ended(const machine::session_ended& x) {
   job_watch_.on_opened();  // its host may be about to start again
 }
 
+// Other nodes that have the runner may lack the tags that a job needs, so every withdrawal counts.
+void leadership::on_runner_withdrawn(const std::string& runner) {
+  if (leads_) job_watch_.on_withdrawn(runner);
+}
+
+void leadership::on_activity_changed(node_id id) {
+  if (const auto* s = replica_->machine().newest_session(id))
+    for (const auto& runner : s->runners) on_runner_withdrawn(runner);
+}
+
 void leadership::on_run_finished() {
   behind_ = behind_ || (replica_->leading() && replica_->machine().is_behind(replica_->time()));
 }

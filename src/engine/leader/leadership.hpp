@@ -54,6 +54,9 @@ class leadership {
   /// The log's entries of sessions are applied.
   void on_session_opened() { job_watch_.on_opened(); }
   void on_session_ended(const machine::session_ended&);
+  /// A node unregistered this runner, or stopped taking work for it.
+  void on_runner_withdrawn(const std::string& runner);
+  void on_activity_changed(node_id);
   /// There may be a place for what waits.
   void on_run_finished();
   /// A run may be due now.

@@ -359,8 +359,11 @@ bool replica::apply_commands(const raft::entry& e) {
     const bool orders_job = std::holds_alternative<machine::order_job>(c.body);
     if (std::holds_alternative<machine::journal_append>(c.body))
       unsaved_journal_bytes_ += machine::shared_size(c.body).value_or(0);
+    const auto* unregisters = std::get_if<machine::unregister_runner>(&c.body);
+    auto runner = unregisters != nullptr ? unregisters->runner : std::string();
     const auto work = work_of(c.body);
-    applied_.push_back({c.session, c.seq, machine_.apply(e.index, e.term, std::move(c)), false, orders_job});
+    applied_.push_back(
+        {c.session, c.seq, machine_.apply(e.index, e.term, std::move(c)), false, orders_job, std::move(runner)});
     // A short command may have many effects, such as the removal of all keys with a prefix.
     work_done_ += std::max(work, applied_.back().outcome.happened.size());
     if (auto format = raises ? format_of(machine_.globals().level) : std::nullopt)

@@ -31,6 +31,7 @@ struct applied_command {
   machine::applied outcome{};
   bool configuration = false;  ///< then there is no command
   bool orders_job = false;
+  std::string unregistered_runner{};  ///< empty for all other commands
 };
 
 class replica {

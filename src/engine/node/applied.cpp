@@ -53,6 +53,7 @@ void node::on_applied(applied_command& a) {
     settle_answers();
   }
   if (a.orders_job) leadership.on_job_order();
+  if (!a.unregistered_runner.empty()) leadership.on_runner_withdrawn(a.unregistered_runner);
   for (const auto& h : a.outcome.happened) {
     on_happening(h);
     report.on_happening(h);
@@ -76,7 +77,10 @@ void node::on_happening(const machine::happening& h) {
                    jobs.on_ended(x.epoch);
                    ending.on_session_ended(x.node);
                  },
-                 [&](const machine::activity_changed& x) { activities.look(x.node); },
+                 [&](const machine::activity_changed& x) {
+                   activities.look(x.node);
+                   leadership.on_activity_changed(x.node);
+                 },
                  [&](const machine::lock_granted& x) { locks.on_granted(x); },
                  [&](const machine::lock_waited& x) { locks.on_waited(x); },
                  [&](const machine::lock_broken& x) { locks.on_broken(x); },
