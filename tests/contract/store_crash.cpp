@@ -296,6 +296,8 @@ TEST_CASE("whatever record of the log is lost, rows that are there go on to the 
       const disk::batch* one[] = {&b};
       must(s->write_derived(one));
     }
+    // A background flush decides when the idle rows are rewritten. This row follows them in any case.
+    must(s->write({put(space::log, key("busy", 3'001), "b")}, true));
   }
   rng random(5);
   int healed = 0;
@@ -316,9 +318,36 @@ TEST_CASE("whatever record of the log is lost, rows that are there go on to the 
     for (const auto& [k, v] : image.log) rows[to_text(k).substr(0, 4)].push_back(std::stoi(to_text(k).substr(4)));
     if (image.log_damage.empty()) REQUIRE(rows["idle"].size() == 2'500);
     if (const auto& r = rows["idle"]; !r.empty()) REQUIRE(r.back() == 2'500);
-    REQUIRE(rows["busy"].back() == 3'000);
+    REQUIRE_FALSE(rows["busy"].empty());
+    REQUIRE(rows["busy"].back() == 3'001);
   }
   CHECK(healed > 20);
+}
+
+TEST_CASE("a log whose last row precedes a damaged rewrite of another log is reported and set aside", "[store]") {
+  temporary_directory t;
+  const auto is_rewrite = [](const fs::path& file) { return fs::file_size(file) > 1'000'000; };
+  std::string last;
+  {
+    auto s = must(store::open(t.path(), small_options()));
+    for (std::uint64_t i = 1; i <= 1'200; ++i)
+      must(s->write({put(space::log, "idle" + number(i), std::string(1'000, 'i'))}, false));
+    for (std::uint64_t i = 1; std::ranges::none_of(logs(t.path()), is_rewrite); ++i) {
+      last = "busy" + number(i);
+      must(s->write({put(space::log, last, std::string(20'000, 'b'))}, true));
+      const disk::batch b{erase_range(space::log, "busy", last)};
+      const disk::batch* one[] = {&b};
+      must(s->write_derived(one));
+    }
+  }
+  const auto all = logs(t.path());
+  flip(*std::ranges::find_if(all, is_rewrite), 500'000);
+  const auto image = must(must(store::open(t.path(), small_options()))->load({}, {}));
+  CHECK_FALSE(image.log_damage.empty());
+  REQUIRE_FALSE(image.log.empty());
+  CHECK(to_text(image.log.front().first).starts_with("idle"));
+  CHECK(to_text(image.log.back().first) == "idle" + number(1'200));
+  CHECK(std::ranges::any_of(image.log_before, [&](const auto& row) { return to_text(row.first) == last; }));
 }
 
 TEST_CASE("a damaged database is refused with what to do", "[store]") {
