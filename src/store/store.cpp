@@ -88,6 +88,11 @@ result<void> store::impl::settle() {
     if (auto r = fill_tables(log->next() - 1); !r) return r;
   }
   if (latch->take_flushed()) return drop_log();
+  // Only a completed flush shortens the log, so the writer waits for one that has fallen this far behind.
+  if (flushing && log->size() >= repeat_at + o.max_log) {
+    const auto flushed = flush_tables(true);
+    return flushed ? drop_log() : flushed;
+  }
   return log->size() < flush_at || flushing ? result<void>() : begin_flush();
 }
 
