@@ -18,6 +18,7 @@
 #include "base/hash.hpp"
 #include "store/manifest_end.hpp"
 #include "store/spare_descriptors.hpp"
+#include "store/table_properties.hpp"
 
 namespace coterie {
 namespace {
@@ -87,6 +88,12 @@ void remove_sums(const std::string& table) {
 
 rocksdb::Status damaged(const std::string& file, std::string_view how) {
   return rocksdb::Status::Corruption(fmt::format("{} {}", file, how));
+}
+
+/// Must pass before RocksDB opens a table whose reads are not compared with page sums.
+rocksdb::Status check_properties(const std::string& table) {
+  auto file = to_read(table);
+  return has_damaged_properties(file) ? damaged(table, "has a damaged properties block") : rocksdb::Status();
 }
 
 /// For copies, where a file system has no links.
@@ -196,6 +203,7 @@ rocksdb::Status checked_files::compare(const std::string& table, std::optional<p
   if (!to || (known && known->encode() != to->encode())) s = damaged(table, "is not what was written");
   // Its own checksums, by the plain file.
   rocksdb::SstFileReader reader{rocksdb::Options()};
+  if (s.ok()) s = check_properties(table);
   if (s.ok()) s = opened([&] { return reader.Open(table); });
   if (s.ok()) s = reader.VerifyChecksum();
   if (s.ok() && !known) write_sums(table, *to);
@@ -218,6 +226,7 @@ IOStatus checked_files::NewRandomAccessFile(const std::string& name, const rocks
                                             rocksdb::IODebugContext* d) {
   auto s = opened([&] { return FileSystemWrapper::NewRandomAccessFile(name, o, to, d); });
   if (!is_table(name)) return s;
+  if (s.ok() && !believed(name)) s = rocksdb::status_to_io_status(check_properties(name));
   if (s.ok()) *to = std::make_unique<table_reader>(*this, name, std::move(*to));
   if (!s.ok() && believed(name)) latch_->close(s);
   return s;

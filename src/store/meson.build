@@ -1,4 +1,5 @@
 sources = files(
+  'background_threads.cpp',
   'checked_files.cpp',
   'rocksdb_log.cpp',
   'directory.cpp',
@@ -15,6 +16,7 @@ sources = files(
   'rocks.cpp',
   'spare_descriptors.cpp',
   'store.cpp',
+  'table_properties.cpp',
   'table_writer.cpp',
   'wal.cpp',
 )

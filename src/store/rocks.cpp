@@ -9,6 +9,7 @@
 #include <rocksdb/sst_partitioner.h>
 #include <rocksdb/table.h>
 
+#include "store/background_threads.hpp"
 #include "store/giving_way.hpp"
 #include "store/rocksdb_log.hpp"
 
@@ -163,7 +164,7 @@ rocksdb::Status rocks::open(const std::string& directory, const store::options& 
   for (auto& f : families) f.options.disable_auto_compactions = suspect;
   to.files = std::make_shared<checked_files>(directory, latch, suspect);
   if (auto s = to.files->check_manifest(); !s.ok()) return s;
-  to.env = rocksdb::NewCompositeEnv(to.files);
+  to.env = with_background_threads(rocksdb::NewCompositeEnv(to.files));
   const auto s = rocksdb::DB::Open(db_options(directory, o, to.env.get(), latch), directory, families, &handles, &db);
   if (s.ok()) {
     to.db.reset(db);

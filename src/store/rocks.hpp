@@ -30,7 +30,7 @@ struct rocks {
   static constexpr std::size_t meta = 0, state = 1, local = 2, own = 3;
 
   std::shared_ptr<checked_files> files;
-  std::unique_ptr<rocksdb::Env> env;  ///< the same, as the database wants them
+  std::unique_ptr<rocksdb::Env> env;  ///< wraps `files`, and owns the background threads
   std::shared_ptr<insert_hints> hints;
   std::unique_ptr<rocksdb::DB> db;
   std::array<rocksdb::ColumnFamilyHandle*, 4> families{};  ///< owned

@@ -201,6 +201,37 @@ TEST_CASE("no changed byte hides a row", "[store][bytes]") { turn_bytes(true); }
 
 TEST_CASE("nor in a home that an earlier version has written", "[store][bytes]") { turn_bytes(false); }
 
+// The block ends with the number of its restart points, whose top bit makes RocksDB look for a hash index.
+TEST_CASE("damage to the properties block of a table is reported instead of aborting", "[store][bytes]") {
+  const bool sums = GENERATE(true, false);
+  temporary_directory t;
+  const auto home = t.path() / "home", copy = t.path() / "copy";
+  auto s = must(store::open(home, small_options()));
+  must(s->install_begin());
+  must(s->install_chunk(std::vector{item("k", "v")}));
+  must(s->install_commit({}));
+  const auto before = must(s->load({}, {}));
+  s.reset();
+  int tables = 0;
+  for (const auto& f : fs::directory_iterator(home / "db")) {
+    if (f.path().extension() != ".sst") continue;
+    ++tables;
+    std::ifstream in(f.path(), std::ios::binary);
+    const auto metaindex = std::string(std::istreambuf_iterator<char>(in), {}).rfind("rocksdb.properties");
+    REQUIRE(metaindex != std::string::npos);
+    for (auto at = metaindex - 16; at < metaindex; ++at) {
+      INFO(f.path() << ", byte " << at);
+      const place p{"db" / f.path().filename(), at, 234};
+      fs::remove_all(copy);
+      fs::copy(home, copy, fs::copy_options::recursive);
+      if (!sums) fs::remove((copy / p.file) += ".sums");
+      flip(copy, p);
+      CHECK(start(copy, before) != outcome::as_before);
+    }
+  }
+  CHECK(tables >= 2);
+}
+
 TEST_CASE("nor does any byte of a manifest that an earlier version has written", "[store][bytes]") {
   temporary_directory t;
   rng random(5);
