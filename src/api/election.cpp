@@ -20,17 +20,23 @@ constexpr ms between_terms(100), after_a_failed_term(1'000);
 class end_of_activity {
  public:
   end_of_activity(detail::node_core& node, std::function<void()> f)
-      : leases_(node.watch()), id_(leases_.add({}, std::move(f))) {
+      : leases_(node.watch()), terms_(node.election_terms()), id_(leases_.add({}, std::move(f))) {
     const auto on_state = [this](node_state s) {
       if (s == node_state::passivating || s == node_state::stopping || s == node_state::leaving) leases_.end(id_);
     };
     states_ = detail::life::on_state(node.shared_life(), on_state, [](const auto& call) { call(); });
   }
-  ~end_of_activity() { leases_.remove(id_); }
+  ~end_of_activity() {
+    terms_.remove(id_);
+    leases_.remove(id_);
+  }
   end_of_activity(const end_of_activity&) = delete;
+  /// Makes node::stop() wait for the term. Returns false if the node is already stopping.
+  bool begin_term() { return terms_.add(id_); }
 
  private:
   runtime::lease_watch& leases_;
+  detail::running_terms& terms_;
   const std::uint64_t id_;
   subscription states_;
 };
@@ -52,7 +58,9 @@ class candidate final : public detail::subscription_state, public std::enable_sh
   }
   void close() noexcept override {
     withdrawn_.request_stop();
+    election::term released;  // destroyed after the mutex is unlocked
     const std::scoped_lock term_is_over(term_);
+    if (!runtime::callback_scope::inside(this)) released.swap(f_);
   }
 
  private:
@@ -80,9 +88,11 @@ class candidate final : public detail::subscription_state, public std::enable_sh
     std::stop_source stop;
     auto end = [stop]() mutable { stop.request_stop(); };
     const std::stop_callback on_withdrawal(withdrawn, end), on_loss(permit.lost(), end);
-    const end_of_activity on_passivation(node_, end);
+    end_of_activity on_passivation(node_, end);
     const std::scoped_lock lock(term_);
-    if (!withdrawn.stop_requested() && permit.held() && node_.life.state() == node_state::active)
+    const runtime::callback_scope scope(this);
+    if (!withdrawn.stop_requested() && permit.held() && node_.life.state() == node_state::active &&
+        on_passivation.begin_term())
       f_(permit.guard(), stop.get_token());
   }
 
@@ -90,7 +100,7 @@ class candidate final : public detail::subscription_state, public std::enable_sh
   detail::node_core& node_;
   const std::string name_;
   const lock_options options_;
-  const election::term f_;
+  election::term f_;  // destroyed with the subscription, unless it ends that itself
   std::stop_source withdrawn_;
   std::recursive_mutex term_;  // held while f_ runs, which may end its own subscription
   errc last_refusal_{};

@@ -131,6 +131,7 @@ result<void> check_feed(const index_functions& f, const index_feed_options& o) {
 }  // namespace
 
 void index_feed::impl::run() {
+  const runtime::callback_scope scope(this);
   {
     const std::scoped_lock lock(mutex);
     runs_on = std::this_thread::get_id();

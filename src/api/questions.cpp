@@ -134,6 +134,7 @@ wire::answer_question answer_to(const wire::question_out& q, const std::function
   } catch (const std::exception& e) {
     a = {q.question, true, e.what()};
   } catch (...) {
+    runtime::rethrow_thread_exit();
     a = {q.question, true, "it threw something that is no std::exception"};
   }
   return a;

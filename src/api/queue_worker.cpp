@@ -17,12 +17,13 @@ namespace {
 
 /// What `f` throws, as a failure.
 template <class F>
-work_result or_failed(const F& f) noexcept {
+work_result or_failed(const F& f) {
   try {
     return f();
   } catch (const std::exception& e) {
     return work_result::failed(e.what());
   } catch (...) {
+    runtime::rethrow_thread_exit();
     return work_result::failed("threw something that is no std::exception");
   }
 }
@@ -151,7 +152,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
     waiting_.pop_back();
   }
 
-  void take_turn() noexcept {
+  void take_turn() {
     work_handler released;  // outside of the lock
     held lock(mutex_);
     --posted_;
@@ -184,7 +185,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
     running_.erase(at);
   }
 
-  work_result call(const queue_entry& e, std::stop_token token) noexcept {
+  work_result call(const queue_entry& e, std::stop_token token) try {
     const runtime::callback_scope scope(node_->host.get(), true);
     return or_failed([&] {
       const progress show = [weak = weak_from_this(), fence = e.fence](std::string_view text) {
@@ -192,6 +193,21 @@ class queue_worker final : public subscription_state, public std::enable_shared_
       };
       return handler_(e, std::move(token), show);
     });
+  } catch (...) {
+    on_thread_exit(e);
+    throw;
+  }
+
+  /// The handler has ended its thread, as an interpreter does that shuts down. It must not be called again, so the
+  /// worker closes before the entry is requeued.
+  void on_thread_exit(const queue_entry& e) {
+    held lock(mutex_);
+    node_->watch().remove(running_.at(e.fence).watch);
+    running_.erase(e.fence);
+    quiet_.notify_all();
+    lock.unlock();
+    close();
+    hand_back(e);
   }
 
   // ---- what the engine is told

@@ -2,7 +2,6 @@
 
 #include <exception>
 #include <new>
-#include <tuple>
 #include <utility>
 
 #include "base/assert.hpp"
@@ -11,13 +10,19 @@
 namespace coterie {
 
 namespace {
-/// In a forked child it only looks as if there were callbacks: nothing of it may be touched.
+thread_local bool exits_in_stop_callback = false;
+
+/// Leaks the subscription where closing it could block forever. A forked child has none of its threads. During exit()
+/// in a stop callback, the function that registered that callback cannot return.
 void end(std::shared_ptr<detail::subscription_state> s) noexcept {
   if (!s) return;
-  if (s->born.here())
+  if (s->born.here() && !exits_in_stop_callback) {
+    const runtime::callback_scope scope(&runtime::callback_scope::stop_requests);
     s->close();
-  else
-    std::ignore = new (std::nothrow) std::shared_ptr(std::move(s));
+  } else {
+    [[maybe_unused]] static thread_local const void* volatile leaked = nullptr;  // stays reachable for leak checkers
+    leaked = new (std::nothrow) std::pair<const void*, decltype(s)>(+leaked, std::move(s));
+  }
 }
 }  // namespace
 
@@ -45,10 +50,21 @@ const callback_scope*& innermost() noexcept {
   static thread_local const callback_scope* scope = nullptr;
   return scope;
 }
+
+/// exit() destroys the calling thread's thread-local objects first, and does not unwind its stack. An exit handler
+/// would come too late for a static node, whose destructor is registered after it.
+struct exit_detector {
+  ~exit_detector() {
+    if (!callback_scope::inside_any()) return;
+    exits_in_stop_callback = callback_scope::inside(&callback_scope::stop_requests);
+    exit_call::run_all();
+  }
+};
 }  // namespace
 
 callback_scope::callback_scope(const void* node, bool may_wait) noexcept
     : node_(node), may_wait_(may_wait), outer_(innermost()) {
+  static thread_local const exit_detector detector{};
   innermost() = this;
 }
 callback_scope::~callback_scope() { innermost() = outer_; }
@@ -57,19 +73,24 @@ bool callback_scope::inside(const void* node) noexcept {
     if (s->node_ == node) return true;
   return false;
 }
+bool callback_scope::inside_any() noexcept { return innermost() != nullptr; }
 bool callback_scope::forbids_waiting(const void* node) noexcept {
   for (const auto* s = innermost(); s != nullptr; s = s->outer_)
     if (s->node_ == node && !s->may_wait_) return true;
   return false;
 }
 
-void guarded(const std::function<void(const std::string&)>& report, const char* what,
-             const std::function<void()>& f) noexcept {
+void rethrow_thread_exit() {
+  if (!std::current_exception()) throw;  // forced unwinding is not a C++ exception
+}
+
+void guarded(const std::function<void(const std::string&)>& report, const char* what, const std::function<void()>& f) {
   try {
     f();
   } catch (const std::exception& e) {
     if (report) report(std::string(what) + " threw: " + e.what());
   } catch (...) {
+    rethrow_thread_exit();
     if (report) report(std::string(what) + " threw something that is no std::exception");
   }
 }
@@ -133,6 +154,7 @@ void callback_thread::run() {
     lock.unlock();
     {
       const signals_of_host as_the_host;
+      const callback_scope scope(this);
       f();
       f = nullptr;
     }
@@ -167,29 +189,60 @@ void strand::post(call c, bool once) {
   schedule();
 }
 
-// What an executor does not take waits for the next call.
+// Calls that the executor refuses stay queued, and are offered again with the next call or after a delay. Only the
+// first refusal in a row is reported.
 void strand::schedule() {
+  const auto report_first = [this](const std::string& what) {
+    std::unique_lock lock(mutex_);
+    if (std::exchange(refused_, true)) return;
+    lock.unlock();
+    if (opt_.report) opt_.report(what);
+  };
   bool taken = false;
-  guarded(opt_.report, "an executor", [&] {
+  guarded(report_first, "an executor", [&] {
     opt_.run([self = shared_from_this()] { self->run(); });
     taken = true;
   });
   if (taken) return;
-  const std::scoped_lock lock(mutex_);
-  scheduled_ = false;
+  {
+    const std::scoped_lock lock(mutex_);
+    scheduled_ = false;
+    if (!opt_.retry || std::exchange(retry_pending_, true)) return;
+  }
+  guarded(opt_.report, "scheduling a retry", [this] { opt_.retry([self = shared_from_this()] { self->retry(); }); });
+}
+
+void strand::retry() {
+  std::unique_lock lock(mutex_);
+  retry_pending_ = false;
+  if (queue_.empty() || std::exchange(scheduled_, true)) return;
+  retrying_ = std::this_thread::get_id();
+  lock.unlock();
+  schedule();
+  lock.lock();
+  retrying_ = {};
+  if (closed_) idle_.notify_all();
 }
 
 // A few calls at a time, so that one busy subscription leaves the others their turn.
-void strand::run() noexcept {
+void strand::run() {
   const callback_scope scope(opt_.node, opt_.may_wait);
   std::unique_lock lock(mutex_);
+  refused_ = false;
   for (int i = 0; i < 64 && !queue_.empty(); ++i) {
     auto f = take();
     running_ = std::this_thread::get_id();
     if (first_ == std::thread::id{}) first_ = running_;
     several_ = several_ || first_ != running_;
     lock.unlock();
-    guarded(opt_.report, "a callback", f);
+    try {
+      guarded(opt_.report, "a callback", f);
+    } catch (...) {  // The thread is exiting. No further call is scheduled, and close() must not wait for this one.
+      lock.lock();
+      running_ = {};
+      idle_.notify_all();
+      throw;
+    }
     f = nullptr;
     lock.lock();
     running_ = {};
@@ -209,7 +262,8 @@ void strand::close() noexcept {
   closed_ = true;
   dropped.swap(queue_);
   bytes_ = 0;
-  idle_.wait(lock, [&] { return running_ == std::thread::id{} || running_ == std::this_thread::get_id(); });
+  const auto is_other = [](std::thread::id t) { return t != std::thread::id{} && t != std::this_thread::get_id(); };
+  idle_.wait(lock, [&] { return !is_other(running_) && !is_other(retrying_); });
 }
 
 std::uint64_t strand::dropped() const {

@@ -35,14 +35,19 @@ struct subscription_state {
 
 namespace coterie::runtime {
 
-/// While it lives, this thread is inside a callback of `node`.
+/// While it lives, this thread is inside a callback of `node`. Threads that know no node pass another address. If
+/// the thread calls exit() meanwhile, every exit_call runs before any static object is destroyed.
 class callback_scope {
  public:
+  /// Its address takes the place of `node` while a thread requests stops, which runs the application's stop callbacks.
+  static constexpr char stop_requests = 0;
+
   /// `may_wait`: the thread is the host's, so waiting there holds up nothing of the node.
   explicit callback_scope(const void* node, bool may_wait = false) noexcept;
   ~callback_scope();
   callback_scope(const callback_scope&) = delete;
   static bool inside(const void* node) noexcept;
+  static bool inside_any() noexcept;
   static bool forbids_waiting(const void* node) noexcept;
 
  private:
@@ -85,6 +90,7 @@ class strand : public std::enable_shared_from_this<strand> {
     std::size_t limit = 10'000;                        ///< waiting calls; one more drops the oldest
     std::size_t max_bytes = 64u << 20;                 ///< and so much of what comes with them
     bool may_wait = false;                             ///< see callback_scope
+    executor retry{};  ///< runs a function after a delay; used to offer calls again after `run` has thrown
   };
   explicit strand(options o) : opt_(std::move(o)) {}
 
@@ -102,7 +108,8 @@ class strand : public std::enable_shared_from_this<strand> {
   void post(call, bool once);
   std::function<void()> take();
   void schedule();
-  void run() noexcept;
+  void retry();
+  void run();
 
   const options opt_;
   mutable std::mutex mutex_;
@@ -111,14 +118,20 @@ class strand : public std::enable_shared_from_this<strand> {
   std::size_t bytes_ = 0;  ///< bytes in queue_
   std::uint64_t dropped_ = 0;
   std::thread::id running_{};
-  std::thread::id first_{};  ///< that called something
-  bool several_ = false;     ///< threads did
+  std::thread::id first_{};     ///< that called something
+  bool several_ = false;        ///< threads did
+  std::thread::id retrying_{};  ///< is calling the executor, which the application may destroy after close()
   bool scheduled_ = false, closed_ = false;
+  bool retry_pending_ = false;
+  bool refused_ = false;  ///< the executor has thrown, and no call has run since
 };
 
-/// Calls f and reports what it throws.
-void guarded(const std::function<void(const std::string&)>& report, const char* what,
-             const std::function<void()>& f) noexcept;
+/// For use in `catch (...)`: rethrows if pthread_exit() is unwinding the thread, because swallowing that aborts the
+/// process. CPython ends threads in this way when they are inside a callback while the interpreter shuts down.
+void rethrow_thread_exit();
+
+/// Calls f and reports what it throws. Only the unwinding of pthread_exit() passes through.
+void guarded(const std::function<void(const std::string&)>& report, const char* what, const std::function<void()>& f);
 
 /// A subscription that consists of a strand and something to undo.
 struct strand_subscription final : coterie::detail::subscription_state {

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <tuple>
 #include <utility>
@@ -41,18 +42,12 @@ struct destruction {
 };
 
 void destroy(void* p) {
-  const auto& d = *static_cast<destruction*>(p);
-  if (d.forks == birthplace::forks) d.call(d.object);
+  const std::unique_ptr<destruction> d(static_cast<destruction*>(p));
+  if (d->forks == birthplace::forks) d->call(d->object);
 }
 
 void on_exit_of_process(int status, void*) {
-  std::map<std::uint64_t, std::function<void()>> all;
-  auto& c = *at_exit.load();
-  {
-    const std::scoped_lock lock(c.mutex);
-    all.swap(c.all);
-  }
-  for (const auto& [id, end] : all) end();
+  exit_call::run_all();
   // Objects that lived when the database was opened, RocksDB's among them, are destroyed next. In a child these wait
   // for threads that it does not have.
   if (birthplace::forks == 0 || knows_forks) return;
@@ -76,6 +71,14 @@ exit_call::exit_call(std::function<void()> end) {
   const std::scoped_lock lock(c.mutex);
   id_ = ++c.last;
   c.all.emplace(id_, std::move(end));
+}
+
+void exit_call::run_all() {
+  auto& c = *at_exit.load();
+  std::unique_lock lock(c.mutex);
+  const auto all = c.all;
+  lock.unlock();
+  for (const auto& [id, end] : all) end();
 }
 
 exit_call::~exit_call() {

@@ -25,6 +25,8 @@ class exit_call {
   explicit exit_call(std::function<void()> end);
   ~exit_call();
   exit_call(const exit_call&) = delete;
+  /// Makes all calls now. Each may therefore run more than once, and on several exiting threads at a time.
+  static void run_all();
 
  private:
   birthplace born_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "threads/callbacks.hpp"
 #include "threads/threads.hpp"
 
 namespace coterie::runtime {
@@ -97,6 +98,7 @@ void lease_watch::run() {
     lock.unlock();
     {
       const signals_of_host as_the_host;
+      const callback_scope scope(&callback_scope::stop_requests);
       for (auto& all : over)
         for (auto& [id, f] : all) f();
       over.clear();

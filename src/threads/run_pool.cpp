@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "threads/callbacks.hpp"
 #include "threads/threads.hpp"
 
 namespace coterie::runtime {
@@ -15,12 +16,12 @@ bool run_pool::post(std::function<void()> f, bool may_queue) {
     const std::scoped_lock lock(s.mutex);
     if (s.stopping || (!may_queue && s.open >= s.max_threads)) return false;
     s.queue.push_back(std::move(f));
-    if (s.idle < s.queue.size() && s.threads.size() < s.max_threads) {
+    if (s.idle < s.queue.size() && s.alive < s.max_threads) {
       try {
         add_thread();
       } catch (...) {
         // No more threads: those that are there will do it; the first one must be there.
-        if (s.threads.empty() || !may_queue) {
+        if (s.alive == 0 || !may_queue) {
           s.queue.pop_back();
           throw;
         }
@@ -42,10 +43,10 @@ void run_pool::limit(std::size_t max_threads) {
   auto& s = *state_;
   const std::scoped_lock lock(s.mutex);
   s.max_threads = max_threads;
-  for (auto n = s.queue.size(); n > 0 && !s.stopping && s.threads.size() < s.max_threads; --n) add_thread();
+  for (auto n = s.queue.size(); n > 0 && !s.stopping && s.alive < s.max_threads; --n) add_thread();
 }
 
-void run_pool::work(const std::shared_ptr<state>& p) noexcept {
+void run_pool::work(const std::shared_ptr<state>& p) {
   auto& s = *p;
   std::unique_lock lock(s.mutex);
   for (;;) {
@@ -57,10 +58,18 @@ void run_pool::work(const std::shared_ptr<state>& p) noexcept {
     auto f = std::move(s.queue.front());
     s.queue.pop_front();
     lock.unlock();
-    {
+    try {
       const signals_of_host as_the_host;
+      const callback_scope scope(&s);
       f();
       f = nullptr;
+    } catch (...) {  // pthread_exit() is unwinding the thread, so stop() must not wait for it.
+      f = nullptr;
+      lock.lock();
+      --s.open;
+      --s.alive;
+      s.ended.notify_all();
+      throw;
     }
     lock.lock();
     --s.open;

@@ -47,7 +47,7 @@ class run_pool {
   };
   bool post(std::function<void()>, bool may_queue);
   void add_thread();  // under the mutex
-  static void work(const std::shared_ptr<state>&) noexcept;
+  static void work(const std::shared_ptr<state>&);
   std::shared_ptr<state> state_;
 };
 

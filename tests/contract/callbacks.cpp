@@ -51,3 +51,34 @@ TEST_CASE("the end of a node ends a callback that waits for a lock") {
   w[2].stop();
   CHECK(codes.take() == errc::closed);
 }
+
+TEST_CASE("callbacks that bound_executor() refused on a passive node run after activation") {
+  mailbox<std::string> refusals, values, entries;
+  hosts w(1, {.log = [&](const std::string& line) {
+            if (line.find("an executor threw") != line.npos) refusals.put(line);
+          }});
+  auto orders = w[0].open_journal("orders");
+  const auto on_change = [&](const kv_change& c) { values.put(c.value); };
+  const auto on_page = [&](const journal_page& page) {
+    for (const auto& e : page.entries) entries.put(e.message);
+  };
+  w[0].passivate();
+  const auto watch = w[0].kv().watch("a", {}, on_change, w[0].bound_executor());
+  const auto follower = orders.follow(0, on_page, w[0].bound_executor());
+  w[0].kv().put("a", "1");
+  orders.enqueue("t", "first");
+  REQUIRE(eventually([&] { return refusals.size() == 2; }));
+  w[0].activate();
+  CHECK(values.take() == "1");
+  CHECK(entries.take() == "first");
+  orders.enqueue("t", "second");
+  CHECK(entries.take() == "second");
+}
+
+TEST_CASE("async_ask completes with closed on a stopped node") {
+  mailbox<std::error_code> codes;
+  hosts w(1);
+  w[0].stop();
+  w[0].messages().async_ask("a", "c", "", [&](std::error_code ec, const std::vector<node_answer>&) { codes.put(ec); });
+  CHECK(codes.take() == errc::closed);
+}

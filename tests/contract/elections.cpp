@@ -111,6 +111,39 @@ TEST_CASE("the leader of a node that stops is followed without waiting for its s
   CHECK(code_of([&] { std::ignore = w.stand(term.node); }) == errc::closed);
 }
 
+TEST_CASE("a leader writes a fenced checkpoint after stop() has asked it to end") {
+  mailbox<bool> leads;
+  mailbox<std::error_code> written;
+  hosts w(2, {.session_ttl = 60s});
+  const auto candidate = w[1].election("e").stand([&](const held_lock& term, const std::stop_token& stop) {
+    leads.put(true);
+    wait_for_stop(stop);
+    written.put(code_of([&] { w[1].kv().put("checkpoint", "17", {.only_with = term}); }));
+  });
+  REQUIRE(leads.take());
+  w[1].stop(patience);
+  REQUIRE_FALSE(written.take());
+  CHECK(w[0].kv().get("checkpoint").value().value == "17");
+  CHECK(leads.size() == 0);
+}
+
+TEST_CASE("the captures of a term are destroyed with its subscription") {
+  mailbox<bool> leads;
+  mailbox<std::thread::id> destroyed_by;
+  hosts w(1, {.session_ttl = 60s});
+  for (int i = 0; i < 10; ++i) {
+    std::shared_ptr<void> capture(nullptr, [&](void*) { destroyed_by.put(std::this_thread::get_id()); });
+    auto candidate =
+        w[0].election("e").stand([&, kept = std::move(capture)](const held_lock&, const std::stop_token& stop) {
+          leads.put(true);
+          wait_for_stop(stop);
+        });
+    REQUIRE(leads.take());
+    candidate = {};
+    CHECK((destroyed_by.take() == std::this_thread::get_id()));
+  }
+}
+
 TEST_CASE("a leader without a majority is told to stop") {
   mailbox<std::string> said;
   hosts w(2, {.session_ttl = 2s});

@@ -314,6 +314,102 @@ void exits_in_a_callback() {
   fail("it goes on");
 }
 
+/// A node that fails the case if it waits in vain for one of the host's threads.
+coterie::node strict_node() {
+  auto o = single();
+  o.session_ttl = 60s;
+  o.log = [](const std::string& line) { check(line.find("left to") == line.npos, line); };
+  return ready(o);
+}
+
+/// Each of these has `f` called in another kind of callback, and may keep a subscription in its second argument.
+using callback_site = void (*)(coterie::node&, coterie::subscription&, void (*f)());
+
+void in_state_callback(coterie::node& node, coterie::subscription&, void (*f)()) {
+  node.on_state([f](coterie::node_state) { f(); }).detach();
+}
+
+void in_term(coterie::node& node, coterie::subscription&, void (*f)()) {
+  node.election("e").stand([f](const auto&...) { f(); }).detach();
+}
+
+void in_bound_executor(coterie::node& node, coterie::subscription&, void (*f)()) { node.bound_executor()(f); }
+
+void in_queue_handler(coterie::node& node, coterie::subscription&, void (*f)()) {
+  auto queue = node.open_queue("q");
+  queue.work([f](const auto&...) { return f(), coterie::work_result::done(); }).detach();
+  std::error_code closed;
+  queue.add({.type = "t"}, closed);
+}
+
+/// Returns the fencing token once the node leads.
+std::uint64_t lead_with_stop_callback(coterie::node& node, coterie::subscription& kept, void (*f)()) {
+  static std::atomic<std::uint64_t> fence = 0;
+  kept = node.election("e").stand([f](const coterie::held_lock& term, const std::stop_token& stop) {
+    const std::stop_callback on_stop(stop, f);
+    fence = term.fence;
+    wait_for([&] { return stop.stop_requested(); }, "the term is not asked to stop");
+  });
+  wait_for([] { return fence != 0; }, "the node does not lead");
+  return fence;
+}
+
+void when_deposed(coterie::node& node, coterie::subscription& kept, void (*f)()) {
+  std::error_code closed;
+  node.locks().break_lock("e", lead_with_stop_callback(node, kept, f), closed);
+}
+
+void when_withdrawn(coterie::node& node, coterie::subscription& kept, void (*f)()) {
+  lead_with_stop_callback(node, kept, f);
+  kept = {};
+}
+
+void during_stop(coterie::node& node, coterie::subscription& kept, void (*f)()) {
+  lead_with_stop_callback(node, kept, f);
+  node.stop();
+}
+
+/// These static objects are destroyed before the exit handler that the node registers when it starts.
+template <callback_site Site>
+void exits() {
+  static auto node = strict_node();
+  static coterie::subscription kept;
+  Site(node, kept, [] { std::exit(0); });
+  for (;;) ::pause();
+}
+
+/// CPython does this to threads that are inside a callback when the interpreter shuts down.
+void ends_threads_in_callbacks() {
+  static std::atomic<int> calls = 0;
+  auto node = strict_node();
+  coterie::subscription kept;
+  for (const auto site : {in_term, in_bound_executor, in_queue_handler, in_state_callback})
+    site(node, kept, [] {
+      ++calls;
+      ::pthread_exit(nullptr);
+    });
+  wait_for([] { return calls >= 4; }, "not every callback was called");
+  wait_for([&] { return !node.election("e").leader(); }, "the leader keeps its lock");
+  node.stop();
+  check(calls == 4, "a callback was called again after it had ended its thread");
+}
+
+void starts_a_node_in_a_child() {
+  ready().stop();
+  const pid_t child = ::fork();
+  if (child == 0) {
+    auto o = single();
+    o.call_timeout = 60s;
+    auto node = ready(o);
+    const std::string value(1 << 20, 'x');
+    for (int i = 0; i < 80; ++i) node.kv().put(std::to_string(i), value);  // more than fits without a flush
+    node.stop();
+    std::exit(0);
+  }
+  const auto end = end_of(child, 100s);
+  check(end.empty(), "the child: " + end);
+}
+
 // ---- descriptors ---------------------------------------------------------------------------------------------------
 
 std::vector<int> open_all(std::size_t most) {
@@ -561,7 +657,7 @@ struct one_case {
   const char* name;
   void (*run)();
 };
-constexpr std::array<one_case, 20> cases{{
+constexpr std::array<one_case, 29> cases{{
     {"waits for a signal", waits_for_a_signal},
     {"reads a signal", reads_a_signal},
     {"starts programs", starts_programs},
@@ -573,6 +669,15 @@ constexpr std::array<one_case, 20> cases{{
     {"runs programs", runs_programs},
     {"keeps its node in a global", keeps_its_node_in_a_global},
     {"exits in a callback", exits_in_a_callback},
+    {"exits in a callback of a static node", exits<in_state_callback>},
+    {"exits in a term", exits<in_term>},
+    {"exits on the bound executor", exits<in_bound_executor>},
+    {"exits in a queue handler", exits<in_queue_handler>},
+    {"exits when it is deposed", exits<when_deposed>},
+    {"exits when it withdraws", exits<when_withdrawn>},
+    {"exits during stop", exits<during_stop>},
+    {"ends threads in callbacks", ends_threads_in_callbacks},
+    {"starts a node in a child", starts_a_node_in_a_child},
     {"selects among many descriptors", selects_among_many_descriptors},
     {"runs out of descriptors", runs_out_of_descriptors},
     {"throws everywhere", throws_everywhere},

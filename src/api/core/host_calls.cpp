@@ -10,6 +10,8 @@ namespace coterie::detail {
 
 namespace {
 
+constexpr ms executor_retry_delay(100);
+
 const char* prefix(log_level l) noexcept {
   switch (l) {
     case log_level::debug:
@@ -35,8 +37,11 @@ host_calls::host_calls(options o) : opt_(std::move(o)), executor_(opt_.callbacks
 
 std::shared_ptr<runtime::strand> host_calls::make_strand(executor e) {
   const bool may_wait = e || opt_.callbacks;
+  const auto retry = [weak = weak_from_this()](std::function<void()> f) {
+    if (const auto self = weak.lock()) self->retry_later(std::move(f));
+  };
   auto s = std::make_shared<runtime::strand>(runtime::strand::options{
-      .run = e ? std::move(e) : executor_, .node = this, .report = error_log(), .may_wait = may_wait});
+      .run = e ? std::move(e) : executor_, .node = this, .report = error_log(), .may_wait = may_wait, .retry = retry});
   const std::scoped_lock lock(mutex_);
   if (strands_.size() >= most_strands_) {
     std::erase_if(strands_, [](const auto& w) { return w.expired(); });
@@ -44,6 +49,14 @@ std::shared_ptr<runtime::strand> host_calls::make_strand(executor e) {
   }
   strands_.push_back(s);
   return s;
+}
+
+void host_calls::retry_later(std::function<void()> f) {
+  if (!born_.here()) return;
+  const std::scoped_lock lock(mutex_);
+  if (is_closed_) return;
+  if (!retry_thread_) retry_thread_ = std::make_unique<runtime::callback_thread>("coterie-retry");
+  retry_thread_->post_after(executor_retry_delay, std::move(f));
 }
 
 void host_calls::call(std::function<void()> f) {
@@ -84,6 +97,7 @@ void host_calls::close() {
     const std::scoped_lock lock(mutex_);
     is_closed_ = true;
   }
+  retry_thread_.reset();
   if (callback_thread_) callback_thread_->stop();
   std::vector<std::weak_ptr<runtime::strand>> strands;
   {

@@ -48,6 +48,9 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
   void close();
 
  private:
+  /// Runs `f` after a short delay, unless the node closes first.
+  void retry_later(std::function<void()> f);
+
   const options opt_;
   const runtime::birthplace born_;
   std::unique_ptr<runtime::log_thread> log_;                   // null when the host has none
@@ -56,6 +59,7 @@ class host_calls : public std::enable_shared_from_this<host_calls> {
 
   std::mutex mutex_;
   std::vector<std::weak_ptr<runtime::strand>> strands_;
+  std::unique_ptr<runtime::callback_thread> retry_thread_;  // started when an executor first refuses a callback
   bool is_closed_ = false;
   std::size_t most_strands_ = 64;  // then those that are over are taken out
 };

@@ -102,15 +102,16 @@ void node_core::add_worker_threads(std::int64_t more) noexcept {
 
 // ---- the end --------------------------------------------------------------------------------------------------------
 
-// A host may exit without ending its node: in main, with the node in a global, or from any thread.
+// A host may exit without ending its node: in main, with the node in a global, or from any thread. A graceful
+// stop waits for callbacks, so inside one only the driver is stopped, even if another thread is already in stop().
 void node_core::on_exit_of_process() {
-  if (!calls.here() || ended_) return;
+  if (!calls.here()) return;
   if (calls.on_loop_thread()) {
     abandoned_ = true;
-  } else if (host->is_calling()) {
+  } else if (runtime::callback_scope::inside_any()) {
     abandoned_ = true;
     end_driver();
-  } else {
+  } else if (!ended_) {
     std::ignore = stop(ms(5'000));
   }
 }
@@ -122,6 +123,7 @@ result<void> node_core::stop(ms timeout) {
   if (ended_) return {};
   const auto until = std::chrono::steady_clock::now() + bounded(timeout);
   if (timeout > ms::zero()) {
+    election_terms_.drain(*watch_, until - bounded(timeout) / 2);  // a stopping engine would refuse their last writes
     calls.submit(wire::stop_node{});
     life.wait_halted(until);
   }
@@ -142,6 +144,7 @@ result<void> node_core::leave(ms timeout) {
 }
 
 void node_core::end_driver() {
+  const std::scoped_lock lock(driver_end_mutex_);
   ended_ = true;
   life.set_over();
   calls.end();

@@ -16,6 +16,7 @@
 #include "api/core/host_calls.hpp"
 #include "api/core/life.hpp"
 #include "api/core/owners.hpp"
+#include "api/core/running_terms.hpp"
 #include "api/edge.hpp"
 #include "coterie/node.hpp"
 #include "threads/lease_watch.hpp"
@@ -61,6 +62,7 @@ class node_core : public std::enable_shared_from_this<node_core> {
   /// Each candidate of an election has a thread.
   static constexpr std::size_t max_candidates = 1'000;
   runtime::run_pool& candidates() noexcept { return candidates_; }
+  running_terms& election_terms() noexcept { return election_terms_; }
   /// For the handlers of queues. It may have a thread for each place of the workers that use it.
   runtime::run_pool& workers() noexcept { return workers_; }
   void add_worker_threads(std::int64_t more) noexcept;
@@ -73,7 +75,7 @@ class node_core : public std::enable_shared_from_this<node_core> {
   void on_close(std::function<void()> f);
   result<void> stop(ms timeout);
   result<void> leave(ms timeout);
-  /// It can't be destroyed: this is a child, or the process exits inside one of the node's own callbacks.
+  /// It can't be destroyed: this is a child, or the process exits inside a callback.
   bool abandoned() const noexcept { return abandoned_ || !calls.here(); }
 
  private:
@@ -87,12 +89,14 @@ class node_core : public std::enable_shared_from_this<node_core> {
   std::shared_ptr<const runtime::lease_page> page_;       // the driver's; set once, before any service is made
   std::shared_ptr<const runtime::contact_page> contact_;  // the same
   std::unique_ptr<runtime::lease_watch> watch_;
+  running_terms election_terms_;
   runtime::run_pool runs_, local_runs_, candidates_{max_candidates}, workers_{0};
   std::unique_ptr<runtime::http_pages> http_;
   std::shared_ptr<runtime::shared_home> shared_;  // null without one; set once
 
   std::optional<runtime::exit_call> at_exit_;
-  std::mutex end_mutex_;  // held while the node ends
+  std::mutex end_mutex_;                   // held while the node ends
+  std::recursive_mutex driver_end_mutex_;  // makes exit() wait while another thread closes the database
   std::atomic<bool> ended_ = false, abandoned_ = false;
   std::mutex lists_mutex_;
   std::vector<std::function<void()>> closers_;

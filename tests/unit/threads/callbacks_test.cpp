@@ -104,6 +104,29 @@ TEST_CASE("an exception is reported and the subscription goes on") {
   CHECK(reports[0].find("broken") != std::string::npos);
 }
 
+TEST_CASE("refused calls are offered again until the subscription ends, and the refusal is reported once") {
+  manual_executor e, timer;
+  int offers = 0, reports = 0;
+  std::vector<int> seen;
+  const auto accept_fifth = [&](std::function<void()> f) {
+    if (++offers != 5) throw std::runtime_error("busy");
+    e.tasks.push_back(std::move(f));
+  };
+  const auto s = std::make_shared<strand>(
+      strand::options{.run = accept_fifth, .report = [&](const std::string&) { ++reports; }, .retry = timer.get()});
+  for (int i = 0; i < 2; ++i) s->post([&, i] { seen.push_back(i); });
+  CHECK(timer.tasks.size() == 1);
+  timer.run_all();
+  e.run_all();
+  CHECK(seen == std::vector{0, 1});
+  CHECK(reports == 1);
+  s->post([] {});
+  s->close();
+  timer.run_all();
+  CHECK(offers == 6);
+  CHECK(reports == 2);
+}
+
 TEST_CASE("a full queue drops the oldest") {
   std::vector<int> seen;
   manual_executor e;
