@@ -247,6 +247,108 @@ struct Model {
     puts("   (+ votes)");
   }
 };
+// Where the votes are. Seven machines have fixed zones, and begin with every choice of voters. They stop gracefully in
+// any order and overlap while three that may vote keep running, and they start again.
+struct Sites {
+  const char* name;
+  const char* zones = "aaaaaaa";  // one letter for each machine; a capital letter is a passive machine
+  int voters = 5;
+  int non_voters = 0;  // a bit for each machine
+  char lead = 0;       // the preferred zone
+  // Without a rule:
+  bool singly = false;         // V9: one vote moves in each change
+  bool seven_stay = false;     // V9: the number of voters does not fall
+  bool passive_keep = false;   // V10
+  bool one_seat = false;       // V11: the preferred zone gets only one vote
+  bool any_move = false;       // V12: a crowded zone gives a vote to any other zone
+  bool anybody_votes = false;  // V13
+};
+struct Placement {
+  struct State {
+    uint8_t votes, stopping, off;  // a bit for each machine
+  };
+  Sites c;
+  static constexpr int ALL = (1 << N) - 1;
+  static int count(int set) { return __builtin_popcount(set); }
+  static bool majority(int set, int votes) { return 2 * count(set & votes) > count(votes); }
+  int machines(char letter) const {
+    int set = 0;
+    for (int i = 0; i < N; i++) set |= (c.zones[i] == letter) << i;
+    return set;
+  }
+  int zone(char z) const { return machines(z) | machines(static_cast<char>(z - 'a' + 'A')); }
+  int active() const { return machines('a') | machines('b') | machines('c'); }
+  bool spreads() const { return zone('c') != 0; }
+  int staying(const State& s) const { return ALL & ~s.stopping & ~s.off; }
+  int takers(const State& s) const { return staying(s) & ~s.votes & ~(c.anybody_votes ? 0 : c.non_voters); }
+  // The three kinds of misplaced votes are the digits of one number.
+  int misplaced(int votes) const {
+    const int minority = count(votes) / 2, seats = spreads() || c.one_seat ? 1 : minority + 1;
+    int n = c.lead ? 100 * std::max(0, seats - count(votes & machines(c.lead))) : 0;
+    for (char z : {'a', 'b', 'c'}) n += spreads() ? 10 * std::max(0, count(votes & zone(z)) - minority) : 0;
+    return n + (c.passive_keep ? 0 : std::max(0, count(votes & ~active()) - minority));
+  }
+  bool improves(int votes, int out, int in) const {
+    for (char z : {'a', 'b', 'c'})
+      if (c.any_move && majority(zone(z), votes) && out & zone(z) && !(in & zone(z))) return true;
+    return misplaced(votes ^ out ^ in) < misplaced(votes);
+  }
+  // Returns every set of voters that the leader may choose next.
+  std::vector<int> choices(const State& s) const {
+    std::vector<int> all;
+    const int leaving = s.votes & (~staying(s) | (c.anybody_votes ? 0 : c.non_voters)), ready = takers(s);
+    for (int out = s.votes; out; out = (out - 1) & s.votes)
+      for (int in = ready;; in = (in - 1) & ready) {
+        const bool one = count(out) == 1 && count(in) == 1;
+        const bool needed = !majority(staying(s), s.votes) && !c.singly;
+        const bool fewer = count(s.votes) == 7 && count(out) == count(in) + 2 && !c.seven_stay;
+        const bool due = out & ~leaving ? one && !(leaving && ready) && improves(s.votes, out, in)
+                                        : one || (needed && (count(out) == count(in) || fewer));
+        if (due && majority(staying(s), s.votes ^ out ^ in)) all.push_back(s.votes ^ out ^ in);
+        if (!in) break;
+      }
+    return all;
+  }
+  void init(std::vector<State>& v) {
+    for (uint8_t votes = 0; votes <= ALL; votes++)
+      if (count(votes) == c.voters) v.push_back({votes, 0, 0});
+  }
+  template <class F>
+  void next(const State& s, F emit) {
+    auto give = [&](int votes, int stopping, int off, uint32_t label) {
+      emit(State{uint8_t(votes), uint8_t(stopping), uint8_t(off)}, label);
+    };
+    const auto changes = choices(s);
+    for (int votes : changes) give(votes, s.stopping, s.off, 0);
+    for (int m = 1; m <= ALL; m <<= 1) {
+      if (m & staying(s) && count(staying(s) & ~m & ~c.non_voters) >= 3) give(s.votes, s.stopping | m, s.off, 1);
+      if (m & s.stopping && (!(m & s.votes) || changes.empty())) give(s.votes, s.stopping ^ m, s.off | m, 2);
+      if (m & s.off) give(s.votes, s.stopping, s.off ^ m, 3);
+    }
+  }
+  const char* check(const State& s) {
+    if (!majority(~s.off, s.votes)) return "no majority after graceful stops";
+    const auto changes = choices(s);
+    for (int votes : changes)
+      for (int back : choices({uint8_t(votes), s.stopping, s.off}))
+        if (back == s.votes) return "a vote moves back and forth";
+    if (!changes.empty() || staying(s) != ALL) return nullptr;
+    if (s.votes & c.non_voters) return "a non-voter keeps a vote";
+    for (char z : {'a', 'b', 'c'})
+      if (spreads() && majority(zone(z), s.votes)) return "one of three zones keeps the majority";
+    if (!spreads() && !majority(active(), s.votes)) return "passive machines keep the majority";
+    if (!spreads() && c.lead && !majority(zone(c.lead), s.votes)) return "the preferred zone lacks the majority";
+    return nullptr;
+  }
+  void show(uint32_t l, const State&, const State& s) {
+    const char* f[] = {"the voters change", "a machine begins to stop", "a machine exits", "a machine starts"};
+    printf("%-28s", f[l]);
+    for (int i = 0; i < N; i++)
+      printf(" %c%s%s%s", c.zones[i], s.votes >> i & 1 ? "+" : "", s.stopping >> i & 1 ? "(stopping)" : "",
+             s.off >> i & 1 ? "(off)" : "");
+    puts("   (+ votes)");
+  }
+};
 int main(int argc, char** argv) {
   std::vector<Config> runs = {
       {.name = "7 machines, each goes when the gate is open"},
@@ -274,5 +376,25 @@ int main(int argc, char** argv) {
     Model m(r);
     Explorer<Model> e(m, limit);
     e.run();
+  }
+  const std::vector<Sites> sites = {
+      {.name = "machines stop together"},
+      {.name = "machines stop together, seven vote", .voters = 7},
+      {.name = "a passive site", .zones = "aaaBBBB"},
+      {.name = "two zones, one preferred", .zones = "aaabbbB", .lead = 'a'},
+      {.name = "three zones, one preferred", .zones = "aaabBBC", .voters = 3, .lead = 'a'},
+      {.name = "four non-voters", .voters = 3, .non_voters = 15},
+      {.name = "drop V9, one joint change", .singly = true},
+      {.name = "drop V9, five of seven", .voters = 7, .seven_stay = true},
+      {.name = "drop V10", .zones = "aaaBBBB", .passive_keep = true},
+      {.name = "drop V11", .zones = "aaabbbb", .lead = 'a', .one_seat = true},
+      {.name = "drop V12", .zones = "aaabbbc", .voters = 3, .any_move = true},
+      {.name = "drop V13", .voters = 3, .non_voters = 15, .anybody_votes = true},
+  };
+  for (const auto& r : sites) {
+    printf("%2d %s\n", ++k, r.name);
+    if (argc > 2 && !strstr(r.name, argv[2])) continue;
+    Placement m{r};
+    Explorer<Placement>(m, limit).run();
   }
 }

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "engine/members/non_voters.hpp"
+
 namespace coterie::engine {
 
 namespace {
@@ -69,6 +71,7 @@ std::vector<voter_candidate> electorate::candidates() {
     voter_candidate v;
     v.id = id;
     v.follows = replica_->machine().has_session(id);
+    v.non_voter = is_non_voter(id, members_);
     v.active = active.contains(id);
     if (const auto* seen = members_.find(id)) {
       v.zone = zone_of(seen->info);

@@ -21,7 +21,9 @@ bool handovers::hand_over() {
   auto followers = c.progress();
   const auto& ranking = placement_.ranking();
   std::ranges::stable_sort(followers, {}, [&](const raft::progress_view& p) {
-    return std::pair(!has_room(p.id, members_), std::ranges::find(ranking, p.id, &lead_candidate::id));
+    // The ranking may be a second old, and miss that a voter has begun to stop.
+    return std::tuple(!members_.lives(p.id), !has_room(p.id, members_),
+                      std::ranges::find(ranking, p.id, &lead_candidate::id));
   });
   constexpr auto why = static_cast<std::uint8_t>(motive::unfit);
   for (const auto& p : followers)

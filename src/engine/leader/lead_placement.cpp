@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "engine/leader/electorate.hpp"
+#include "engine/members/non_voters.hpp"
 
 namespace coterie::engine {
 
@@ -138,6 +139,7 @@ site lead_placement::site_of(const swim::member& m, const std::vector<raft::prog
                 keeps_up(*p, core.last_index()) && !all_.distances.is_lossy(id);
     if (const auto r = reports_.find(id); r != reports_.end()) told = r->second.what;
   }
+  if (is_non_voter(id, all_.members)) s.willing = false;
   if (!told) return s;
   s.usual_sync = std::chrono::microseconds(told->usual_sync_us);
   s.slow_sync = std::chrono::microseconds(told->slow_sync_us);

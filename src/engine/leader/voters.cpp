@@ -1,16 +1,26 @@
 #include "engine/leader/voters.hpp"
 
 #include <algorithm>
+#include <compare>
+#include <functional>
 #include <map>
 #include <set>
 #include <string_view>
 #include <tuple>
+#include <utility>
 
 namespace coterie::engine {
 
 namespace {
 
 constexpr duration distance_step = 4ms;
+
+/// How many votes are misplaced, with the most important kind first. A healthy voter loses its vote only if that lowers
+/// this value, so votes cannot move in a cycle.
+struct misplaced_votes {
+  std::size_t missing_in_lead_zone = 0, in_crowded_zones = 0, passive = 0;
+  friend auto operator<=>(const misplaced_votes&, const misplaced_votes&) = default;
+};
 
 class selection {
  public:
@@ -21,19 +31,26 @@ class selection {
         rules_(rules),
         voters_(now.voters),
         learners_(now.learners),
-        all_zoned_(std::ranges::none_of(members, [](const auto& m) { return m.zone.empty(); })) {
-    for (const auto& m : members) members_.emplace(m.id, &m);
+        all_zoned_(std::ranges::none_of(members, [](const auto& m) { return !m.non_voter && m.zone.empty(); })) {
+    std::set<std::string_view> zones;
+    for (const auto& m : members) {
+      members_.emplace(m.id, &m);
+      if (m.non_voter) continue;
+      if (!m.zone.empty()) zones.insert(m.zone);
+      if (m.lead_zone) ++in_lead_zone_;
+    }
+    spreads_ = zones.size() >= 3;
   }
 
   std::optional<raft::configuration> choose(bool may_spread) {
     follow_registry();
-    const auto most = wanted_voters(members_.size(), rules_);
-    const auto wanted = std::clamp(wanted_voters(living_members(), rules_), std::min<std::size_t>(3, most), most);
+    const auto most = most_voters();
+    const auto living = count_eligible([](const auto& m) { return m.living; });
+    const auto wanted = std::clamp(wanted_voters(living, rules_), std::min(fewest_voters, most), most);
     if (voters_.size() > most)
       take_out(voters_.size() - most);
-    else if (!replace_one() && !grow(wanted) && !drop_dead(wanted) && !make_odd(wanted) && may_spread &&
-             !seat_lead_zone())
-      spread_zones();
+    else if (!replace() && !grow(wanted) && !drop_dead(wanted) && !make_odd(wanted))
+      rebalance(may_spread);
     choose_standbys(wanted);
     // Everybody with a vote is gone from the registry: they keep it until a standby is there to take it.
     if (voters_.empty()) voters_ = before_.voters;
@@ -52,10 +69,25 @@ class selection {
     std::erase_if(learners_, gone);
   }
 
-  std::size_t living_members() const {
-    return static_cast<std::size_t>(std::ranges::count_if(members_, [](const auto& m) { return m.second->living; }));
+  /// Counts the members that may vote and meet the condition.
+  std::size_t count_eligible(const std::function<bool(const voter_candidate&)>& meets) const {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(members_, [&](const auto& m) { return !m.second->non_voter && meets(*m.second); }));
   }
 
+  std::size_t most_voters() const {
+    const auto eligible = count_eligible([](const auto&) { return true; });
+    if (eligible == 0) return std::max<std::size_t>(voters_.size(), 1);
+    const auto most = wanted_voters(eligible, rules_);
+    // A small preferred zone can hold the majority only if there are fewer voters.
+    const bool limits =
+        !spreads_ && in_lead_zone_ >= 2 && count_eligible([](const auto& m) { return m.lead_zone && m.living; }) > 0;
+    return limits ? std::min(most, 2 * in_lead_zone_ - 1) : most;
+  }
+
+  bool declines(node_id id) const { return of(id).non_voter; }
+  /// A member that is between two sessions does not count as passive.
+  bool passive(node_id id) const { return of(id).follows && !of(id).active; }
   bool silent(node_id id) const { return !of(id).living && of(id).silent_for >= rules_.dead_grace; }
   bool stops_now(node_id id) const { return of(id).stopping && of(id).living; }
   bool dead(node_id id) const { return silent(id) || (of(id).stopping && !of(id).living); }
@@ -67,7 +99,8 @@ class selection {
   }
   bool fit(node_id id, bool hurry) const {
     const auto& m = of(id);
-    return m.living && !m.stopping && m.reached && m.caught_up && (hurry || m.alive_for >= rules_.stable_after);
+    return m.living && !m.stopping && !m.non_voter && m.reached && m.caught_up &&
+           (hurry || m.alive_for >= rules_.stable_after);
   }
 
   /// How many voters there are in each zone, but for `except`.
@@ -81,14 +114,19 @@ class selection {
   /// Without zones the nearest might share a building. Less than a step is load rather than distance.
   duration::rep farness(node_id id) const { return all_zoned_ ? of(id).distance / distance_step : 0; }
 
-  bool any_of_lead_zone(const std::vector<node_id>& list, node_id except = {}) const {
-    return std::ranges::any_of(list, [&](node_id id) { return id != except && of(id).lead_zone; });
+  /// Returns how many votes the preferred zone lacks. It needs one, or the majority if there are fewer than three
+  /// zones.
+  std::size_t missing_in_lead_zone(const std::vector<node_id>& voters, node_id except = {}) const {
+    auto missing = std::min(in_lead_zone_, spreads_ ? 1 : voters.size() / 2 + 1);
+    for (const auto id : voters)
+      if (missing > 0 && id != except && of(id).lead_zone && !passive(id)) --missing;
+    return missing;
   }
 
   /// The best of the learners, given who votes besides; zero = none is fit.
   node_id best_learner(node_id instead_of = {}) const {
     auto crowd = crowds(instead_of);
-    const bool seated = any_of_lead_zone(voters_, instead_of);
+    const bool seated = missing_in_lead_zone(voters_, instead_of) == 0;
     const auto rank = [&](node_id id) {
       const auto& m = of(id);
       return std::tuple(!m.active, seated || !m.lead_zone, crowd[m.zone], farness(id), -m.alive_for.count(), id);
@@ -122,25 +160,39 @@ class selection {
     return true;
   }
 
-  /// More than there should be: the dead first, then who stops or is behind, the leader never.
+  /// Removes surplus voters: non-voters first, then dead ones, then those that stop or lag. The leader comes last.
   bool take_out(std::size_t count) {
     const auto crowd = crowds();
     auto order = voters_;
     std::ranges::sort(order, {}, [&](node_id id) {
-      return std::tuple(of(id).living, id == self_, !of(id).stopping && of(id).caught_up,
+      return std::tuple(!declines(id), of(id).living, id == self_, !of(id).stopping && of(id).caught_up,
+                        !spreads_ && !passive(id), !spreads_ && of(id).lead_zone,
                         -static_cast<std::ptrdiff_t>(crowd.at(of(id).zone)), of(id).alive_for, id);
     });
     order.resize(count);
     return change(order);
   }
 
-  /// V3 and V4: who stops now waits for it.
-  bool replace_one() {
-    for (const auto leaves : {&selection::stops_now, &selection::dead, &selection::behind})
-      for (const auto id : voters_) {
-        if (id == self_ || !(this->*leaves)(id)) continue;
-        if (const auto in = best_learner(id); in && change({id}, in)) return true;
+  /// V3, V4 and V9: replaces one voter, or as many as it takes to give the majority to members that keep running.
+  bool replace() {
+    if (!majority_lives(before_.voters, false)) return false;
+    const auto voters = voters_, learners = learners_;
+    for (const auto leaves : {&selection::stops_now, &selection::dead, &selection::declines, &selection::behind})
+      for (auto& id : voters_) {
+        if ((id == self_ && !declines(id)) || !(this->*leaves)(id)) continue;
+        const auto in = best_learner(id);
+        if (!in) continue;
+        std::swap(id, *std::ranges::find(learners_, in));
+        if (majority_lives(voters_, true)) return true;
       }
+    // Three voters that keep running are no majority of seven, but they are one of five.
+    const auto staying =
+        std::ranges::count_if(voters_, [this](node_id id) { return of(id).living && !of(id).stopping; });
+    if (std::cmp_greater_equal(staying, fewest_voters) && !majority_lives(voters_, true) &&
+        take_out(2 - (voters_.size() + 1) % 2))
+      return true;
+    voters_ = voters;
+    learners_ = learners;
     return false;
   }
 
@@ -167,7 +219,7 @@ class selection {
     std::vector<node_id> out;
     for (const auto id : voters_)
       if (id != self_ && silent(id) && out.size() < count) out.push_back(id);
-    if (out.empty() || voters_.size() < 3 + count) return false;
+    if (out.empty() || voters_.size() < fewest_voters + count) return false;
     if (out.size() == count) return change(out);
     const auto living = std::ranges::count_if(voters_, [this](node_id id) { return of(id).living; });
     return static_cast<std::size_t>(living) + 1 == voters_.size() && wanted < voters_.size() && take_out(count);
@@ -181,40 +233,84 @@ class selection {
 
   /// Zones with half of the voters, when there are three zones or more to choose from.
   std::set<std::string> crowded_zones() const {
-    std::set<std::string_view> zones;
-    for (const auto& [id, m] : members_)
-      if (!m->zone.empty()) zones.insert(m->zone);
     std::set<std::string> r;
-    if (zones.size() < 3) return r;
+    if (!spreads_) return r;
     for (const auto& [zone, count] : crowds())
       if (!zone.empty() && count >= 2 && 2 * count >= voters_.size()) r.insert(zone);
     return r;
   }
 
-  /// The zone that is to lead gets a vote, from the zone that has the most.
-  bool seat_lead_zone() {
-    const auto in = best_learner();
-    if (!in || !of(in).lead_zone || !of(in).active || any_of_lead_zone(voters_)) return false;
-    auto crowd = crowds();
-    const auto out = *std::ranges::min_element(voters_, {}, [&](node_id id) {
-      return std::tuple(id == self_, of(id).living, -static_cast<std::ptrdiff_t>(crowd[of(id).zone]), -farness(id), id);
-    });
-    return out != self_ && change({out}, in);
+  misplaced_votes misplaced(const std::vector<node_id>& voters) const {
+    const auto minority = std::max<std::size_t>((voters.size() - 1) / 2, 1);
+    misplaced_votes r{missing_in_lead_zone(voters), 0, 0};
+    std::map<std::string_view, std::size_t> crowd;
+    std::size_t passives = 0;
+    for (const auto id : voters) {
+      if (spreads_ && !of(id).zone.empty() && ++crowd[of(id).zone] > minority) ++r.in_crowded_zones;
+      if (passive(id) && ++passives > minority) ++r.passive;
+    }
+    return r;
   }
 
-  void spread_zones() {
-    for (const auto& zone : crowded_zones())
-      for (const auto id : voters_) {
-        if (id == self_ || of(id).zone != zone) continue;
-        const auto in = best_learner(id);
-        if (in && of(in).zone != zone && change({id}, in)) return;
-      }
+  struct vote_move {
+    misplaced_votes after;
+    node_id from, to;
+  };
+
+  /// Returns the move of a vote to that member that improves the placement most, or nullopt if none improves it.
+  std::optional<vote_move> best_move(node_id to, bool may_spread) const {
+    const auto now = misplaced(voters_);
+    if (now == misplaced_votes{}) return std::nullopt;
+    auto crowd = crowds();
+    const auto rank = [&](const vote_move& m) {
+      return std::tuple(m.after, of(m.from).living, -static_cast<std::ptrdiff_t>(crowd[of(m.from).zone]),
+                        -farness(m.from), m.from);
+    };
+    std::optional<vote_move> best;
+    for (const auto from : voters_) {
+      auto voters = voters_;
+      std::ranges::replace(voters, from, to);
+      const vote_move m{misplaced(voters), from, to};
+      const bool urgent = m.after.missing_in_lead_zone < now.missing_in_lead_zone || m.after.passive < now.passive;
+      if (from != self_ && m.after < now && (urgent || may_spread) && (!best || rank(m) < rank(*best))) best = m;
+    }
+    return best;
+  }
+
+  /// V10 to V12.
+  void rebalance(bool may_spread) {
+    auto crowd = crowds();
+    const auto rank = [&](const vote_move& m) {
+      return std::tuple(m.after, passive(m.to), crowd[of(m.to).zone], farness(m.to), -of(m.to).alive_for.count(), m.to);
+    };
+    std::optional<vote_move> best;
+    for (const auto id : learners_) {
+      if (!fit(id, false) || !of(id).follows) continue;
+      if (const auto m = best_move(id, may_spread); m && (!best || rank(*m) < rank(*best))) best = m;
+    }
+    if (best) change({best->from}, best->to);
+  }
+
+  /// Returns the candidates that would get a vote at once if they were standbys.
+  std::set<node_id> awaited_among(const std::vector<node_id>& candidates) const {
+    std::set<node_id> awaited;
+    std::map<std::string_view, bool> helps;  // the answer is the same for all active members of a zone
+    for (const auto id : candidates) {
+      const auto& m = of(id);
+      if (!m.living || !m.active) continue;
+      if (!helps.contains(m.zone)) helps[m.zone] = best_move(id, false).has_value();
+      if (helps[m.zone]) awaited.insert(id);
+    }
+    return awaited;
   }
 
   void choose_standbys(std::size_t wanted) {
-    const auto voting = static_cast<std::size_t>(std::ranges::count_if(voters_, [&](auto id) { return !dead(id); }));
+    const auto keeps_vote = [this](node_id id) {
+      return !dead(id) && !declines(id) && (id == self_ || !stops_now(id));
+    };
+    const auto voting = static_cast<std::size_t>(std::ranges::count_if(voters_, keeps_vote));
     const auto is_now = [&](node_id id) { return std::ranges::find(learners_, id) != learners_.end(); };
-    const bool hurry = in_a_hurry() && !best_learner();
+    const bool hurry = in_a_hurry() && (!best_learner() || !majority_lives(voters_, true));
     auto count = std::max(rules_.standbys, wanted - std::min(wanted, voting));
     std::vector<node_id> candidates, chosen;
     for (const auto& [id, m] : members_) {
@@ -223,25 +319,23 @@ class selection {
       // Who has just given its vote away is fed until it has ended.
       if (is_now(id) && stops_now(id))
         chosen.push_back(id);
-      else if (fresh || is_now(id))
+      else if (!m->non_voter && (fresh || is_now(id)))
         candidates.push_back(id);
     }
     count += chosen.size();
     const auto crowded = crowded_zones();
     auto crowd = crowds();
-    const auto is_awaited = [&](node_id id) {
-      const auto& m = of(id);
-      return m.lead_zone && m.active && m.living && !any_of_lead_zone(voters_) && !any_of_lead_zone(chosen);
-    };
+    auto awaited = awaited_among(candidates);
     const auto rank = [&](node_id id) {
       const auto& m = of(id);
-      return std::tuple(dead(id), !is_awaited(id), crowded.contains(m.zone), !is_now(id), !m.active, crowd[m.zone],
-                        farness(id), -m.alive_for.count(), id);
+      return std::tuple(dead(id), hurry && !m.living, !awaited.contains(id), crowded.contains(m.zone), !is_now(id),
+                        !m.active, crowd[m.zone], farness(id), -m.alive_for.count(), id);
     };
-    if (std::ranges::any_of(candidates, is_awaited)) count = std::max(count, chosen.size() + 1);
+    if (!awaited.empty()) count = std::max(count, chosen.size() + 1);
     while (chosen.size() < count && !candidates.empty()) {
       const auto best = *std::ranges::min_element(candidates, {}, rank);
       ++crowd[of(best).zone];
+      if (awaited.contains(best)) awaited.clear();  // votes move one at a time
       chosen.push_back(best);
       std::erase(candidates, best);
     }
@@ -254,6 +348,8 @@ class selection {
   std::map<node_id, const voter_candidate*> members_;
   std::vector<node_id> voters_, learners_;
   const bool all_zoned_;
+  bool spreads_ = false;          // the members that may vote are in three zones or more
+  std::size_t in_lead_zone_ = 0;  // members of the preferred zone that may vote
 };
 
 }  // namespace

@@ -27,19 +27,27 @@ struct voter_candidate {
   bool reached = true;     ///< the leader got an answer at its address
   duration distance{};     ///< from the voter that leads best
   bool lead_zone = false;  ///< an operator wants its zone to lead
+  bool non_voter = false;  ///< it has declared that it must not vote
 };
+
+/// Failures and stops never reduce the voters below this number.
+inline constexpr std::size_t fewest_voters = 3;
 
 /// The configuration that should follow `now`, or nullopt when that is as it should be. Those that are gone from the
 /// registry go; of the others a few are standbys, the learners: those that are, unless they are dead or crowd a zone,
 /// then who is alive, stable and follows, from the zone with the fewest. Everybody else is no part of it: an observer.
 ///
-/// Only a standby gets a vote. First one takes the place of a voter that stops, is dead, or far behind. Then two more
-/// get one, up to the largest odd number of living members; or two voters go of whom one or both are dead, but never
-/// below three; or, with `may_spread`, one is exchanged that crowds a zone, or for one of the zone that is to lead,
-/// which has no vote. Distance decides between equals if all have a zone, and never takes a vote away. Each is one
-/// joint change, so there is no even number between. A minority can't be made the quorum: every change leaves a living
-/// majority in the old and in the new voters. `now` is committed and not joint; `members` are those of the registry,
-/// each once.
+/// Only a standby gets a vote, and a non-voter never becomes a standby. The first rule that applies decides:
+///
+/// 1. Standbys replace voters that are stopping, dead, non-voters or far behind.
+/// 2. The voters grow by two, up to the largest odd number of living members.
+/// 3. Two voters go, of which one or both are dead.
+/// 4. One vote moves if that strictly improves the placement: toward the preferred zone, away from a crowded zone (only
+///    with `may_spread`), or away from a passive majority.
+///
+/// Distance decides between equals if all have a zone, and never takes a vote away. Each step is one joint change that
+/// leaves a living majority in the old and in the new voters. `now` is committed and not joint; `members` are those of
+/// the registry, each once.
 std::optional<raft::configuration> choose_voters(const raft::configuration& now, node_id self,
                                                  const std::vector<voter_candidate>& members, bool may_spread,
                                                  const voter_rules&);

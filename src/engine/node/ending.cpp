@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "engine/leader/vote_report.hpp"
+#include "engine/members/non_voters.hpp"
 
 namespace coterie::engine {
 
@@ -23,6 +24,13 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
     for (const auto& [m, x] : all_.replica->machine().members()) others += m != ctx_.self && !x.removed;
     if (others == 0)
       return ctx_.refuse(id, errc::unavailable, "the last member can't leave its cluster: stop it instead");
+    const auto may_vote = [this](const auto& m) {
+      return m.first != ctx_.self && !m.second.removed && !is_non_voter(m.first, all_.members);
+    };
+    if (!is_non_voter(ctx_.self, all_.members) && std::ranges::none_of(all_.replica->machine().members(), may_vote))
+      return ctx_.refuse(
+          id, errc::unavailable,
+          "this node cannot leave, because all other members are non-voters: add a member that may vote first");
     if (!outbox::quorum_contact(&*all_.replica, ctx_.now.steady))
       return ctx_.refuse(id, errc::no_quorum,
                          "leaving is a log entry and needs a majority of the voters: stop the node instead");
@@ -100,20 +108,32 @@ bool ending::hands_vote_on() {
   // The next leader is not known at once.
   if (!all_.replica || !outbox::quorum_contact(&*all_.replica, now)) return now < now_->led_by_others;
   const auto& conf = all_.replica->core().conf();
-  if (!conf.is_voter(ctx_.self)) return false;
-  const auto& log = all_.replica->machine();
   const auto stays = [&](node_id id) { return all_.members.lives(id); };
-  const bool taker = std::ranges::any_of(log.members(), [&](const auto& m) {
-    return !m.second.removed && !conf.is_voter(m.first) && stays(m.first) && log.has_session(m.first);
-  });
-  if (!taker) return false;
-  if (all_.replica->leader() == ctx_.self) {
-    // Where all voters stop they would hand the lead to each other until their time is over.
-    if (std::ranges::none_of(conf.voters, stays)) return false;
-    now_->led_by_others = now + next_leader_within;
-    return all_.handovers.hand_over();
+  const auto leader = all_.replica->leader();
+  // A joint configuration needs a majority of the old voters, too.
+  const bool needed = conf.joint() ? std::ranges::any_of(conf.voters, stays) : votes_can_move();
+  const bool waits = conf.is_voter(ctx_.self) && needed &&
+                     (leader == ctx_.self ? conf.voters.size() > 1 : follows_votes(leader, all_.members));
+  now_->led_by_others = waits ? now + next_leader_within : instant::min();
+  // If all voters are stopping, this leader first moves the votes of the others.
+  if (waits && leader == ctx_.self && !conf.joint() && std::ranges::any_of(conf.voters, stays))
+    all_.handovers.hand_over();
+  return waits;
+}
+
+bool ending::votes_can_move() const {
+  const auto& conf = all_.replica->core().conf();
+  const auto& log = all_.replica->machine();
+  std::size_t voters = 0, takers = 0;
+  for (const auto& [id, m] : log.members()) {
+    if (id == ctx_.self || m.removed || !all_.members.lives(id)) continue;
+    if (conf.is_voter(id))
+      ++voters;
+    else if (log.has_session(id) && !is_non_voter(id, all_.members))
+      ++takers;
   }
-  return follows_votes(all_.replica->leader(), all_.members);
+  const auto majority = conf.voters.size() / 2 + 1;
+  return voters >= majority ? takers > 0 : voters + takers >= std::min(majority, fewest_voters);
 }
 
 void ending::give_up_leaving() {

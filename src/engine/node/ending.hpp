@@ -53,11 +53,13 @@ class ending {
     call_id call;
     bool out = false, closed = false, session_abandoned = false, done = false, late_told = false;
     instant deadline, drain_until, next_removal = instant::min();
-    instant led_by_others = instant::min();  // at the latest, since it gave leadership away
+    instant led_by_others = instant::min();  // at the latest, while it waits to hand its vote on
   };
   void give_up_leaving();
   /// Its vote is on its way to another member.
   bool hands_vote_on();
+  /// Returns true if the leader can still move votes to the members that keep running.
+  bool votes_can_move() const;
   context& ctx_;
   parts all_;
   std::optional<state> now_;

@@ -43,6 +43,17 @@ std::optional<raft::configuration> choose(const raft::configuration& now, const 
   return choose_voters(now, n(1), members, may_swap, rules);
 }
 
+/// Applies choices until none is due.
+raft::configuration settled(raft::configuration now, const std::vector<voter_candidate>& members,
+                            const voter_rules& rules = {}) {
+  for (int changes = 0; const auto next = choose(now, members, true, rules); ++changes) {
+    REQUIRE(changes < 20);
+    REQUIRE(next->well_formed());
+    now = *next;
+  }
+  return now;
+}
+
 }  // namespace
 
 TEST_CASE("voters are odd, five at most, and one of two") {
@@ -332,6 +343,62 @@ TEST_CASE("voters spread over zones") {
     REQUIRE(next);
     CHECK(next->is_voter(n(2)));
     CHECK(!next->is_voter(n(1)));
+  }
+}
+
+TEST_CASE("no vote moves between two zones while the third is down") {
+  CHECK(!choose(conf({1, 2, 3}, {4, 5}), {fit(1, "a"), fit(2, "a"), fit(3, "b"), fit(4, "b"), dead(5, 1h, "c")}));
+}
+
+TEST_CASE("active members take the majority back from passive ones") {
+  auto members = fit_up_to(8);
+  for (std::size_t i = 3; i < 8; ++i) members[i].active = false;
+  CHECK(choose(conf({1, 2, 4, 5, 6}, {3, 7}), members, false) == conf({1, 2, 3, 5, 6}, {4, 7}));
+  CHECK(settled(conf({1, 4, 5, 6, 7}, {8}), members, {.standbys = 1}).voters == ids({1, 2, 3, 6, 7}));
+  members[3].follows = false;  // its session has lapsed, which does not make it passive
+  CHECK(!choose(conf({1, 2, 4, 5, 6}, {3, 7}), members));
+}
+
+TEST_CASE("the preferred one of two zones gets the majority") {
+  std::vector members{fit(1, "a"), fit(2, "a"), fit(3, "a"), fit(4, "b"), fit(5, "b"), fit(6, "b"), fit(7, "b")};
+  for (auto& m : members) m.lead_zone = m.zone == "a";
+  CHECK(settled(conf({1, 4, 5, 6, 7}), members).voters == ids({1, 2, 3, 6, 7}));
+  members.erase(members.begin() + 2);
+  CHECK(settled(conf({1, 2, 4, 5, 6}), members).voters == ids({1, 2, 6}));
+}
+
+TEST_CASE("voters that stop together are replaced in one change") {
+  auto members = fit_up_to(7);
+  for (std::size_t i = 1; i < 5; ++i) members[i].stopping = true;
+  CHECK(choose(conf({1, 2, 3, 4, 5}, {6, 7}), members) == conf({1, 4, 5, 6, 7}, {2, 3}));
+}
+
+TEST_CASE("non-voters are neither voters nor standbys") {
+  auto members = fit_up_to(7);
+  for (std::size_t i = 3; i < 7; ++i) members[i].non_voter = true;
+  CHECK(settled(conf({1, 4, 5, 6, 7}), members) == conf({1, 2, 3}));
+  members[2] = dead(3, 1h);
+  CHECK(!choose(conf({1, 2, 3}), members));
+}
+
+TEST_CASE("votes come to rest for every mix of zones and roles") {
+  for (std::uint64_t seed = 1; seed <= 2'000; ++seed) {
+    CAPTURE(seed);
+    rng r(seed);
+    auto members = fit_up_to(5 + r.below(5));
+    const auto zones = 1 + r.below(4), preferred = r.below(5);
+    for (auto& m : members) {
+      const auto zone = r.below(zones);
+      m.active = r.chance(0.6);
+      if (m.id > n(3) && r.chance(0.2)) m = dead(m.id.lo, 1h);
+      m.zone = std::to_string(zone);
+      m.lead_zone = zone == preferred;
+      m.non_voter = m.id != n(1) && r.chance(0.2);
+    }
+    const auto last =
+        settled(conf({1, 2, 3, 4, 5}), members, {.max_voters = 3 + 2 * r.below(3), .standbys = r.below(3)});
+    const auto living = std::ranges::count_if(members, [&](const auto& m) { return m.living && last.is_voter(m.id); });
+    REQUIRE(static_cast<std::size_t>(living) > last.voters.size() / 2);
   }
 }
 

@@ -1,0 +1,19 @@
+// How a member declares that it must not vote. The declaration is a tag, so it arrives together with the news that the
+// member is alive, and older versions forward it. The rules that follow from it are in leader/voters.hpp.
+#pragma once
+
+#include "swim/membership.hpp"
+
+namespace coterie::engine {
+
+inline constexpr const char* non_voter_tag = "coterie.non-voter";
+
+/// Returns false for a member that gossip does not know.
+inline bool is_non_voter(node_id id, const swim::membership& members) {
+  const auto* m = members.find(id);
+  if (m == nullptr) return false;
+  const auto tag = m->info.tags.find(non_voter_tag);
+  return tag != m->info.tags.end() && tag->second == "true";
+}
+
+}  // namespace coterie::engine
