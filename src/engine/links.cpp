@@ -175,17 +175,14 @@ void links::bind(stream_id id, node_id who, boot_epoch boot) {
   drop_backlogs(id);  // somebody else is at that address
 }
 
-bool links::is_older(node_id who, boot_epoch boot, std::uint64_t number) {
+bool links::is_older(node_id who, boot_epoch boot, std::uint64_t number) const {
   const auto it = starts_.find(who);
-  if (it == starts_.end()) {
-    if (starts_.size() >= max_starts) starts_.erase(starts_.begin());
-    starts_[who] = {boot, number};
-    return false;
-  }
-  auto& known = it->second;
-  if (boot < known.boot || (boot == known.boot && number != known.number)) return true;
-  known = {boot, number};
-  return false;
+  return it != starts_.end() && (boot < it->second.boot || (boot == it->second.boot && number != it->second.number));
+}
+
+void links::note_start(node_id who, boot_epoch boot, std::uint64_t number) {
+  if (!starts_.contains(who) && starts_.size() >= max_starts) starts_.erase(starts_.begin());
+  starts_[who] = {boot, number};
 }
 
 boot_epoch links::boot_of(node_id who) const {

@@ -45,8 +45,10 @@ class links {
   };
   ended on_down(const stream_down&);
   /// Whether this is an older start of that node than the newest that was heard of, or another start of the same boot:
-  /// its disk is a copy. Otherwise it is the newest from now on.
-  bool is_older(node_id, boot_epoch, std::uint64_t start);
+  /// its disk is a copy.
+  bool is_older(node_id, boot_epoch, std::uint64_t start) const;
+  /// Records the newest start of a node. Call it only for a hello that was accepted.
+  void note_start(node_id, boot_epoch, std::uint64_t start);
   /// A hello came: from now on the stream belongs to that node.
   void bind(stream_id, node_id, boot_epoch);
   /// Nothing of that stream is heard any more; it is closed when what was sent on it has had time to arrive.

@@ -28,6 +28,7 @@ sources = files(
   'log/state_sender.cpp',
   'log/transfer.cpp',
   'log/value_ends.cpp',
+  'members/clones.cpp',
   'members/crossing.cpp',
   'members/hellos.cpp',
   'members/key_changes.cpp',

@@ -332,7 +332,11 @@ std::string farewell(end_of_identity e) {
     return "this data directory is an older copy of what this node had (a restored backup or a cloned disk), or its "
            "disk has lost writes: it does not know what it promised since";
   };
-  return fmt::format("{}: run it with --rejoin to come back with a new identity", what());
+  return fmt::format("{}: run it with --rejoin to come back with a new identity{}", what(),
+                     e == end_of_identity::outdated
+                         ? ". If a majority of the voters was rolled back, do not rejoin: stop all nodes, and run "
+                           "coterie cluster recover on the newest data directory"
+                         : "");
 }
 
 namespace {

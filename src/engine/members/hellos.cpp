@@ -29,6 +29,10 @@ bytes to_sign(byte_view channel, bool dialled) {
 }  // namespace
 
 void hellos::greet(stream_id id) {
+  if (!clones_.quarantined()) send_hello(id);
+}
+
+void hellos::send_hello(stream_id id) {
   auto h = own();
   if (const auto channel = links_.channel(id); h.said && !channel.empty())
     h.proof = ctx_.opt->swim.notary->sign(to_sign(channel, links_.dialled(id).has_value()));
@@ -109,6 +113,11 @@ bool hellos::hears(node_id from, const wire::peer_message& what) const {
 }
 
 void hellos::on_hello(stream_id id, const swim::hello& h) {
+  if (clones_.quarantined()) {
+    // Answering the original keeps its warning alive.
+    if (clones_.is_twin(h)) send_hello(id);
+    return links_.mute(id);
+  }
   const auto before = links_.owner(id);
   const bool again = before.has_value();
   if (again && before != h.id) {
@@ -133,6 +142,7 @@ void hellos::on_hello(stream_id id, const swim::hello& h) {
         {in_log != nullptr && is_set(in_log->key) ? wire::join_verdict::outdated : wire::join_verdict::elsewhere,
          fmt::format("{} at {} says that it is node {}, and does not have the key of that node", h.name,
                      h.advertise.str(), h.id.str())});
+  if (clones_.is_twin(h)) return clones_.on_twin(id, h);
   if (of_ours)
     if (auto refusal = judge(h)) return refuse(id, "hello.outdated", std::move(*refusal));
   if (is_founder_new(h))
@@ -152,6 +162,7 @@ void hellos::on_hello(stream_id id, const swim::hello& h) {
     ctx_.log(first ? log_level::warn : log_level::debug, text);
     return links_.hang_up(id);
   }
+  if (of_ours) links_.note_start(h.id, h.epoch, h.start);
   links_.bind(id, h.id, h.epoch);
   if (h.id == ctx_.self && ctx_.cluster) {
     if (const auto to = links_.dialled(id); to && selves_.size() < swim::max_seeds) selves_.insert(*to);

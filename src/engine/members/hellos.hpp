@@ -11,6 +11,7 @@
 #include "engine/context.hpp"
 #include "engine/links.hpp"
 #include "engine/log/replica.hpp"
+#include "engine/members/clones.hpp"
 #include "engine/members/crossing.hpp"
 #include "engine/members/levels.hpp"
 #include "engine/members/other_clusters.hpp"
@@ -29,6 +30,7 @@ class hellos {
     const coterie::engine::levels& levels;
     coterie::engine::crossing& crossing;
     coterie::engine::other_clusters& others;
+    coterie::engine::clones& clones;
   };
   hellos(context& c, const parts& p)
       : ctx_(c),
@@ -38,7 +40,8 @@ class hellos {
         replica_(p.replica),
         levels_(p.levels),
         crossing_(p.crossing),
-        others_(p.others) {}
+        others_(p.others),
+        clones_(p.clones) {}
 
   /// The first thing said on each stream.
   void greet(stream_id);
@@ -53,6 +56,7 @@ class hellos {
 
  private:
   swim::hello own() const;
+  void send_hello(stream_id);
   void tell_all();
   bool has_place() const;
   bool is_founder_new(const swim::hello&) const;
@@ -72,6 +76,7 @@ class hellos {
   const levels& levels_;
   crossing& crossing_;
   other_clusters& others_;
+  clones& clones_;
   std::map<node_id, swim::hello> early_{};  // who showed a cluster before this node had one
   std::set<node_id> placed_{};              // with a stream once, and a place in this cluster
   std::set<address> selves_{};              // seeds by which this node met itself

@@ -19,6 +19,7 @@
 #include "engine/log/healer.hpp"
 #include "engine/log/pace.hpp"
 #include "engine/log/replica.hpp"
+#include "engine/members/clones.hpp"
 #include "engine/members/crossing.hpp"
 #include "engine/members/hellos.hpp"
 #include "engine/members/key_changes.hpp"
@@ -103,7 +104,8 @@ struct parts {
   lead_placement placement{ctx, {links, members, distances, disk, replica, names}};
   coterie::engine::electorate electorate{ctx, links, members, replica, names, placement};
   coterie::engine::leadership leadership{ctx, links, members, replica, names, levels, electorate, events};
-  coterie::engine::hellos hellos{ctx, {links, members, genesis, replica, levels, crossing, other_clusters}};
+  coterie::engine::clones clones{ctx, links, members, replica};
+  coterie::engine::hellos hellos{ctx, {links, members, genesis, replica, levels, crossing, other_clusters, clones}};
   coterie::engine::joining joining{ctx, links, disk, members, replica, leadership, electorate};
   coterie::engine::session session{ctx};
   coterie::engine::handovers handovers{ctx, links, members, replica, names, placement};
@@ -148,7 +150,7 @@ struct parts {
   reporter report{ctx,
                   events,
                   {members, genesis, replica, healer, session, joining, relay, tree, levels, names, plugins, activity,
-                   activities, zones, other_clusters, reads}};
+                   activities, zones, other_clusters, clones, reads}};
 };
 
 /// Gossip and genesis are a layer of their own, which the node hands the time.
@@ -178,8 +180,8 @@ void each_part(parts& all, F f) {
   // One list binds the members and is walked: a name too few does not compile.
 #define COTERIE_PARTS                                                                                                 \
   opt, initial, ctx, links, members, genesis, distances, disk, crossing, other_clusters, replica, healer, outbox,     \
-      relay, relay_up, tree, reads, forwards, pace, names, levels, events, placement, electorate, leadership, hellos, \
-      joining, session, handovers, gate, member_waits, zones, submissions, early, inquiries, locks, guards,           \
+      relay, relay_up, tree, reads, forwards, pace, names, levels, events, placement, electorate, leadership, clones, \
+      hellos, joining, session, handovers, gate, member_waits, zones, submissions, early, inquiries, locks, guards,   \
       lock_lists, intake, local_jobs, jobs, job_lists, journals, kv_pace, kv_reads, kv_watches, queues, queue_loader, \
       queue_lists, queue_orders, snapshots, tokens, bus, questions, cache_settings, overview, key_changes, plugins,   \
       activity, activities, ending, report

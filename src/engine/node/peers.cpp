@@ -33,6 +33,7 @@ void node::on_refused(const address& to) {
 }
 
 void node::on_datagram(const datagram_in& e) {
+  if (clones.quarantined()) return;
   auto d = wire::decode_datagram(e.data);
   if (!d) return ctx.stats.add("datagram.undecodable");
   members.on_datagram(e.from, *d, ctx.now);
@@ -54,6 +55,7 @@ void node::on_frame(const frame_in& f) {
   if (const auto* h = std::get_if<swim::hello>(&e->body)) return hellos.on_hello(f.id, *h);
   const auto from = links.owner(f.id);
   if (!from) {
+    if (std::holds_alternative<wire::join_answer>(e->body) && clones.on_claim(f.id)) return;
     ctx.stats.add("frame.before_hello");
     return links.hang_up(f.id);
   }
@@ -231,6 +233,7 @@ void node::on_healed() {
 
 bool node::settle_members() {
   auto out = members.take();
+  if (clones.quarantined()) out.actions.clear();
   for (auto& l : out.log) ctx.emit(std::move(l));
   for (auto& a : out.actions) {
     std::visit(overloaded{
@@ -292,6 +295,7 @@ bool node::settle_members() {
 }
 
 void node::dial_members() {
+  if (clones.quarantined()) return;
   // Before and after formation alike: a node that sees nobody asks its seeds again, for ever. So does one without a
   // leader: after an outage of all, whom it sees may be as lost as it is.
   const bool alone = members.alive_count() <= 1;

@@ -11,6 +11,7 @@
 #include "engine/leader/lead_placement.hpp"
 #include "engine/leader/vote_report.hpp"
 #include "engine/members/key_names.hpp"
+#include "engine/members/non_voters.hpp"
 #include "engine/requests/outbox.hpp"
 #include "engine/services/queues/queue_rows.hpp"
 
@@ -97,6 +98,7 @@ wire::status_info reporter::status() const {
   if (all_.healer) s.warnings.push_back(all_.healer->situation());
   s.other_clusters = all_.others.list();
   for (auto& w : all_.others.warnings()) s.warnings.push_back(std::move(w));
+  for (auto& w : all_.clones.warnings()) s.warnings.push_back(std::move(w));
   if (!ctx_.held_back.empty()) s.warnings.push_back(ctx_.held_back);
   if (all_.genesis && ((!all_.replica && !all_.healer) || !all_.genesis->waiting_for().empty()))
     s.warnings.push_back(all_.genesis->situation());
@@ -117,6 +119,12 @@ wire::status_info reporter::status() const {
     const auto votes = c.leader() ? told_by(c.leader(), all_.members) : std::nullopt;
     if (c.leader()) s.may_fail = votes ? votes->may_fail : may_fail(c.conf(), lives);
     if (votes && !votes->warning.empty()) s.warnings.push_back(votes->warning);
+    for (const auto id : c.conf().voters)
+      if (is_non_voter(id, all_.members))
+        s.warnings.push_back(
+            fmt::format("{} is a non-voter but still has a vote: start a member that may vote, and upgrade any node "
+                        "that is older than 0.4.0",
+                        all_.names.of(id)));
     s.place.role = all_.names.role_of(ctx_.self);
     if (const auto parent = all_.relay.parent()) {
       s.place.parent = all_.names.of(parent);

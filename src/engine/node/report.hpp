@@ -9,6 +9,7 @@
 #include "engine/leader/joining.hpp"
 #include "engine/log/healer.hpp"
 #include "engine/log/replica.hpp"
+#include "engine/members/clones.hpp"
 #include "engine/members/levels.hpp"
 #include "engine/members/member_history.hpp"
 #include "engine/members/names.hpp"
@@ -44,6 +45,7 @@ class reporter {
     const coterie::engine::activities& activities;
     const zone_watch& zones;
     const coterie::engine::other_clusters& others;
+    const coterie::engine::clones& clones;
     coterie::engine::reads& reads;
   };
   reporter(context& c, event_feed& e, const parts& p) : ctx_(c), events_(e), all_(p) {}

@@ -3,6 +3,7 @@ sources = files(
   'bus_test.cpp',
   'calls_test.cpp',
   'clock_test.cpp',
+  'clones_test.cpp',
   'cluster_test.cpp',
   'plugins_test.cpp',
   'end_test.cpp',
@@ -39,6 +40,7 @@ sources = files(
   'snapshot_test.cpp',
   'transfer_test.cpp',
   'views_test.cpp',
+  'vote_moves_test.cpp',
   'voters_test.cpp',
 )
 uses = [nodes_dep]

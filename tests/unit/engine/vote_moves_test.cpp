@@ -1,0 +1,68 @@
+// Whole nodes hand their votes on when they stop together, or when they are non-voters (docs/consensus.md 1.4).
+#include "catch.hpp"
+#include "engine/members/non_voters.hpp"
+#include "unit/engine/expect.hpp"
+
+namespace {
+
+using namespace coterie;
+using namespace coterie::test;
+
+engine::options with_voters(std::size_t count) {
+  engine::options o;
+  o.voters.max_voters = count;
+  o.voters.stable_after = 1s;
+  return o;
+}
+
+void make_non_voter(nodes& w, std::size_t i) {
+  REQUIRE(is<wire::done>(w.ask(i, wire::set_tags{{{engine::non_voter_tag, "true"}}, {}})));
+}
+
+bool writes(nodes& w, std::size_t i) {
+  return is<wire::appended>(w.ask(i, wire::append_journal{"orders", "", {{"t", "m"}}}));
+}
+
+}  // namespace
+
+TEST_CASE("voters that stop together leave the quorum to the nodes that keep running") {
+  using sizes = std::tuple<std::size_t, std::size_t, std::size_t>;
+  const auto [members, voters, stopping] = GENERATE(sizes{7, 5, 4}, sizes{8, 5, 5}, sizes{7, 7, 4}, sizes{5, 3, 3});
+  CAPTURE(members, voters, stopping);
+  active_nodes w(members, with_voters(voters));
+  w.run(3s);
+  const auto conf = w[*w.leader()].look().raft->conf();
+  REQUIRE(conf.voters.size() == voters);
+  std::vector<std::size_t> going{*w.leader()}, staying;
+  for (std::size_t i = 0; i < members; ++i)
+    if (i != going[0]) (going.size() < stopping && conf.is_voter(w.id(i)) ? going : staying).push_back(i);
+  for (const auto i : going) w.call(i, wire::stop_node{});
+  for (const auto i : going) REQUIRE(w.run_until([&] { return w.end_of(i).has_value(); }, 2s));
+  CHECK(writes(w, staying[0]));
+}
+
+TEST_CASE("non-voters give up their votes and the leadership, and may then crash together") {
+  active_nodes w(3, with_voters(GENERATE(1u, 3u)));
+  w.run(2s);
+  const auto leader = *w.leader(), worker = (leader + 1) % 3, server = (leader + 2) % 3;
+  make_non_voter(w, worker);
+  make_non_voter(w, leader);
+  w.run(4s);
+  REQUIRE(w[server].look().raft->conf().members() == std::vector{w.id(server)});
+  CHECK(writes(w, leader));
+  CHECK(refusal(w.ask(server, wire::leave_cluster{})) == errc::unavailable);
+  w.kill(leader);
+  w.kill(worker);
+  CHECK(writes(w, server));
+}
+
+TEST_CASE("a non-voter keeps its vote, with a warning, until a member can take it") {
+  active_nodes w(1, with_voters(3));
+  make_non_voter(w, 0);
+  w.run(2s);
+  CHECK(writes(w, 0));
+  CHECK_THAT(expect<wire::status_info>(w.ask(0, wire::get_status{})).warnings.at(0),
+             Catch::Matchers::Contains("a is a non-voter but still has a vote"));
+  const auto server = w.add("server");
+  CHECK(w.run_until([&] { return w.leader() == server; }));
+}
