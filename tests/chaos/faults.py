@@ -23,6 +23,7 @@ LANES = {
                    "no_space": (1, 0.3, 1), "low": (1, 3, 5), "stall": (3, 1, 5), "unreadable": (1, 0.3, 1),
                    "wipe": (0.4, 0.2, 1), "lying": (0.4, 2, 4)}),
     "clock": (5.0, {"jump": (1, 1, 6)}),
+    "load": (15.0, {"bulk_adds": (1, 1, 3), "large_reads": (1, 1, 3), "large_writes": (1, 1, 3), "watchers": (1, 1, 3)}),
 }
 
 
@@ -383,6 +384,14 @@ class player:
             self.up(name, *["--rejoin"] * rejoin)
 
         self.after(fault["for"], power_goes)
+
+    # overload
+
+    def flood(self, names, fault):
+        for n in names:
+            self.rack.flood(n, fault["kind"], fault["for"], lambda status, _, err, n=n: self.report(f"{n} answers a flood in valid HTTP", status == 0, err))
+
+    do_bulk_adds = do_large_reads = do_large_writes = do_watchers = flood
 
     # clocks
 

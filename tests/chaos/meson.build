@@ -1,6 +1,7 @@
 # Real processes in network namespaces, under load, cut apart, killed, with clocks and disks that fail (longer by hand:
 # rack.py --minutes 30, membership_hour.py, sites/run.py). Exit 77 means skipped (the last line says why).
 test('chaos_checks', files('checks_test.py'), suite: 'chaos')
+test('chaos_service_checks', files('service_checks_test.py'), suite: 'chaos')
 
 if is_variable('coterie_command')
   chaos_client = executable('chaos_client', 'client.cpp', 'session.cpp', '../../tools/coterie/node/client.cpp',
@@ -32,7 +33,10 @@ if is_variable('coterie_command')
     depends: chaos_needs + chaos_wire, is_parallel: false, priority: -1, timeout: 400)
   test('chaos_membership_hour', files('membership_hour.py'), suite: 'chaos', env: {'COTERIE': coterie_command.full_path()}, args: ['--minutes', '1'],
     depends: coterie_command, is_parallel: false, priority: -1, timeout: 180)
-  test('chaos_rack', files('rack.py'), suite: 'chaos', env: chaos_env, depends: chaos_needs, is_parallel: false, priority: -1, timeout: 300)
+  service_host = executable('service_host', 'service_host.cpp', dependencies: [coterie_dep, fmt_dep, dependency('threads')],
+    override_options: hardly_run)
+  test('chaos_rack', files('rack.py'), suite: 'chaos', env: chaos_env + {'SERVICE_HOST': service_host.full_path()},
+    depends: chaos_needs + service_host, is_parallel: false, priority: -1, timeout: 400)
 endif
 
 # Many hosts, each in a namespace of its own (by hand: crowd.py, with 20 and with 200, beside Serf).

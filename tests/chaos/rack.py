@@ -2,7 +2,7 @@
 """The rack: real nodes in network namespaces that this script makes, under load, cut apart, killed, stopped, with clocks that jump
 and disks that fail; then everything heals, and what was promised is checked on the histories.
 
-usage: COTERIE=path/to/coterie CHAOS_CLIENT=path CHAOS_SHIM=path rack.py
+usage: COTERIE=path/to/coterie CHAOS_CLIENT=path CHAOS_SHIM=path SERVICE_HOST=path rack.py
          [--seconds S | --minutes M] [--seed N] [--schedule FILE] [--only KIND,...] [--without KIND,...]
          [--nodes N] [--pace F] [--ttl S] [--keep DIR]
 CHECK_HISTORY, when given, is a program that judges the histories of locks and journals too (--model lock|journal FILE).
@@ -26,10 +26,12 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integratio
 import checks
 import faults
 import network
+import service_checks  # noqa: E402
 import shim
 from guard import guard
 from nodes import COTERIE, check, cluster, eventually, finish, results
 
+HERE = pathlib.Path(__file__).resolve().parent
 PORT = 7400
 LOCKS, JOBS = ("stock", "index", "mail", "bill", "ship"), ("tick", "all", "slow", "churn")
 
@@ -43,6 +45,7 @@ class loaded(cluster):
         self.seeds = ",".join(f"{net.addresses[n]}:{PORT}" for n in names)
         self.state = {n: "down" for n in names}
         self.clients = {}
+        self.member_count = len(names)
         self.trouble = {n: [] for n in names}  # when a node or its client could not be expected to answer
         self.guard = guard(self.folder / "guard.sock")
         for n in names:
@@ -97,12 +100,34 @@ class rack(loaded):
         super().__init__(folder, names, options, network.network(names))
         self.new = set()  # nodes whose identity the others may not know yet
         self.stopped, self.asked, self.cannot = set(), [], {}
+        self.services = {}  # the embedded application and the HTTP workload
         self.troubled = set()  # at the last look
         self.shims = {n: shim.control(self.folder / f"{n}.shim") for n in names}
         if why := self.network.can_shape("netem", "delay", "1ms"):
             self.cannot["netem"] = f"this kernel has no netem ({why}); loss by iptables and a slow queue take its place"
         if why := self.network.can_shape("tbf", "rate", "1mbit", "burst", "10kb", "latency", "10ms"):
             self.cannot["slow"] = f"this kernel has no tbf ({why})"
+
+    # workloads
+
+    def load(self):
+        """The embedded application shares the first node's namespace, so it is partitioned and paused with that node's client."""
+        super().load()
+        o, first = self.options, self.names[0]
+        host = [*network.inside(first), o.host, self.folder / "host", f"{self.network.addresses[first]}:{PORT + 1}", o.ttl, *self.seeds.split(",")]
+        http = ["setpriv", "--pdeathsig", "KILL", "--", sys.executable, HERE / "service_load.py", self.folder, "".join(self.names), o.seed, o.pace]
+        for name, words in {"host": host, "http": http}.items():
+            with open(self.folder / f"{name}.services.jsonl", "wb") as notes, open(self.folder / f"{name}.log", "wb") as log:
+                self.services[name] = subprocess.Popen(list(map(str, words)), stdin=subprocess.PIPE, stdout=notes, stderr=log)
+        self.member_count += 1
+
+    def flood(self, name, kind, seconds, judge):
+        self.in_background([sys.executable, HERE / "floods.py", self.folder / name / "api.sock", kind, str(seconds)], judge)
+
+    def signal_clients(self, name, what):
+        self.clients[name].send_signal(what)
+        if name == self.names[0]:
+            self.services["host"].send_signal(what)
 
     # nodes
 
@@ -127,13 +152,13 @@ class rack(loaded):
         self.note_trouble()
 
     def pause_client(self, name):
-        self.clients[name].send_signal(signal.SIGSTOP)
+        self.signal_clients(name, signal.SIGSTOP)
         self.stopped.add(self.clients[name])
         self.note_trouble()
 
     def resume_client(self, name):
         self.note_trouble()
-        self.clients[name].send_signal(signal.SIGCONT)
+        self.signal_clients(name, signal.SIGCONT)
         self.stopped.discard(self.clients[name])
 
     def resume(self, name):
@@ -159,7 +184,10 @@ class rack(loaded):
     # the command, without waiting for it
 
     def ask(self, name, words, judge):
-        self.asked.append((subprocess.Popen(self.command(name, *words), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True), judge))
+        self.in_background(self.command(name, *words), judge)
+
+    def in_background(self, command, judge):
+        self.asked.append((subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True), judge))
 
     def note_trouble(self):
         """Only the rack ends a trouble, so one lasts from look to look, however long the rack was busy in between."""
@@ -181,7 +209,7 @@ class rack(loaded):
                 judge(process.returncode, *process.communicate())
 
     def end(self):
-        for p, _ in self.asked:
+        for p in [*self.services.values(), *(p for p, _ in self.asked)]:
             p.kill()
             p.wait()
         super().end()
@@ -214,7 +242,7 @@ def form(r):
 
 
 def converge(r):
-    waits = [subprocess.Popen(r.command(n, "members", "--wait", str(len(r.names)), "--timeout", "60s"), stdout=subprocess.DEVNULL) for n in r.names]
+    waits = [subprocess.Popen(r.command(n, "members", "--wait", str(r.member_count), "--timeout", "60s"), stdout=subprocess.DEVNULL) for n in r.names]
     check("all see each other again", [p.wait() for p in waits] == [0] * len(waits))
 
     def agreed():
@@ -241,6 +269,23 @@ def drain(r):
         except subprocess.TimeoutExpired:
             ended[n] = "still at it after 60 s"
     check("all journals are drained on all nodes", set(ended.values()) == {0}, ended)
+
+
+def judge_services(r):
+    """The HTTP workload ends last, because it reads the final state."""
+    for name, process in r.services.items():
+        process.stdin.close()
+        eventually(lambda: process.poll() is not None, 90)
+        check(f"the {name} workload completes", process.returncode == 0, (process.returncode, r.last_words(name)))
+    notes = list(read_lines(r.folder, "*.services.jsonl"))
+    check("the embedded application has held locks", any(n.get("node") == "host" for n in notes))
+    for find, what in service_checks.CHECKS.items():
+        check_none(what, list(find(notes)))
+    print("notes of the services:", ", ".join(f"{len(same)} {what}" for (what,), same in checks.by(notes, "what").items()))
+
+
+def check_none(what, wrong):
+    check(what, not wrong, f"{len(wrong)} times, the first {wrong[0]}"[:1500] if wrong else "")
 
 
 def works(r):
@@ -298,7 +343,7 @@ def judge(r, runs, until, quiet):
     notes = list(read_lines(r.folder, "*.notes.jsonl"))
     starts = list(read_lines(r.folder, "starts.jsonl"))
     for what, wrong in checks.all_of_them(history, notes, starts, runs, until, r.guard.writes, r.guard.versions, quiet, r.trouble):
-        check(what, not wrong, f"{len(wrong)} times, the first {wrong[0]}"[:1500] if wrong else "")
+        check_none(what, wrong)
     models = {"lock": ("acquire", "release", "lost"), "journal": ("append", "read")}
     for model, operations in models.items():
         path = r.folder / f"history-{model}.jsonl"
@@ -340,7 +385,7 @@ def parse():
     if o.minutes:
         o.seconds = o.minutes * 60
     o.pace = o.pace or (1 if o.seconds <= 120 else 4)
-    o.client, o.shim = os.environ["CHAOS_CLIENT"], os.environ["CHAOS_SHIM"]
+    o.client, o.shim, o.host = os.environ["CHAOS_CLIENT"], os.environ["CHAOS_SHIM"], os.environ["SERVICE_HOST"]
     return o
 
 
@@ -375,6 +420,7 @@ def run(r, o):
     quiet.append([time.monotonic_ns(), 0])
     time.sleep(5)
     quiet[1][1] = time.monotonic_ns()
+    judge_services(r)
     drain(r)
     runs, until = works(r)
     stop_all(r)
