@@ -7,6 +7,8 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t kept_pings = 60, fewest_answers = 3, fewest_for_loss = 10;
 constexpr duration endless_after = 10s, missed_after = 2s, farthest_way = 2s;
+constexpr std::size_t recent_pings = 20, min_late_answers = 3;
+constexpr duration min_queueing_delay = 4ms;
 }  // namespace
 
 void soundings::on_sent(instant now) {
@@ -38,6 +40,20 @@ bool soundings::is_lossy(instant now) const {
   const auto missed =
       std::ranges::count_if(pings_, [&](const ping& p) { return !p.took && p.sent + missed_after < now; });
   return 3 * static_cast<std::size_t>(missed) >= std::max(pings_.size(), fewest_for_loss);
+}
+
+bool soundings::is_unsteady() const {
+  std::vector<duration> recent;
+  for (auto p = pings_.rbegin(); p != pings_.rend() && recent.size() < recent_pings; ++p)
+    if (p->took) recent.push_back(*p->took);
+  if (recent.size() <= min_late_answers) return false;
+  std::ranges::sort(recent);
+  return recent[recent.size() - min_late_answers] > 2 * recent.front() + min_queueing_delay;
+}
+
+bool distances::is_congested() const {
+  return std::ranges::all_of(
+      pinged_, [&](const auto& p) { return p.second.is_unsteady() || !p.second.round_trip(ctx_.now.steady); });
 }
 
 void distances::sound(const std::vector<node_id>& whom) {

@@ -22,6 +22,8 @@ class soundings {
   std::optional<duration> round_trip(instant now) const;
   /// A third of the pings got no answer.
   bool is_lossy(instant now) const;
+  /// Returns true if several recent answers took far longer than the fastest, as they do when they wait in a queue.
+  bool is_unsteady() const;
 
  private:
   struct ping {
@@ -43,6 +45,8 @@ class distances {
   /// Of a node that is pinged, as soundings has it.
   std::optional<duration> measured(node_id) const;
   bool is_lossy(node_id) const;
+  /// Returns true if the round trips to all responding nodes are unsteady, so that they measure load and not distance.
+  bool is_congested() const;
   /// The best guess for any node, for time-outs: zero when nothing is known, and at most 2 s.
   duration to(node_id) const;
   bool lives(node_id id) const { return members_.lives(id); }

@@ -174,6 +174,7 @@ void lead_placement::look() {
   auto& core = all_.replica->core();
   std::erase_if(reports_, [&](const auto& r) { return now - r.second.came > report_counts_for; });
   ranking_ = rank_leaders(survey(), ctx_.self, all_.replica->machine().globals().lead_zone);
+  if (all_.distances.is_congested()) damper_.on_congestion();
   const auto verdict = damper_.look(ranking_, ctx_.self, now);
   if (auto text = reason(verdict); text != told_ || reason_of(ctx_.self, all_.members).empty()) {
     told_ = std::move(text);

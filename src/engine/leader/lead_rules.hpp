@@ -63,6 +63,8 @@ class lead_damper {
   void hold(instant now);
   /// An operator has named another zone, or none. That ends an earlier choice, and does not wait.
   void on_new_zone();
+  /// Load distorts the measurements, so any gain has to be observed again from the start.
+  void on_congestion() { nearer_since_.clear(); }
   bool holds(instant now) const { return now < held_until_; }
   /// To be called by the leader each second.
   verdict look(const std::vector<lead_candidate>& ranked, node_id leader, instant now);

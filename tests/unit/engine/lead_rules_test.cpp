@@ -172,3 +172,27 @@ TEST_CASE("the round trip to a node is that of its quicker answers, and endless 
   CHECK(s.round_trip(now) == 5ms);
   CHECK(!s.is_lossy(now));
 }
+
+TEST_CASE("queueing delays make round trips unsteady, but distance and a rare late answer do not") {
+  soundings s;
+  auto now = start;
+  const auto is_unsteady_with = [&](duration usual, duration late, int every) {
+    for (int i = 0; i < 20; ++i) {
+      s.on_sent(now += 1s);
+      s.on_answer(now, now + (i % every == 0 ? late : usual));
+    }
+    return s.is_unsteady();
+  };
+  CHECK(is_unsteady_with(1ms, 70ms, 4));
+  CHECK(!is_unsteady_with(1ms, 70ms, 10));
+  CHECK(!is_unsteady_with(100us, 3ms, 2));
+  CHECK(!is_unsteady_with(80ms, 140ms, 2));
+}
+
+TEST_CASE("leadership does not move to a nearer voter during congestion") {
+  lead_damper damper;
+  CHECK(moves_after(damper, start, [&](duration t) {
+          if (t <= 1min) damper.on_congestion();
+          return costs(50ms, 100ms);
+        }) == 70s);
+}
