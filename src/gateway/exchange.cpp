@@ -21,6 +21,8 @@ constexpr std::size_t most_unwanted_body = 1'024;
 constexpr milliseconds max_wait_for_memory = 5s;
 constexpr std::size_t usual_response = 128u << 10;
 constexpr std::size_t max_waiting_bodies = 256;  // for each caller; each has been read up to 64 KiB
+constexpr std::size_t sizeable_body = 1'024, backlog_requests = 64;
+constexpr duration backlog_age = 1s;
 
 /// Returns the size limit of a read whose size the engine can check before it builds the response, or null.
 std::uint32_t* max_bytes_of(wire::request& r) {
@@ -156,13 +158,26 @@ void exchange::serve(std::string whole_body) {
     // curl -d wait_ms=0 must not wait for ever.
     if (route_->body.empty() && asked.body.find_first_not_of("{} \r\n") != std::string::npos)
       refuse(errc::bad_argument, "this route takes no body: options stand in the query");
+    // A result ends work, and a question waits for an application rather than for the node.
+    const bool may_shed =
+        asked.body.size() > sizeable_body && route_->path != "results" && route_->path != "questions/";
+    if (may_shed) shed_if_backlogged();
     route_->serve(*this);
+    if (may_shed && !is_finished_ && !lasts())
+      unanswered_ = account_->unanswered.insert(account_->unanswered.end(), all.now());
     if (!lasts()) return;
     body_memory_.release();
     watch_expiry();
   });
   std::string().swap(asked.body);
   asked.authorization.reset();
+}
+
+// Parsing a change that will time out anyway takes CPU time from the changes that can still succeed.
+void exchange::shed_if_backlogged() {
+  const auto& backlog = account_->unanswered;
+  if (backlog.size() >= backlog_requests && all.now() - backlog.front() > backlog_age)
+    throw all.overloaded_by("this caller sends changes faster than the cluster applies them: retry later");
 }
 
 // One that this node has not heard of yet was looked up a moment ago.
@@ -302,6 +317,7 @@ void exchange::finish() {
   for (auto* a : {&beat_, &memory_deadline_, &token_expiry_}) a->set(never);
   body_memory_.release();
   response_memory_.release();
+  if (unanswered_) account_->unanswered.erase(*unanswered_);
   all.exchanges.erase(this);
 }
 

@@ -147,6 +147,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   call_number submit(wire::request, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of);
   void reserve(reservation&, std::size_t size, std::function<void()> then);
   void on_waited_too_long();
+  void shed_if_backlogged();
   void watch_expiry();
   template <class F>
   void guard_run(F);
@@ -167,6 +168,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   std::vector<std::pair<call_number, bool>> calls_;  // with whether each is a stream
   std::string named_, other_methods_;
   std::shared_ptr<account> account_;
+  std::optional<std::list<instant>::iterator> unanswered_;  // its entry in the account
   reservation body_memory_{account_}, response_memory_{account_};
   alarm beat_{all, guarded([this] { on_beat(); })};
   alarm memory_deadline_{all, guarded([this] { on_waited_too_long(); })};

@@ -5,11 +5,13 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <map>
 #include <memory>
 #include <string>
 
 #include "base/memory_budget.hpp"
+#include "base/time.hpp"
 
 namespace coterie::gateway {
 
@@ -20,6 +22,7 @@ struct account : budget_account {
   using budget_account::budget_account;
   bool is_token = false;
   table_counts slots{};
+  std::list<instant> unanswered;  ///< when each sizeable change that the node is working on began, oldest first
 };
 
 class quotas {

@@ -153,3 +153,20 @@ TEST_CASE("api: a wait for a lock ends when its token expires") {
   CHECK(c.has("Date: Thu, 01 Jan 1970 00:00:09 GMT"));
   CHECK(s.cancelled == std::vector{s.last<wire::acquire_lock>()});
 }
+
+TEST_CASE("overload: a caller with a standing backlog of changes is refused before its bodies are parsed") {
+  stage s;
+  const auto put = [](std::size_t size) {
+    return head("PUT /v1/values/k", fmt::format("Content-Length: {}", size)) + std::string(size, 'x');
+  };
+  std::list<player> backlog;
+  for (int i = 0; i < 65; ++i) CHECK(backlog.emplace_back(s, put(2'000)).got.empty());
+  const auto last = s.calls.rbegin()->first;
+  s.pass(2s);
+  CHECK(player(s, put(2'000)).has("Retry-After"));
+  CHECK(s.calls.rbegin()->first == last);
+  CHECK(player(s, put(100)).got.empty());
+  CHECK(player(s, put(2'000), other_user).got.empty());
+  for (const auto call : {last - 1, last}) s.hub->on_answer(call, failure{errc::timeout, ""}, true);
+  CHECK(player(s, put(2'000)).got.empty());
+}
