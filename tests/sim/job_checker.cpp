@@ -113,9 +113,13 @@ void job_checker::process_ended(std::size_t node) {
 // ---- the log's side
 
 void job_checker::after_step(std::size_t i) {
-  const auto* r = world_.node(i).look().raft;
-  if (r != nullptr && r->current_role() == raft::role::leader)
-    leads_since_.try_emplace(r->current_term().value, world_.now());
+  const auto seen = world_.node(i).look();
+  const auto* r = seen.raft;
+  if (r == nullptr || r->current_role() != raft::role::leader) return;
+  leads_since_.try_emplace(r->current_term().value, world_.now());
+  for (const auto& [id, a] : accounts_)
+    if (seen.machine->runnable(a.config.runner))
+      sightings_[{r->current_term(), a.config.runner}] = {world_.now(), r->last_index()};
 }
 
 bool job_checker::offered(const std::string& runner) const {
@@ -374,6 +378,10 @@ void job_checker::judge_record(const account& a, const machine::job_run_record& 
     const auto opened = world_.now() - last_opened_ < 500ms ? opened_before_ : last_opened_;
     if (world_.now() - std::max(began, opened) < patience && std::min(waited, world_.now() - began) < patience)
       fail(r.job, r.scheduled, "is unavailable before runners had time to come");
+    const auto seen = sightings_.find({item.term, a.config.runner});
+    if (seen != sightings_.end() && item.index > seen->second.last_index && world_.now() - seen->second.at < patience &&
+        waited < patience)
+      fail(r.job, r.scheduled, "is unavailable within the grace period of its runner");
   } else if (r.what == machine::outcome::skipped) {
     if (a.config.on_overlap == machine::overlap_policy::skip && !a.running.empty()) return;
     if (a.running.size() >= most_at_once || a.lost.size() >= most_at_once) return;

@@ -33,7 +33,7 @@ class job_checker {
 
   // ---- the log's side ----
   void agreed(const committed_log::item&);
-  void after_step(std::size_t node);  ///< notes who leads
+  void after_step(std::size_t node);  ///< notes who leads, and which runners it has
   /// A lost run that is not started again, though its job wants that; empty = none.
   std::string unrepeated() const;
   /// A run of that time or an older one began a moment ago: the places for runs are taken by what is to be made up for,
@@ -79,6 +79,11 @@ class job_checker {
     std::size_t node = 0;
     std::optional<virtual_time> ended;
   };
+  /// When a leader last had a runner on an active node, and where its log ended then.
+  struct sighting {
+    virtual_time at{};
+    log_index last_index{};
+  };
 
   void read_anew();
   void trace(const committed_log::item&) const;
@@ -107,6 +112,7 @@ class job_checker {
   log_index raised_by_;                           ///< the entry that did it
   term_number raised_in_;
   std::map<std::string, virtual_time> not_offered_;  ///< when no node had that runner, the last time
+  std::map<std::pair<term_number, std::string>, sighting> sightings_;
   /// Job, version, scheduled time, attempt, by hand.
   using start_key = std::tuple<std::string, std::uint64_t, std::int64_t, std::uint32_t, bool>;
   static start_key key_of(const machine::job_run_record& r) {

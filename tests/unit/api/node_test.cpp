@@ -213,6 +213,28 @@ TEST_CASE("a job runs with its parameters and leaves its history") {
   CHECK(code_of([&] { w.n.jobs().history("mail.once"); }) == errc::not_found);
 }
 
+TEST_CASE("a run that its executor started is not handed back when the executor throws") {
+  one_node w;
+  std::atomic<int> starts = 0;
+  std::jthread thread;
+  const auto runner = w.n.jobs().register_runner(
+      "mail",
+      [&](const job_run& run) {
+        ++starts;
+        eventually([&] { return run.stop.stop_requested(); });
+        return job_result::success();
+      },
+      [&](std::function<void()> task) {
+        thread = std::jthread(std::move(task));
+        eventually([&] { return starts > 0; });
+        throw std::runtime_error("the executor failed");
+      });
+  CHECK(w.n.jobs().schedule_job("mail.once", {.runner = "mail", .when = once{}}));
+  REQUIRE(eventually([&] { return w.n.jobs().details("mail.once")->last_outcome.has_value(); }));
+  CHECK(w.n.jobs().details("mail.once")->last_outcome == outcome::success);
+  CHECK(starts == 1);
+}
+
 TEST_CASE("what a runner throws is a failed run") {
   auto& w = shared();
   const auto runner =
