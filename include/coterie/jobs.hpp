@@ -78,7 +78,7 @@ using schedule = std::variant<cron_schedule, interval, once>;
 // ---- what ----------------------------------------------------------------------------------------------------------
 
 /// Due times that nobody could claim within a second: no majority, no leader, or no node to run them was there. After
-/// an outage they wait up to a minute for a host to register its runner; then they are outcome::unavailable.
+/// an outage, or after the runner was unregistered, they wait up to a minute for it and are then outcome::unavailable.
 enum class misfire {
   fire_once,  ///< the newest one inside catch_up runs; job_run::coalesced says how many it stands for
   skip,       ///< they are lost

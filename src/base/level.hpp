@@ -85,8 +85,6 @@ inline constexpr feature_level non_voters = 5;
 inline constexpr feature_level atomic_queue_drops = 5;
 /// One queue cannot use up a table that all queues share.
 inline constexpr feature_level queue_quotas = 5;
-/// A due run waits for a runner that was registered recently.
-inline constexpr feature_level runner_grace = 5;
 }  // namespace level_with
 
 }  // namespace coterie
