@@ -29,6 +29,7 @@ scripts = [
   'keys.py',
   'kv.py',
   'libraries.py',
+  'non_voters.py',
   'observers.py',
   'operating.py',
   'package_scripts.py',

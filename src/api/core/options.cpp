@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "engine/members/non_voters.hpp"
 #include "runtime/start.hpp"
 #include "settings/check.hpp"
 #include "settings/words.hpp"
@@ -59,6 +60,7 @@ result<runtime::driver_options> driver_options_of(const node_options& o, const s
     d.engine.advertise = std::move(*a);
   }
   d.engine.tags = {o.tags.begin(), o.tags.end()};
+  if (t.non_voter) d.engine.tags[engine::non_voter_tag] = "true";
   d.engine.session_ttl = o.session_ttl;
   d.engine.call_timeout = o.call_timeout;
   d.engine.bootstrap_single = o.bootstrap_single;
