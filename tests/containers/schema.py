@@ -22,6 +22,8 @@ except ImportError:
 MANIFESTS = pathlib.Path(__file__).resolve().parents[2] / "tools/packaging/kubernetes.yaml"
 VERSIONS = {"Service": "v1", "PodDisruptionBudget": "policy/v1", "StatefulSet": "apps/v1"}
 PLAIN = {"str": [str], "int": [int], "bool": [bool], "object": [int, str]}
+# Fields that are newer than that schema, with their permitted values.
+NEWER = {"PodDisruptionBudget.spec.unhealthyPodEvictionPolicy": ("IfHealthyBudget", "AlwaysAllow")}
 
 
 def faults(value, kind, path):
@@ -39,6 +41,8 @@ def faults(value, kind, path):
     members = {field: member for member, field in model.attribute_map.items()}
     found = []
     for field, item in value.items():
+        if item in NEWER.get(f"{path}.{field}", ()):
+            continue
         found += faults(item, model.openapi_types[members[field]], f"{path}.{field}") if field in members else [f"{path}.{field} is unknown"]
     try:
         model(**{members[field]: item for field, item in value.items() if field in members})
@@ -56,6 +60,9 @@ def main():
     versions = {m["kind"]: m["apiVersion"] for m in yaml.safe_load_all(text)}
     check("a Service, a budget and a StatefulSet", versions == VERSIONS, versions)
     check("they fit the schema", not all_faults(text), all_faults(text))
+    specs = {m["kind"]: m["spec"] for m in yaml.safe_load_all(text)}
+    check("unready pods do not block a drain", specs["PodDisruptionBudget"].get("unhealthyPodEvictionPolicy") == "AlwaysAllow")
+    check("--http listens on loopback and both address families", "--http=[::]:8400" in specs["StatefulSet"]["template"]["spec"]["containers"][0]["args"])
     for what, right, wrong in (("a misspelt field", "preStop:", "prestop:"), ("a wrong type", "replicas: 3", "replicas: three"),
                                ("a missing field", "serviceName: coterie", "")):
         check(f"{what} would not", all_faults(text.replace(right, wrong)))

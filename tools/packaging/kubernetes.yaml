@@ -26,6 +26,8 @@ metadata:
   labels: {app: coterie}
 spec:
   maxUnavailable: 1
+  # Without a majority no pod is ready, which would block every drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app: coterie}
 ---
@@ -88,7 +90,8 @@ spec:
             - --seeds=coterie-0.coterie,coterie-1.coterie,coterie-2.coterie
             - --data=/var/lib/coterie/node
             - --key=/etc/coterie/key/cluster.key
-            - --http=$(POD_IP):8400
+            # All IPv4 and IPv6 addresses: probes use the pod's address, and kubectl port-forward uses loopback.
+            - --http=[::]:8400
           ports:
             - {name: streams, containerPort: 7400, protocol: TCP}
             - {name: gossip, containerPort: 7400, protocol: UDP}
