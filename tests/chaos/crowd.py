@@ -32,7 +32,7 @@ sys.path.append(str(HERE.parent / "integration"))
 
 import network  # noqa: E402
 from crowd_nodes import PATIENCE, SEEDS, cost, hosts, processes, serf_agents  # noqa: E402
-from nodes import check, eventually, finish, results  # noqa: E402
+from nodes import check, eventually, finish, results, skip  # noqa: E402
 from released import released  # noqa: E402
 
 T = TypeVar("T")
@@ -325,6 +325,8 @@ def main() -> None:
     folder, today = pathlib.Path(tempfile.mkdtemp(prefix="coterie-crowd-", dir=o.keep)), os.environ["CROWD_HOST"]
     with network.ended_in_any_case(lambda: crowd(max(o.nodes)), folder) as c:
         former = "roll" in o.only and released_host(folder) or today
+        if "roll" in o.only and former == today:
+            skip("an upgrade from a released version", "it needs COTERIE_RELEASED and that version's headers in git")
         for n in o.nodes:
             if "work" in o.only:
                 with c.part(hosts(c.net, folder / f"work-{n}", n, today, o.key, o.hold), f"coterie {n}") as (h, tell):
@@ -333,7 +335,7 @@ def main() -> None:
                 with c.part(hosts(c.net, folder / f"roll-{n}", n, former, o.key, o.hold), f"coterie {n}") as (h, tell):
                     roll(h, today, o, tell)
             if "serf" in o.only and not shutil.which("serf"):
-                print("serf is missing (apt-get install serf)")
+                skip("the comparison with Serf", "apt-get install serf")
             elif "serf" in o.only:
                 with c.part(serf_agents(c.net, folder / f"serf-{n}", n), f"Serf {n}") as (s, tell):
                     serf(s, o, tell)

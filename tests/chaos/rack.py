@@ -29,7 +29,7 @@ import network
 import service_checks  # noqa: E402
 import shim
 from guard import guard
-from nodes import COTERIE, check, cluster, eventually, finish, results
+from nodes import COTERIE, check, cluster, eventually, finish, results, skip
 
 HERE = pathlib.Path(__file__).resolve().parent
 PORT = 7400
@@ -351,6 +351,8 @@ def judge(r, runs, until, quiet):
         if checker := os.environ.get("CHECK_HISTORY"):
             done = subprocess.run([checker, "--model", model, str(path)], capture_output=True, text=True)
             check(f"the history of the {model}s is linearizable", done.returncode == 0, (done.stdout + done.stderr)[-2000:])
+        else:
+            skip(f"the history of the {model}s is linearizable", "CHECK_HISTORY is not set")
     return history, starts
 
 

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import tempfile
 
-from nodes import COTERIE, check, finish
+from nodes import COTERIE, check, finish, skip
 
 
 def bench(folder, *words):
@@ -38,7 +38,7 @@ def membership(folder):
     if not shutil.which("serf"):
         status, out = bench(folder, *words, "--peer", "serf")
         check("a peer that is not installed is an error that names its package", status == 1 and "package serf" in out[1], out)
-        print("skipped  membership beside Serf: no serf (apt-get install serf)")
+        skip("membership beside Serf", "no serf (apt-get install serf)")
         return
     status, out = bench(folder, *words, "--peer", "serf")
     if check("membership beside Serf", status == 0 and {r["system"] for r in out["rows"]} == {"coterie", "serf"}, out):
@@ -65,7 +65,7 @@ def cache(folder):
         check("it is measured with the allocator of hosts", "allocator of" in out["systems"][0] and "jemalloc" not in out["systems"][0], out["systems"])
     status, out = bench(folder, *words, "--peer", "caffeine")
     if status == 1 and "Debian has it in the package" in out[1]:
-        print("skipped  caches beside Caffeine: not all is installed (apt-get install libcaffeine-java default-jdk-headless)")
+        skip("caches beside Caffeine", "not all is installed (apt-get install libcaffeine-java default-jdk-headless)")
     elif check("caches beside Caffeine", status == 0 and {r["system"] for r in out["rows"]} == {"coterie", "caffeine"}, out):
         ours, theirs = judge("coterie", out), judge("caffeine", out)
         check("it has hardly more hits", all(ours[w] > theirs[w] - 1 for w in hits), (ours, theirs))

@@ -16,7 +16,7 @@ import tempfile
 import threading
 import time
 
-from nodes import COTERIE, check, cluster, eventually, finish, free_ports
+from nodes import COTERIE, check, cluster, eventually, finish, free_ports, skip
 
 SCALE = int(os.environ.get("COTERIE_SCALE", "1"))
 TTL = 5.0
@@ -111,7 +111,7 @@ def six(folder):
         with socket.socket(socket.AF_INET6) as s:
             s.bind(("::1", 0))
     except OSError as e:
-        print(f"skipped: there is no IPv6 here ({e})")
+        skip("a cluster on IPv6", f"there is no IPv6 here ({e})")
         return
     c.hosts = {n: "[::1]" for n in "abc"}
     c.seeds = ",".join(f"[::1]:{p}" for p in c.ports.values())
@@ -141,7 +141,7 @@ def renamed(folder):
     begin = lambda n: c.start(n, "--advertise", f"{n}.coterie.test:{c.ports[n]}")
     lead(a="127.0.0.1")
     if os.geteuid() != 0 or subprocess.run([*c.inside, "true"], capture_output=True).returncode != 0:
-        print("skipped: a file can't be mounted without the rights to")
+        skip("host names that change", "a file can't be mounted without the rights to")
         return
     try:
         for n in "abc":
@@ -177,7 +177,7 @@ def full_disk(folder):
     small = home / "a"
     small.mkdir()
     if os.geteuid() != 0 or subprocess.run(["mount", "-t", "tmpfs", "-o", "size=160m,mode=700", "tmpfs", small], capture_output=True).returncode != 0:
-        print("skipped: a small file system can't be mounted without the rights to")
+        skip("a full disk", "a small file system can't be mounted without the rights to")
         return
     try:
         for n in "abc":

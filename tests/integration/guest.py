@@ -13,7 +13,7 @@ import subprocess
 import tempfile
 import time
 
-from nodes import COTERIE, alive, check, cluster, eventually, finish
+from nodes import COTERIE, alive, check, cluster, eventually, finish, skip
 
 
 class single(cluster):
@@ -109,7 +109,7 @@ def runners_end(folder):
 def process_one(folder):
     inside = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
     if subprocess.run([*inside, "true"], capture_output=True).returncode != 0:
-        print("skipped: this user may not make namespaces")
+        skip("a node as process 1", "this user may not make namespaces")
         return
     config = folder / "leave.toml"
     config.write_text('[runner.leave]\ncommand = ["sh", "-c", "setsid sleep 0.1 < /dev/null > /dev/null 2>&1 &"]\n')

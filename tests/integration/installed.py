@@ -20,18 +20,12 @@ import sys
 import tempfile
 
 from certificates import authority
-from nodes import COTERIE, check, eventually, results
+from nodes import COTERIE, check, eventually, finish, skip
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(COTERIE).resolve().parents[2]
 README = re.search(r"```cpp\n(.*?)```", (SOURCE / "README.md").read_text(), re.S)[1]
 USR_MERGED = ("bin", "sbin", "lib", "lib32", "lib64", "libx32")
-skipped = []
-
-
-def skip(name, reason):
-    skipped.append(name)
-    print(f"skipped {name}: {reason}", flush=True)
 
 
 def run(*words, seconds=250, **more):
@@ -401,8 +395,7 @@ def main():
         (root.path / "home/user/main.cpp").write_text(README)
         installed_by_meson(root)
         as_subproject(folder)
-    print(f"{results['passed']} passed, {results['failed']} failed" + (f", {len(skipped)} skipped" if skipped else ""))
-    sys.exit(1 if results["failed"] else 0)
+    finish()
 
 
 if __name__ == "__main__":

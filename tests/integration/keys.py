@@ -13,7 +13,7 @@ import threading
 
 import nodes
 from load import load, messages
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, skip
 from ports import free_ports
 
 ETHERNET_ALL = 3
@@ -228,7 +228,7 @@ def main():
         if os.geteuid() == 0:
             what_passes(folder)
         else:
-            print("not root: nothing can be captured")
+            skip("traffic is encrypted", "only root can capture packets")
 
         doors(folder)
         (folder / "nodes").mkdir()

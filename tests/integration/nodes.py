@@ -11,7 +11,7 @@ import time
 from ports import free_ports
 
 COTERIE = os.environ["COTERIE"]
-results = {"passed": 0, "failed": 0}
+results = {"passed": 0, "failed": 0, "skipped": 0}
 
 
 def check(what, good, seen=""):
@@ -20,8 +20,14 @@ def check(what, good, seen=""):
     return good
 
 
+def skip(what, why):
+    """Reports a check that cannot run on this machine."""
+    results["skipped"] += 1
+    print(f"skipped {what}: {why}", flush=True)
+
+
 def finish():
-    print(f"{results['passed']} passed, {results['failed']} failed")
+    print(f"{results['passed']} passed, {results['failed']} failed" + (f", {results['skipped']} skipped" if results["skipped"] else ""))
     sys.exit(1 if results["failed"] else 0)
 
 

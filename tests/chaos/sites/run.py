@@ -36,7 +36,7 @@ import leading  # noqa: E402
 import moving  # noqa: E402
 import network  # noqa: E402
 import paths  # noqa: E402
-from nodes import check, finish, results  # noqa: E402
+from nodes import check, finish, results, skip  # noqa: E402
 from released import released  # noqa: E402
 from stage import SPREAD, no_use_going_on, stage  # noqa: E402
 
@@ -114,6 +114,8 @@ def main() -> None:
     if o.keep:
         o.keep.mkdir(parents=True, exist_ok=True)
     with_old = not o.short and (o.old or os.environ.get("COTERIE_RELEASED"))
+    if not (with_old or o.short or o.scenarios):
+        skip("scenarios with released versions", "COTERIE_RELEASED is not set")
     names = o.scenarios or [n for n in SCENARIOS if with_old or not n.startswith("old_")]
     with tempfile.TemporaryDirectory(prefix="coterie-released-") as folder:
         runs = {n: [n] for n in names if not n.startswith("old_")}

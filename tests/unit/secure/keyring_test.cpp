@@ -134,7 +134,7 @@ TEST_CASE("a key file is for its owner alone, and a change of it is seen") {
 
 TEST_CASE("a file of root is taken by who is in its group, as Kubernetes and systemd hand secrets over") {
   if (::geteuid() != 0) {
-    WARN("only root can make one");
+    WARN("skipped: only root can make one");
     return;
   }
   std::string path = "/tmp/coterie-key-XXXXXX";

@@ -91,7 +91,7 @@ std::vector<sys_seconds> look_each_minute(const drawn& d, const clock_on_the_wal
 TEST_CASE("next times are those at which the clock on the wall shows them") {
   const auto zones = load("/usr/share/zoneinfo");
   if (zones.rules.empty()) {
-    WARN("there is no tzdata here");
+    WARN("skipped: there is no tzdata here");
     return;
   }
   std::vector<std::string> names;

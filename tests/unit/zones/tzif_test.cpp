@@ -23,7 +23,7 @@ result<calendar::zone_rules> read(const std::string& file) { return read_tzif("T
 TEST_CASE("every zone of the system is as the C library has it") {
   const auto zones = load("/usr/share/zoneinfo");
   if (zones.rules.empty()) {
-    WARN("there is no tzdata here");
+    WARN("skipped: there is no tzdata here");
     return;
   }
   CHECK(zones.rules.size() > 300);
