@@ -79,8 +79,6 @@ inline constexpr feature_level lead_by_distance = 4;
 inline constexpr feature_level format_8 = 5;
 /// A lock's delay applies whenever its holder did not release it, even if the holder's node survives.
 inline constexpr feature_level strict_lock_delays = 5;
-/// A member can declare that it never votes.
-inline constexpr feature_level non_voters = 5;
 /// A dropped queue disappears in one log entry, and its idempotency keys are removed afterwards.
 inline constexpr feature_level atomic_queue_drops = 5;
 /// One queue cannot use up a table that all queues share.
