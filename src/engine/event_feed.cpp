@@ -7,6 +7,14 @@ namespace coterie::engine {
 
 namespace {
 constexpr std::size_t max_event_bytes = 4u << 20;  // some events have a key of a user's in them
+constexpr std::size_t max_cluster_events = 50;
+
+/// The dashboard's filter "Cluster" selects the same kinds.
+bool is_cluster_event(std::string_view kind) {
+  const auto area = kind.substr(0, kind.find('.'));
+  return area == "member" || area == "leader" || area == "view" || area == "node" || area == "level" ||
+         kind == "session.ended";
+}
 
 void pack_text(std::string& to, std::string_view text) {
   const auto length = text.size();
@@ -48,6 +56,8 @@ void event_feed::add(std::string_view kind, std::span<const field> fields) {
   }
   bytes_ += texts.size();
   ring_.push_back({++last_, ctx_.now.wall, std::move(texts)});
+  if (is_cluster_event(kind)) cluster_events_.push_back(ring_.back());
+  if (cluster_events_.size() > max_cluster_events) cluster_events_.pop_front();
   for (const auto& [id, since] : followers_)
     if (last_ > since) ctx_.reply(id, ring_.back().unpacked(), false);
   if (!watched_locks_.empty()) notify_lock_watchers(kind, fields);
@@ -91,7 +101,10 @@ void event_feed::follow(call_id id, const wire::follow_events& f) {
 
 std::vector<wire::event_out> event_feed::last(std::size_t max) const {
   std::vector<wire::event_out> r;
-  for (auto i = ring_.size() - std::min(max, ring_.size()); i < ring_.size(); ++i) r.push_back(ring_[i].unpacked());
+  const auto count = std::min(max, ring_.size());
+  for (const auto& e : cluster_events_)
+    if (e.index + count <= last_) r.push_back(e.unpacked());
+  for (auto i = ring_.size() - count; i < ring_.size(); ++i) r.push_back(ring_[i].unpacked());
   return r;
 }
 

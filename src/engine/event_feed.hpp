@@ -24,7 +24,7 @@ class event_feed {
   void say(std::string_view kind, std::initializer_list<field> fields) { add(kind, fields); }
   void say(std::string_view kind, const std::map<std::string, std::string>& fields);
   void follow(call_id, const wire::follow_events&);
-  /// The last so many, oldest first.
+  /// Returns the last `max` events, oldest first, preceded by the recent cluster events that they have displaced.
   std::vector<wire::event_out> last(std::size_t max) const;
   void cancel(call_id);
 
@@ -44,6 +44,7 @@ class event_feed {
   std::uint64_t last_ = 0;
   std::size_t bytes_ = 0;
   std::deque<packed_event> ring_;
+  std::deque<packed_event> cluster_events_;  // rare events, which busy services would push out of ring_
   std::map<call_id, std::uint64_t> followers_;
   std::map<call_id, std::string> watched_locks_;
   std::map<std::string, std::set<call_id>, std::less<>> lock_watchers_;  // the inverse of watched_locks_

@@ -15,7 +15,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "page"))
 
 import browser  # noqa: E402
 from api import door  # noqa: E402
-from nodes import COTERIE, check, cluster, eventually, finish  # noqa: E402
+from nodes import COTERIE, check, cluster, eventually, finish, skip  # noqa: E402
 from ports import free_ports  # noqa: E402
 
 
@@ -154,10 +154,14 @@ def page(nodes, plain):
         enter("cot_look_" + "0" * 64)
         check("a wrong one is refused", shows("not known"))
         enter(token(nodes, "watcher", "--role", "read"))
-        press("Pause")
-        check("a reader is told that it may not act", shows("needs the role write") and not at("GET", "jobs/night & <day>").body["paused"])
+        offered = "[...document.querySelectorAll('[data-act]')].map(b => b.dataset.act)"
+        check("a read token sees no actions", shows("night & <day>") and b.run(offered) == [], b.run(offered))
         nodes.run("a", "token", "remove", "watcher")
         check("a token that is removed closes the page", shows("wants a token") and "mail" not in b.run("document.body.innerText"))
+        enter(token(nodes, "editor", "--role", "write"))
+        check("a write token sees only its actions", shows("Pause") and b.run(offered) == ["Run now", "Pause", "Retry aside"], b.run(offered))
+        nodes.run("a", "token", "remove", "editor")
+        shows("wants a token")
         enter(token(nodes, "admin", "--role", "operate"))
         press("Run now")
         same("it runs a job", runner.line()["run"]["job"], "night & <day>")
@@ -200,6 +204,8 @@ def main():
             too_many(nodes, plain, secret)
             if browser.find():
                 page(nodes, plain)
+            else:
+                skip("the actions of the dashboard", "apt-get install chromium")
 
             def gets_in():
                 try:

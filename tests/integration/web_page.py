@@ -197,6 +197,42 @@ def keyboard(b, at):
     check("the focus stays when news come", b.run(focus) == "By node", b.run(focus))
 
 
+def actions(b, server):
+    """An action applies to the job that the user aimed at, however the list changes meanwhile."""
+    whole = mock.calm(time.time(), server.start)
+    ids = [f"shop.reports.monthly.invoices.for.the.tenant-{i}" for i in range(30)]
+
+    def report(jobs):
+        server.document = {**whole, "caller_role": "write", "jobs": {"total": len(jobs), "shown": [{"id": j} for j in jobs]}}
+        return lambda: b.run("said?.jobs.shown.map(j => j.id)") == jobs
+
+    def mouse(*kinds, **at):
+        for kind in kinds:
+            b.call("Input.dispatchMouseEvent", type=kind, button="none" if kind == "mouseMoved" else "left", clickCount=1, **at)
+
+    def shown():
+        return b.run("[...document.querySelectorAll('[data-act=Pause]')].map(b => b.dataset.of)")
+    report(ids)
+    show(b, f"{server.address}/given/")
+    check("long job names are shown in full", b.run("[...document.querySelectorAll('#jobs th .name')].every(n => n.scrollWidth <= n.clientWidth)"))
+    b.run("window.paused = []; window.asked = []; actions.Pause = async n => paused.push(n); window.confirm = text => !asked.push(text)")
+    place = b.run("""{ const e = document.querySelector('[data-act=Pause]'); e.scrollIntoView({block: 'center'});
+        const r = e.getBoundingClientRect(); ({x: r.x + r.width / 2, y: r.y + r.height / 2}) }""")
+    mouse("mouseMoved", **place)
+    check("rows keep their order under the pointer", eventually(report(ids[::-1]), 30) and shown() == ids[:12], shown())
+    mouse("mousePressed", "mouseReleased", **place)
+    check("a click pauses the intended job", b.run("[paused, asked]") == [ids[:1], []], b.run("[paused, asked]"))
+    eventually(report(ids[:0:-1]), 30)
+    mouse("mousePressed", "mouseReleased", **place)
+    check("a job that replaces a removed one needs a confirmation",
+          b.run("[paused, asked]") == [ids[:1], [f"The rows have moved. Pause: {ids[1]}?"]], b.run("[paused, asked]"))
+    mouse("mouseMoved", x=0, y=0)
+    check("rows change again when the pointer leaves", eventually(lambda: set(shown()) == set(ids[-12:]), 30), shown())
+    b.press("Tab")
+    focused = b.run("document.activeElement.dataset.of")
+    check("the keyboard focus stays with its job", focused and eventually(report(ids), 30) and b.run("document.activeElement.dataset.of") == focused, focused)
+
+
 def a_real_one(b):
     """Five nodes; the leader is killed while somebody looks at another one's page."""
     with tempfile.TemporaryDirectory() as folder:
@@ -251,6 +287,7 @@ def main():
         hostile(b, server.address)
         incomplete(b, server)
         keyboard(b, server.address)
+        actions(b, server)
         a_real_one(b)
     return finish()
 

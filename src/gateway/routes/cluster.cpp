@@ -66,8 +66,11 @@ void serve::list_events(exchange& x) {
 void serve::show_cluster(exchange& x) {
   x.ask<wire::status_info>(wire::get_status{}, [&x](const wire::status_info& s) {
     x.ask<wire::member_list>(wire::get_members{}, [&x, s](const wire::member_list& m) {
-      x.ask<wire::services_info>(wire::get_services{},
-                                 [&x, s, m](const wire::services_info& all) { x.reply(http::cluster(s, m, all)); });
+      x.ask<wire::services_info>(wire::get_services{}, [&x, s, m](const wire::services_info& all) {
+        auto document = http::cluster(s, m, all);
+        document["caller_role"] = http::role_names.at(static_cast<std::size_t>(x.who.may));
+        x.reply(document);
+      });
     });
   });
 }
