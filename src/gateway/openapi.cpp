@@ -26,6 +26,8 @@ json schema_of(std::string_view type) {
   const auto inner = type.substr(1, type.size() - 2);
   if (type.starts_with('[')) return {{"type", "array"}, {"items", schema_of(inner)}};
   if (type.starts_with('(')) return {{"type", "string"}, {"enum", parts_of(inner, '|')}};
+  if (type == "integer") return {{"type", "integer"}, {"format", "int64"}};
+  if (type == "object") return {{"type", "object"}, {"additionalProperties", true}};
   if (type == "time") return {{"type", "string"}, {"format", "date-time"}};
   if (type == "fence") return {{"type", "string"}, {"format", "uint64"}, {"pattern", "^[0-9]+$"}};
   const bool is_shape = std::ranges::find(shapes(), type, &shape::name) != shapes().end();
@@ -67,6 +69,8 @@ json parameters_of(const route& r) {
                    {"in", o.name == lowered(o.name) ? "query" : "header"},
                    {"description", o.help},
                    {"schema", schema_of(o.type)}});
+    // Responses give most positions as integers, and callers pass them back unchanged.
+    if (name == "after") all.back()["schema"] = member("anyOf", json::array({schema_of(o.type), schema_of("integer")}));
   }
   return all;
 }
@@ -80,6 +84,12 @@ json success_of(const route& r) {
     content["application/x-ndjson"] = member("schema", member("oneOf", std::move(lines)));
   }
   auto j = member("description", r.lines.empty() ? "It is done." : "A stream's schema is that of each line.");
+  if (!r.lines.empty() && !r.answer.empty())
+    j["description"] =
+        "The response is an application/x-ndjson stream only with `watch=true`. Its schema is that of each line.";
+  if (r.path == "values/")
+    j["headers"]["ETag"] = {{"description", "The key's revision in quotes, for If-Match."},
+                            {"schema", schema_of("string")}};
   if (!content.empty()) j["content"] = std::move(content);
   return j;
 }
@@ -95,6 +105,10 @@ json operation_of(const route& r) {
   if (!r.body.empty())
     j["requestBody"] =
         member("content", content_of(r.body, r.body_goes_on ? "application/x-ndjson" : "application/json"));
+  if (r.body.ends_with("_batch"))
+    j["requestBody"]["description"] =
+        "The JSON form requires `batch=true`. Without it, the whole body becomes the message of one entry, whatever "
+        "its Content-Type.";
   j["responses"][fmt::to_string(r.status)] = success_of(r);
   j["responses"]["default"] = member("$ref", "#/components/responses/problem");
   return j;

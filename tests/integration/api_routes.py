@@ -266,6 +266,13 @@ def described(a):
     same("each route was called", door.described.uncalled(), [])
     same("each shape was seen, but that of a node which is cut off",
          set(document["components"]["schemas"]) - door.described.shapes_seen - {"verified_line"}, set())
+    schemas, paths = document["components"]["schemas"], document["paths"]
+    same("revisions have 64 bits", schemas["value"]["properties"]["revision"], {"type": "integer", "format": "int64"})
+    same("a job's parameters may have any keys", schemas["job_order"]["properties"]["params"]["additionalProperties"], True)
+    after = next(p["schema"] for p in paths["/v1/journals/{name}"]["get"]["parameters"] if p["name"] == "after")
+    check("a journal's position can be passed back", schemas["journal_page"]["properties"]["after"] in after["anyOf"], after)
+    check("ETag is declared", all("ETag" in o["responses"]["200"]["headers"] for o in paths["/v1/values/{name}"].values()))
+    check("batches name their option", all("batch=true" in paths[f"/v1/{p}/{{name}}"]["post"]["requestBody"]["description"] for p in ("queues", "journals")))
     made = subprocess.run([sys.executable, ROOT / "tools/api_reference"], input=json.dumps(document), capture_output=True, text=True, check=True).stdout
     check("the reference is made from it", made == (ROOT / "docs/api_reference.md").read_text(), "see tools/api_reference")
 
