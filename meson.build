@@ -60,7 +60,6 @@ needed = {
   'rocksdb': 'librocksdb-dev',
   'asio': 'libasio-dev',
   'openssl': 'libssl-dev',
-  'libmicrohttpd': 'libmicrohttpd-dev',
   'prometheus-cpp-core': 'prometheus-cpp-dev',
   'nlohmann_json': 'nlohmann-json3-dev',
   'beast': 'libboost1.81-dev (elsewhere libboost-dev)',

@@ -47,7 +47,7 @@ if have_libcoterie
 
   # A host may have another RocksDB or OpenSSL in it, and the loader gives everybody the first function of a name. So ours
   # calls copies of its C++ libraries, with names of their own, whose objects don't outlive their threads in a forked child
-  # either (threads/host_process.cpp); and functions of the C ones are looked up in these alone.
+  # either (threads/host_process.cpp); and OpenSSL's functions are looked up in the system's library alone.
   copied = {'rocksdb': rocksdb_dep, 'capnp': capnp_dep, 'kj': kj_dep, 'prometheus-cpp-core': prometheus_cpp_core_dep}
   who_call_them = ['coterie_store', 'coterie_wire', 'coterie_schemas', 'coterie_http']
   words = ['rocksdb=coterdb', 'capnp=capnc', '2kj=2kc', 'libkj=libkc', 'prometheus=prometheuc']
@@ -56,12 +56,9 @@ if have_libcoterie
     originals += found.get_variable(pkgconfig: 'libdir', default_value: '') / 'lib@0@.so'.format(name)
   endforeach
   openssl_folder = openssl_dep.get_variable(pkgconfig: 'libdir', default_value: '')
-  looked_up = {
-    'openssl': [openssl_folder / 'libssl.so', openssl_folder / 'libcrypto.so'],
-    'microhttpd': [libmicrohttpd_dep.get_variable(pkgconfig: 'libdir', default_value: '') / 'libmicrohttpd.so'],
-  }
+  looked_up = [openssl_folder / 'libssl.so', openssl_folder / 'libcrypto.so']
   can_copy = host_machine.cpu_family() in ['x86_64', 'aarch64']
-  foreach file : originals + looked_up['openssl'] + looked_up['microhttpd']
+  foreach file : originals + looked_up
     can_copy = can_copy and fs.exists(file)
   endforeach
   if can_copy
@@ -93,14 +90,12 @@ if have_libcoterie
         whole += library
       endif
     endforeach
-    foreach name, files : looked_up
-      bound_later += custom_target(name,
-        input: layer_libraries,
-        output: name + '.cpp',
-        command: [python, scripts / 'bound_later.py', '@OUTPUT@', files, '--', '@INPUT@'],
-        depend_files: scripts / 'bound_later.py',
-      )
-    endforeach
+    bound_later = custom_target('openssl',
+      input: layer_libraries,
+      output: 'openssl.cpp',
+      command: [python, scripts / 'bound_later.py', '@OUTPUT@', looked_up, '--', '@INPUT@'],
+      depend_files: scripts / 'bound_later.py',
+    )
   endif
   libcoterie = shared_library('coterie', bound_later,
     link_whole: whole,

@@ -13,12 +13,12 @@ mkdir -p "$build"
 # The commands and libraries that the tools need, as Debian 12 names them.
 command_packages=(g++ meson ninja-build pkg-config capnproto)
 build_packages=("${command_packages[@]}" libcapnp-dev libfmt-dev libexpected-dev libxxhash-dev librocksdb-dev libasio-dev
-  libcli11-dev libtomlplusplus-dev nlohmann-json3-dev libssl-dev libmicrohttpd-dev prometheus-cpp-dev libjemalloc-dev
+  libcli11-dev libtomlplusplus-dev nlohmann-json3-dev libssl-dev prometheus-cpp-dev libjemalloc-dev
   tzdata libboost1.81-dev)
 test_packages=(catch2 clang-format flake8 mypy python3 iproute2 iptables openssl)
 # Without these some tests are skipped.
 more_test_packages=(buildah checkstyle chromium cmake dpkg-dev fish libfelix-framework-java python3-kubernetes python3-pip
-  python3-setuptools python3-wheel python3-yaml zsh)
+  python3-setuptools python3-wheel python3-yaml zsh libmimalloc2.0 libtcmalloc-minimal4)
 command -v javac >/dev/null || more_test_packages+=(default-jdk-headless)
 command -v npm >/dev/null || more_test_packages+=(nodejs npm)
 fuzz_packages=(clang libclang-rt-14-dev)

@@ -22,5 +22,5 @@ if have_libcoterie
     test('example_c_host', find_program('sh'), args: ['-c', in_a_new_home, c_host], suite: 'examples', timeout: 60)
   endif
   # A server: tests/integration/balancers.py runs it.
-  executable('example_web_host', 'web_host.cpp', dependencies: [coterie_dep, libmicrohttpd_dep])
+  executable('example_web_host', 'web_host.cpp', dependencies: [coterie_dep, beast_dep, dependency('threads')], override_options: hardly_run)
 endif

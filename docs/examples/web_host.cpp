@@ -6,18 +6,24 @@
 //   web_host NAME ADDRESS HOME SEED...        HTTP at port 8080 of the address, the node at its port 7400
 #include <coterie/coterie.hpp>
 
-#include <atomic>
+#include <array>
+#include <condition_variable>
 #include <csignal>
 #include <fstream>
 #include <iostream>
 #include <mutex>
 #include <random>
+#include <set>
 #include <sstream>
+#include <thread>
 #include <tuple>
 
 #include <arpa/inet.h>
-#include <microhttpd.h>
+#include <sys/socket.h>
 #include <unistd.h>
+
+#include <boost/beast/http/parser.hpp>
+#include <boost/beast/http/string_body.hpp>
 
 using namespace std::chrono_literals;
 
@@ -91,6 +97,9 @@ class counters {
   std::mutex mutex_;
 };
 
+namespace http = boost::beast::http;
+using request = http::request<http::string_body>;
+
 struct reply {
   unsigned status = 200;
   std::string body{};
@@ -106,31 +115,38 @@ class site {
     sockaddr_in at{};
     at.sin_family = AF_INET;
     at.sin_port = htons(8080);
-    if (inet_pton(AF_INET, address.c_str(), &at.sin_addr) == 1)
-      server_ = MHD_start_daemon(MHD_USE_THREAD_PER_CONNECTION | MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_POLL, 0,
-                                 nullptr, nullptr, &site::answer, this,  //
-                                 MHD_OPTION_SOCK_ADDR, &at,              //
-                                 MHD_OPTION_CONNECTION_LIMIT, 500u,      //
-                                 MHD_OPTION_CONNECTION_TIMEOUT, 60u,     //
-                                 MHD_OPTION_NOTIFY_COMPLETED, &site::completed, this, MHD_OPTION_END);
-    if (server_ == nullptr) throw std::runtime_error("can't serve HTTP at " + address + ":8080");
+    const int on = 1;
+    listener_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ::setsockopt(listener_, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (inet_pton(AF_INET, address.c_str(), &at.sin_addr) != 1 ||
+        ::bind(listener_, reinterpret_cast<sockaddr*>(&at), sizeof at) != 0 || ::listen(listener_, SOMAXCONN) != 0)
+      throw std::runtime_error("can't serve HTTP at " + address + ":8080");
+    acceptor_ = std::jthread([this](const std::stop_token& stop) {
+      while (!stop.stop_requested()) accept();
+    });
   }
 
-  /// Takes no more connections, and answers what is under way.
+  /// Stops accepting connections, and waits for the responses that are in progress.
   void close() {
-    const auto listening = MHD_quiesce_daemon(server_);
-    for (int n = 0; (n = under_way_) > 0;) under_way_.wait(n);
-    MHD_stop_daemon(server_);
-    ::close(listening);
+    acceptor_.request_stop();
+    ::shutdown(listener_, SHUT_RDWR);
+    acceptor_.join();
+    ::close(listener_);
+    std::unique_lock lock(mutex_);
+    for (const int client : clients_) ::shutdown(client, SHUT_RD);
+    closed_.wait(lock, [this] { return clients_.empty(); });
   }
 
  private:
-  static std::string value(MHD_Connection* c, MHD_ValueKind kind, const char* name) {
-    const char* const v = MHD_lookup_connection_value(c, kind, name);
-    return v == nullptr ? "" : v;
+  static std::string cookie(const request& asked, const std::string& name) {
+    std::istringstream all{std::string(asked[http::field::cookie])};
+    for (std::string one; std::getline(all >> std::ws, one, ';');)
+      if (one.starts_with(name + '=')) return one.substr(name.size() + 1);
+    return "";
   }
 
-  reply respond(MHD_Connection* c, const std::string& path, const std::string& method) {
+  reply respond(const request& asked) try {
+    const std::string path(asked.target().substr(0, asked.target().find('?'))), method(asked.method_string());
     if (path == "/health/ready")  // a busy node may be behind the log for a moment
       return node_.gate() && node_.wait_ready(100ms) ? reply{200, "ready\n"} : reply{503, "not ready\n"};
     if (!node_.gate()) return {503, "nothing was done: ask another host\n"};  // balancers do that
@@ -139,23 +155,26 @@ class site {
     if (!adds && method != "GET" && method != "HEAD") return {405, "GET or POST\n"};
 
     reply r;
-    auto session = value(c, MHD_COOKIE_KIND, "session");
+    auto session = cookie(asked, "session");
     if (session.size() != 32 || session.find_first_not_of("0123456789abcdef") != session.npos) {
       session = new_session();
       r.cookies.push_back("session=" + session);
     }
-    const auto key = value(c, MHD_HEADER_KIND, "Idempotency-Key");
+    const std::string key(asked["Idempotency-Key"]);
     if (key.size() > 200) return {400, "the key is too long\n"};
-    const auto here = value(c, MHD_COOKIE_KIND, "node"), owner = node_.owner_of(session);
+    const auto here = cookie(asked, "node"), owner = node_.owner_of(session);
     if (here != owner) r.cookies.push_back("node=" + owner);
     // While the owner stood still another host may have added: the visitor's last count tells.
-    const auto last = value(c, MHD_COOKIE_KIND, "count");
+    const auto last = cookie(asked, "count");
     const bool at_home = here == node_.name();
     auto count = adds ? counters_.add(session, key) : at_home ? counters_.get(session) : counters_.get(session, 100ms);
     if (!adds && at_home && std::to_string(count) != last) count = counters_.get(session, 400ms);
     if (std::to_string(count) != last) r.cookies.push_back("count=" + std::to_string(count));
     r.body = std::to_string(count) + "\n";
     return r;
+  } catch (const coterie::error& e) {
+    // 503 promises that nothing was done. After 504 that is not known, and only a request with a key may be repeated.
+    return {e.code() == coterie::errc::passive ? 503u : 504u, std::string(e.what()) + "\n"};
   }
 
   static std::string new_session() {
@@ -166,47 +185,59 @@ class site {
     return s;
   }
 
-  /// Called when the headers are there, for each piece of the body (nothing here reads it), and at the end.
-  static MHD_Result answer(void* self, MHD_Connection* c, const char* path, const char* method, const char*,
-                           const char*, std::size_t* more, void** begun) noexcept try {
-    auto& s = *static_cast<site*>(self);
-    if (*begun == nullptr) {
-      *begun = self;
-      ++s.under_way_;
-      return MHD_YES;
-    }
-    if (std::exchange(*more, 0) > 0) return MHD_YES;
-    reply r;
-    try {
-      r = s.respond(c, path, method);
-    } catch (const coterie::error& e) {
-      // 503 promises that nothing was done. After 504 that is not known, and only a request with a key may be repeated.
-      r = {e.code() == coterie::errc::passive ? 503u : 504u, std::string(e.what()) + "\n"};
-    }
-    auto* const response = MHD_create_response_from_buffer(r.body.size(), r.body.data(), MHD_RESPMEM_MUST_COPY);
-    MHD_add_response_header(response, "Cache-Control", "no-store");
-    MHD_add_response_header(response, "X-Node", s.node_.name().c_str());
-    for (const auto& cookie : r.cookies)
-      MHD_add_response_header(response, "Set-Cookie", (cookie + "; Path=/; HttpOnly; SameSite=Lax").c_str());
-    const auto done = MHD_queue_response(c, r.status, response);
-    MHD_destroy_response(response);
-    return done;
-  } catch (const std::exception& e) {
-    std::cerr << "web_host: " << e.what() << std::endl;
-    return MHD_NO;  // ends the connection
+  void accept() {
+    const int client = ::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
+    if (client < 0) return std::this_thread::sleep_for(10ms);
+    const timeval timeout{60, 0};
+    for (const int option : {SO_RCVTIMEO, SO_SNDTIMEO})
+      ::setsockopt(client, SOL_SOCKET, option, &timeout, sizeof timeout);
+    const std::scoped_lock lock(mutex_);
+    if (clients_.size() >= 500) return void(::close(client));
+    clients_.insert(client);
+    std::thread([this, client] {
+      for (std::string input; serve_request(client, input);) continue;
+      const std::scoped_lock closing(mutex_);
+      clients_.erase(client);
+      ::close(client);
+      closed_.notify_all();
+    }).detach();
   }
 
-  static void completed(void* self, MHD_Connection*, void** begun, MHD_RequestTerminationCode) noexcept {
-    auto& s = *static_cast<site*>(self);
-    if (std::exchange(*begun, nullptr) == nullptr) return;
-    --s.under_way_;
-    s.under_way_.notify_all();
+  /// Reads and answers one request. Returns false if the connection should be closed.
+  bool serve_request(int client, std::string& input) try {
+    http::request_parser<http::string_body> parser;
+    while (!parser.is_done()) {
+      boost::beast::error_code error = http::error::need_more;
+      if (!input.empty()) input.erase(0, parser.put(boost::asio::buffer(input), error));
+      if (!error) continue;
+      if (error != http::error::need_more || input.size() > 65'536) return false;
+      std::array<char, 4096> part{};
+      const auto size = ::recv(client, part.data(), part.size(), 0);
+      if (size < 0 && errno == EINTR) continue;
+      if (size <= 0) return false;
+      input.append(part.data(), static_cast<std::size_t>(size));
+    }
+    const auto r = respond(parser.get());
+    std::ostringstream out;
+    out << "HTTP/1.1 " << r.status << ' ' << http::int_to_status(r.status) << "\r\nCache-Control: no-store\r\n";
+    out << "X-Node: " << node_.name() << "\r\nConnection: " << (parser.keep_alive() ? "keep-alive" : "close") << "\r\n";
+    for (const auto& c : r.cookies) out << "Set-Cookie: " << c << "; Path=/; HttpOnly; SameSite=Lax\r\n";
+    out << "Content-Length: " << r.body.size() << "\r\n\r\n";
+    if (parser.get().method() != http::verb::head) out << r.body;
+    const auto text = out.str();
+    return ::send(client, text.data(), text.size(), MSG_NOSIGNAL) == std::ssize(text) && parser.keep_alive();
+  } catch (const std::exception& e) {
+    std::cerr << "web_host: " << e.what() << std::endl;
+    return false;
   }
 
   coterie::node& node_;
   counters counters_;
-  std::atomic<int> under_way_ = 0;
-  MHD_Daemon* server_ = nullptr;
+  int listener_ = -1;
+  std::mutex mutex_;
+  std::condition_variable closed_;
+  std::set<int> clients_;
+  std::jthread acceptor_;
 };
 
 }  // namespace

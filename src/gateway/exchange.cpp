@@ -70,6 +70,7 @@ std::function<void()> exchange::guarded(std::function<void()> f) {
 void exchange::admit() {
   all.exchanges.emplace(this, shared_from_this());
   guard_run([this] {
+    if (all.options.monitoring) return serve_monitoring(*this);
     const auto& door = client_->entrance();
     if (door.is_surplus) throw all.overloaded_by("this node takes no more connections");
     check_site(asked, door, all.options.names);

@@ -17,6 +17,7 @@
 
 #include "base/log.hpp"
 #include "base/time.hpp"
+#include "gateway/monitoring.hpp"
 #include "gateway/quotas.hpp"
 #include "wire/request.hpp"
 
@@ -56,6 +57,7 @@ struct hub_options {
   std::uint64_t nonce = 0;           ///< tickets of other nodes, and of earlier starts, have another one
   std::shared_ptr<memory_budget> budget = std::make_shared<memory_budget>();
   std::size_t max_connections = 20'000;  ///< the size of the table that tokens share
+  health_source monitoring{};            ///< if set, the hub serves the pages of `--http` instead of the API
 };
 
 /// Calls its function once when the time has come that it was set to last.

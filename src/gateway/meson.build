@@ -4,6 +4,7 @@ sources = files(
   'connection.cpp',
   'exchange.cpp',
   'hub.cpp',
+  'monitoring.cpp',
   'openapi.cpp',
   'page.cpp',
   'parser.cpp',

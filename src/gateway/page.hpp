@@ -1,4 +1,4 @@
-// The page at /, as the API's doors serve it: here it can act, with a token, and so only its own script may run.
+// The dashboard at /. At the API's listeners it can act with a token, so only its own script may run.
 #pragma once
 
 #include "gateway/exchange.hpp"

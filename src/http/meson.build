@@ -3,7 +3,6 @@ sources = files(
   'documents.cpp',
   'items.cpp',
   'metrics.cpp',
-  'server.cpp',
 )
 sources += configure_file(
   input: 'page/page.cpp.in',
@@ -11,4 +10,4 @@ sources += configure_file(
   configuration: {'PAGE': import('fs').read('page/index.html')},
 )
 uses = [wire_dep, base_dep, nlohmann_json_dep]
-uses_privately = [libmicrohttpd_dep, prometheus_cpp_core_dep]
+uses_privately = [prometheus_cpp_core_dep]

@@ -16,6 +16,5 @@ sources = files(
   'doors/control.cpp',
   'doors/control_doors.cpp',
   'doors/control_names.cpp',
-  'doors/http_pages.cpp',
 )
 uses = [threads_dep, gateway_dep, http_dep, net_dep, secure_dep, store_dep, engine_dep, wire_dep, zones_dep, base_dep, asio_dep]

@@ -21,7 +21,7 @@ if get_option('fuzz')
     link_with: static_library('decoders', '../../src/raft/types.cpp', '../../src/swim/genesis_record.cpp',
       '../../src/engine/log/recovery.cpp', '../../src/engine/log/packed_records.cpp',
       objects: objects, dependencies: calendar_dep),
-    dependencies: [calendar_dep, capnp_dep, kj_dep, openssl_dep, libmicrohttpd_dep, prometheus_cpp_core_dep, nlohmann_json_dep],
+    dependencies: [calendar_dep, capnp_dep, kj_dep, openssl_dep, prometheus_cpp_core_dep, nlohmann_json_dep],
   )
   foreach name, dep : targets + {'api': decoders_dep, 'decode': decoders_dep, 'recovery': decoders_dep}
     target = executable('fuzz_' + name, name + '.cpp',

@@ -50,11 +50,6 @@ extern "C" int OPENSSL_init_crypto(std::uint64_t, const void*) {
   ++strange_calls;
   return 1;
 }
-extern "C" void* MHD_start_daemon(unsigned, ...);
-extern "C" void* MHD_start_daemon(unsigned, ...) {
-  ++strange_calls;
-  return nullptr;
-}
 extern "C" void* EVP_MD_CTX_new();
 extern "C" void* EVP_MD_CTX_new() {
   ++strange_calls;

@@ -9,4 +9,21 @@ if have_libcoterie
     export_dynamic: true, # its functions come before those of libraries
   )
   test('guest_host', guest_host, args: [plugin], suite: 'contract', timeout: 300, priority: 1)
+  if is_variable('coterie_command')
+    test('guest_allocators', files('allocators.py'),
+      args: [
+        executable('allocator_host', 'allocator_host.cpp', dependencies: [coterie_dep, cpp.find_library('dl', required: false)],
+          override_options: quickly_compiled),
+        shared_module('own_openssl', 'own_openssl.cpp'),
+      ],
+      env: {
+        'COTERIE': coterie_command.full_path(),
+        'PYTHONPATH': meson.project_source_root() / 'tests/integration',
+        'SANITIZER': get_option('b_sanitize'),
+      },
+      depends: coterie_command,
+      suite: 'contract',
+      timeout: 300,
+    )
+  endif
 endif

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Health, status and metrics over HTTP: what load balancers and Prometheus read, and what strangers can't do to it."""
 
+import contextlib
 import http.client
 import json
 import pathlib
@@ -11,11 +12,15 @@ import subprocess
 import tempfile
 import time
 
-from nodes import COTERIE, check, cluster, eventually, finish
+from api import door
+from nodes import COTERIE, check, cluster, eventually, finish, skip
 from ports import free_ports
 
 MONITORING = pathlib.Path(__file__).resolve().parents[2] / "docs/monitoring"
 PORTS = dict(zip("abc", free_ports(3)))
+# promtool mistakes the word "us" for a unit, but these names are released.
+ABBREVIATED = ["coterie_ballots_that_do_not_name_us_total", "coterie_genesis_ballots_that_do_not_name_us_total",
+               "coterie_genesis_records_that_do_not_list_us_total", "coterie_records_that_do_not_list_us_total"]
 
 
 def ask(node, path, method="GET", headers=None):
@@ -42,11 +47,11 @@ def slow_client():
     """A request that never ends, a byte at a time."""
     s = socket.create_connection(("127.0.0.1", PORTS["a"]))
     s.sendall(b"GET /status HTTP/1.1\r\nX: ")
-    return s, time.monotonic()
+    return s
 
 
-def is_cut_off(client):
-    s, since = client
+def is_cut_off(s):
+    since = time.monotonic()
     s.settimeout(0.3)
     while time.monotonic() < since + 25:
         try:
@@ -60,6 +65,47 @@ def is_cut_off(client):
     return False
 
 
+def unpack_promtool(folder):
+    """Debian ships promtool with the Prometheus server, which an installation would start."""
+    with contextlib.suppress(OSError, subprocess.SubprocessError):
+        subprocess.run("apt-get download prometheus && dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x ./usr/bin/promtool",
+                       shell=True, cwd=folder, capture_output=True, timeout=120, check=True)
+        return f"{folder}/usr/bin/promtool"
+    return None
+
+
+def lint_metrics(body):
+    with tempfile.TemporaryDirectory() as folder:
+        if not (promtool := shutil.which("promtool") or unpack_promtool(folder)):
+            return skip("promtool accepts the metrics", "it is not installed, and the package prometheus cannot be downloaded")
+        told = subprocess.run([promtool, "check", "metrics"], input=body, capture_output=True, text=True)
+    found = set((told.stdout + told.stderr).strip().splitlines()) - {f"{m} metric names should not contain abbreviated units" for m in ABBREVIATED}
+    return check("promtool accepts the metrics", told.returncode in (0, 3) and not found, (told.returncode, found))
+
+
+def connections():
+    with contextlib.ExitStack() as stack:
+        def connect():
+            return stack.enter_context(socket.create_connection(("127.0.0.1", PORTS["b"]), timeout=30))
+        idle = [connect() for _ in range(300)]
+        seen = ask("b", "/health/live")
+        check("idle connections do not starve a liveness probe", seen[:2] == (200, "live\n"), seen)
+        check("the oldest ones are closed", all(s.recv(1) == b"" for s in idle[:-128]))
+        s = connect()
+        s.sendall(b"GET /health/live HTTP/1.1\r\nHost: any.example\r\n\r\nGET /health/live HTTP/1.0\r\n\r\n")
+        s.shutdown(socket.SHUT_WR)
+        seen = s.makefile("rb").read()
+        check("pipelined requests are answered, with any Host or none", seen.count(b"\r\n\r\nlive\n") == 2, seen)
+    check("the API is not served here", [ask("b", p)[0] for p in ("/v1/status", "/v1/openapi.json")] == [404, 404])
+
+
+def events(api):
+    for i in range(110):
+        api("DELETE", "caches/prices", key=i, wait=True)
+    seen = [e["kind"] for e in json.loads(ask("a", "/cluster")[1])["events"]]
+    check("busy services do not push out cluster events", "leader.changed" in seen[:-100] and "cache.invalidated" in seen, seen)
+
+
 def pages():
     status, body, headers = ask("a", "/status")
     check("/status is JSON", status == 200 and headers["Content-Type"] == "application/json" and json.loads(body)["node"] == "a", body)
@@ -70,9 +116,7 @@ def pages():
     command("a", "queue", "add", "mail", "t", "m")  # queues have metrics only when they are there
     status, body, _ = ask("a", "/metrics?x=1")
     check("/metrics", status == 200 and "\ncoterie_ready 1\n" in body and 'coterie_members{state="alive"} 3' in body, body[:500])
-    if shutil.which("promtool"):
-        told = subprocess.run(["promtool", "check", "metrics"], input=body, capture_output=True, text=True)
-        check("promtool accepts them", told.returncode == 0, told.stdout + told.stderr)
+    lint_metrics(body)
     used = {m for f in MONITORING.iterdir() for m in re.findall(r"\bcoterie_[a-z_]+", f.read_text())}
     known = "".join(ask(n, "/metrics")[1] for n in "abc")  # some counters stand on the leader alone
     missing = {m for m in used if f"# TYPE {m} " not in known}
@@ -117,6 +161,8 @@ def main():
             client = slow_client()
             check("all are ready", all(eventually(lambda n=n: is_ready(n), 30) for n in PORTS))
             pages()
+            connections()
+            events(door(c.folder / "a/api.sock"))
             states()
             taken = subprocess.run([COTERIE, "run", "--gossip-only", "--bind", "127.0.0.1:0", "--http", f"127.0.0.1:{PORTS['a']}"],
                                    capture_output=True, text=True, timeout=20)

@@ -17,7 +17,7 @@ import tempfile
 from nodes import COTERIE, check, cluster, eventually, finish
 
 ALWAYS = {"libc", "libm", "libgcc_s", "libstdc++", "libjemalloc", "libfmt", "libcapnp", "libkj", "libasan", "libubsan", "libtsan"}
-OF_A_NODE = {"librocksdb", "libssl", "libcrypto", "libmicrohttpd", "libprometheus-cpp-core"}
+OF_A_NODE = {"librocksdb", "libssl", "libcrypto", "libprometheus-cpp-core"}
 
 
 def short(file):
@@ -44,7 +44,7 @@ def files_of(process):
 
 
 def agents(c):
-    for more, unused in ([], {"librocksdb", "libmicrohttpd"}), (["--data", c.folder / "agent", "--http", "127.0.0.1:0"], set()):
+    for more, unused in ([], {"librocksdb"}), (["--data", c.folder / "agent", "--http", "127.0.0.1:0"], set()):
         agent = subprocess.Popen([COTERIE, "run", "--gossip-only", "--name", "agent", "--bind", "127.0.0.1:0", *more], stderr=subprocess.DEVNULL)
         try:
             socket = c.folder / "agent/control.sock" if more else c.folder / f"run/coterie/agent-{agent.pid}.sock"

@@ -67,8 +67,8 @@ DEFENCES = [
             *unit("runtime", "the socket is in the home*")),
     Defence("the read-only socket changes nothing", "src/runtime/doors/control.cpp", "if (opt_.read_only && ", "if (opt_.read_only && stats_.get(\"\") != 0 && ",
             COMMAND, ["keys.py"]),
-    Defence("web pages change nothing", "src/http/server.cpp", "reply{405, ", "reply{200, ", COMMAND, ["http_pages.py"]),
-    Defence("slow web clients are cut off", "src/http/server.cpp", "constexpr std::chrono::seconds patience(10);", "constexpr std::chrono::seconds patience(1000);",
+    Defence("web pages change nothing", "src/gateway/monitoring.cpp", "reply_plain(x, 405, ", "reply_plain(x, 200, ", COMMAND, ["http_pages.py"]),
+    Defence("slow web clients are cut off", "src/gateway/connection.cpp", "time_to_send = 10s", "time_to_send = 1000s",
             COMMAND, ["http_pages.py"]),
     # What a stranger can cost
     Defence("frames have a length", "src/wire/frame.cpp", 'if (h.body_size() > max_body_of(h.kind)) return fail(errc::bad_argument, "frame too long");', "",

@@ -118,12 +118,14 @@ def check(repository, files, run):
 
 
 def main(repository):
-    passed, failures = 0, []
+    passed, skipped, failures = 0, 0, []
     trees = [CLEAN, *(files for files, _ in PLANTED)]
     # The first two show both exit statuses of the command.
     outcomes = [check(repository, files, as_command if number < 2 else as_function) for number, files in enumerate(trees)]
     for (status, output), expected in zip(outcomes, [None, *(expected for _, expected in PLANTED)]):
-        if expected and expected.endswith("has it") and "format skipped" in output:
+        if expected and expected.endswith("has it") and "skipped format" in output:
+            print("skipped the format check: apt-get install clang-format")
+            skipped += 1
             continue
         good = status == 1 and any(line.startswith(expected) for line in output.splitlines()) if expected else status == 0
         if good:
@@ -132,7 +134,7 @@ def main(repository):
             failures.append(((expected or "clean tree").replace(":", " "), output.strip().replace("\n", "; ")))
     for name, why in failures:
         print(f"failed {name}: {why}")
-    print(f"{passed} passed, {len(failures)} failed")
+    print(f"{passed} passed, {len(failures)} failed, {skipped} skipped")
     return 1 if failures else 0
 
 

@@ -86,8 +86,7 @@ if sources.length() > 0 and have_libcoterie
   # Most commands only speak to a node, and these libraries take long to load. The linker leaves out each of which all that
   # is used has a stand-in: docs/decisions/0024-the-command-loads-on-demand.md.
   on_demand = []
-  foreach name, found : {'rocksdb': rocksdb_dep, 'ssl': openssl_dep, 'crypto': openssl_dep, 'microhttpd': libmicrohttpd_dep,
-      'prometheus-cpp-core': prometheus_cpp_core_dep}
+  foreach name, found : {'rocksdb': rocksdb_dep, 'ssl': openssl_dep, 'crypto': openssl_dep, 'prometheus-cpp-core': prometheus_cpp_core_dep}
     file = found.get_variable(pkgconfig: 'libdir', default_value: '') / 'lib@0@.so'.format(name)
     if host_machine.cpu_family() in ['x86_64', 'aarch64'] and fs.exists(file)
       on_demand += file

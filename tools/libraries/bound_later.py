@@ -12,6 +12,7 @@ import subprocess
 import sys
 
 TEXT = """// Made by tools/libraries/bound_later.py.
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <cstdlib>
@@ -21,6 +22,7 @@ TEXT = """// Made by tools/libraries/bound_later.py.
 namespace {{
 [[gnu::section(".looked_up")]] constexpr char soname[] = "{library}";  // tools/package reads it
 constexpr std::array names{{{names}}};
+constexpr const char* interposable[] = {{{interposable}}};
 
 [[noreturn]] void missing() {{
   std::fputs("coterie: {library} is missing, or too old: install it\\n", stderr);
@@ -33,10 +35,16 @@ extern "C" {{
 }}
 
 namespace {{
-/// Before anything here can call one. The library's own calls stay in it, too; sanitizers know no such loading.
+/// RTLD_DEEPBIND keeps the libraries' calls to each other away from the application's functions of the same names. It also
+/// bypasses the application's allocator, so it is used only if there is such a function. Sanitizers do not support it.
+bool needs_deep_binding() {{
+  const auto is_defined = [](const char* name) {{ return ::dlsym(RTLD_DEFAULT, name) != nullptr; }};
+  return !is_defined("__sanitizer_report_error_summary") && std::ranges::any_of(interposable, is_defined);
+}}
+
+/// Runs before anything can call one of the functions.
 [[gnu::constructor(101)]] void bind() {{
-  const bool watched = ::dlsym(RTLD_DEFAULT, "__sanitizer_report_error_summary") != nullptr;
-  void* const library = ::dlopen(soname, RTLD_NOW | RTLD_LOCAL | (watched ? 0 : RTLD_DEEPBIND));
+  void* const library = ::dlopen(soname, RTLD_NOW | RTLD_LOCAL | (needs_deep_binding() ? RTLD_DEEPBIND : 0));
   for (std::size_t i = 0; i < names.size(); ++i) {{
     void* const found = library == nullptr ? nullptr : ::dlsym(library, names[i]);
     {table}[i] = found != nullptr ? found : reinterpret_cast<void*>(&missing);
@@ -71,6 +79,12 @@ def soname_of(library: str) -> str:
     return soname[1]
 
 
+def relocated(libraries: list[str]) -> set[str]:
+    """Returns the names that the dynamic loader resolves for these libraries."""
+    out = subprocess.run(["readelf", "-rW", *libraries], check=True, capture_output=True, text=True).stdout
+    return set(re.findall(r" R_\w+ +[0-9a-f]+ +(\w+)", out))
+
+
 def main() -> None:
     output, rest = sys.argv[1], sys.argv[2:]
     libraries, archives = rest[:rest.index("--")], rest[rest.index("--") + 1:]
@@ -80,6 +94,7 @@ def main() -> None:
         sys.exit("there are variables among these: " + ", ".join(name for name in used if given[name] not in "TWi"))
     pathlib.Path(output).write_text(TEXT.format(
         table=pathlib.Path(output).stem + "_functions", library=soname_of(libraries[0]), names=", ".join(f'"{name}"' for name in used),
+        interposable=", ".join(f'"{name}"' for name in sorted(relocated(libraries) & given.keys())),
         functions="\n".join(f'FUNCTION("{name}", "{8 * i}")' for i, name in enumerate(used))))
 
 

@@ -4,7 +4,7 @@
 
 #include "api/core/options.hpp"
 #include "api/shared_home.hpp"
-#include "runtime/doors/http_pages.hpp"
+#include "runtime/doors/api_server.hpp"
 
 namespace coterie::detail {
 
@@ -69,14 +69,20 @@ void node_core::begin(std::unique_ptr<runtime::driver> driver) {
 
 result<void> node_core::serve_pages(const std::string& at) {
   if (at.empty()) return {};
-  const auto ask = [this](wire::request r, ms patience) { return calls.ask_any(std::move(r), patience); };
-  const auto standing = [this] {
-    return runtime::http_pages::standing{to_string(life.state()), life.over(), life.gate()};
+  runtime::api_server::node served{};
+  served.submit = [this](wire::request r, runtime::driver::on_answer f, std::optional<ms> timeout) {
+    return calls.submit(std::move(r), std::move(f), timeout);
   };
-  auto pages = runtime::http_pages::start({ask, standing}, at);
+  served.cancel = [this](engine::call_id call) { calls.cancel(call); };
+  served.log = [this](log_level level, const std::string& text) { host->report(level, text); };
+  // Health checks must work when the node's budget is exhausted, and clients without a token must not use it up.
+  served.budget = std::make_shared<memory_budget>();
+  auto pages = runtime::api_server::start_monitoring(std::move(served), at, [this] {
+    return gateway::node_health{to_string(life.state()), life.over(), life.gate()};
+  });
   if (!pages) return tl::unexpected(pages.error());
   http_ = std::move(*pages);
-  http_address = http_->address();
+  http_address = http_->port().str();
   return {};
 }
 

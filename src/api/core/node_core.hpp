@@ -23,7 +23,7 @@
 #include "threads/run_pool.hpp"
 
 namespace coterie::runtime {
-class http_pages;
+class api_server;
 class shared_home;
 }  // namespace coterie::runtime
 
@@ -91,7 +91,7 @@ class node_core : public std::enable_shared_from_this<node_core> {
   std::unique_ptr<runtime::lease_watch> watch_;
   running_terms election_terms_;
   runtime::run_pool runs_, local_runs_, candidates_{max_candidates}, workers_{0};
-  std::unique_ptr<runtime::http_pages> http_;
+  std::unique_ptr<runtime::api_server> http_;     // ends after the driver, which calls it
   std::shared_ptr<runtime::shared_home> shared_;  // null without one; set once
 
   std::optional<runtime::exit_call> at_exit_;

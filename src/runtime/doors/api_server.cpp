@@ -43,6 +43,8 @@ std::size_t most_api_clients() {
   return ::getrlimit(RLIMIT_NOFILE, &limit) == 0 ? std::min(limit.rlim_cur / 2, most) : most;
 }
 
+std::size_t max_monitoring_clients() { return std::clamp<std::size_t>(most_api_clients() / 4, 2, 128); }
+
 std::string user_at(int fd) {
   ucred who{};
   socklen_t size = sizeof who;
@@ -64,6 +66,7 @@ class api_server::impl final : gateway::surroundings {
   impl(const impl&) = delete;
 
   result<void> open(int own);
+  result<void> open_monitoring(gateway::health_source);
   void listen(int own) {
     asio::post(io_, [this, own] { take(doors_.front(), own); });
   }
@@ -127,7 +130,7 @@ class api_server::impl final : gateway::surroundings {
   std::list<door> doors_;
   std::vector<api_mail::letter> letters_;
   std::optional<gateway::hub> hub_;
-  std::list<client> clients_;
+  std::list<client> clients_;   // the one that has gone longest without a response is first
   std::list<client*> refused_;  // the oldest first
   std::thread thread_;
 };
@@ -143,7 +146,10 @@ struct api_server::impl::client final : net::byte_stream::reader, gateway::link 
 
   void on_bytes(std::string_view b) override { talk.on_bytes(b); }
   void on_last_byte() override { talk.on_last_byte(); }
-  void on_drained() override { talk.on_drained(); }
+  void on_drained() override {
+    server.clients_.splice(server.clients_.end(), server.clients_, place);
+    talk.on_drained();
+  }
   void on_over() override {
     if (talk.entrance().is_surplus) server.refused_.remove(this);
     server.clients_.erase(place);
@@ -188,6 +194,21 @@ result<void> api_server::impl::open(int own) {
                gateway::hub_options{node_.session_ttl, opt_.names, opt_.audit, bool(opt_.port), random_word(),
                                     node_.budget, std::max(most_api_clients(), kept_for_sockets) - kept_for_sockets});
   thread_ = start_thread("coterie-api", [this] { run(); });
+  return {};
+}
+
+result<void> api_server::impl::open_monitoring(gateway::health_source health) {
+  auto at = net::listen_at(opt_.port);
+  // [::] stands for all addresses, also on a kernel without IPv6.
+  if (!at && at.error().code != errc::exists && opt_.port.host == "::")
+    at = net::listen_at({"0.0.0.0", opt_.port.port});
+  if (!at)
+    return fail(errc::unavailable, fmt::format("--http can't listen on {}: {}", opt_.port.str(), at.error().message));
+  port = at->at;
+  take(doors_.emplace_back(door{any_socket::acceptor(io_), std::nullopt}), at->fd);
+  hub_.emplace(static_cast<surroundings&>(*this),
+               gateway::hub_options{.budget = node_.budget, .monitoring = std::move(health)});
+  thread_ = start_thread("coterie-http", [this] { run(); });
   return {};
 }
 
@@ -296,8 +317,12 @@ void api_server::impl::accept(door& d) {
 
 void api_server::impl::admit(const door& d, any_socket::socket s) {
   const int fd = s.native_handle();
-  const bool is_surplus = clients_.size() - refused_.size() + (d.role ? 0 : kept_for_sockets) >= most_api_clients() ||
-                          net::few_descriptors_left(fd, 2 * most_refused);
+  // A monitoring connection holds nothing, so a new one, which may be a liveness probe, replaces the longest idle one.
+  const bool evicts = bool(hub_->options.monitoring);
+  if (evicts && clients_.size() >= max_monitoring_clients()) clients_.front().on_over();
+  const bool is_surplus =
+      !evicts && (clients_.size() - refused_.size() + (d.role ? 0 : kept_for_sockets) >= most_api_clients() ||
+                  net::few_descriptors_left(fd, 2 * most_refused));
   if (is_surplus && refused_.size() >= most_refused) refused_.front()->on_over();
   auto& c = clients_.emplace_back(*this, std::move(s),
                                   gateway::door{d.role ? user_at(fd) : address_at(fd), d.role, is_surplus});
@@ -313,6 +338,19 @@ result<std::unique_ptr<api_server>> api_server::start(node n, int own, const api
   auto i = std::make_unique<impl>(std::move(n), o);
   if (auto ok = i->open(own); !ok) return tl::unexpected(ok.error());
   return std::unique_ptr<api_server>(new api_server(std::move(i)));
+}
+
+result<std::unique_ptr<api_server>> api_server::start_monitoring(node n, const std::string& at,
+                                                                 gateway::health_source health) try {
+  const auto where = address::parse(at);
+  if (!where) return tl::unexpected(where.error());
+  if (const auto found = net::resolve_now(where->host); !found) return tl::unexpected(found.error());
+  auto i = std::make_unique<impl>(std::move(n), api_options{.port = *where});
+  if (auto ok = i->open_monitoring(std::move(health)); !ok) return tl::unexpected(ok.error());
+  return std::unique_ptr<api_server>(new api_server(std::move(i)));
+} catch (const std::system_error& e) {
+  return fail(errc::unavailable,
+              fmt::format("--http cannot start ({}): check the limits on threads and open files", e.what()));
 }
 
 api_server::api_server(std::unique_ptr<impl> i) : impl_(std::move(i)) {}

@@ -12,6 +12,7 @@
 #include "base/memory_budget.hpp"
 #include "base/result.hpp"
 #include "engine/seam.hpp"
+#include "gateway/monitoring.hpp"
 #include "runtime/api_options.hpp"
 #include "runtime/lease_page.hpp"
 
@@ -34,6 +35,9 @@ class api_server {
   /// `own`: the socket of the node's user, which listens; owned from now on; -1 = none yet. Refuses a port or path that
   /// can't be listened on, and a certificate that is of no use.
   static result<std::unique_ptr<api_server>> start(node, int own, const api_options&);
+  /// Starts a server for the pages of `--http` at HOST:PORT. It has its own thread and connection limit, so that load
+  /// on the API does not delay a health check. Fails with `unavailable` if it cannot listen.
+  static result<std::unique_ptr<api_server>> start_monitoring(node, const std::string& at, gateway::health_source);
   /// What the node has answered by now is still written, as far as that goes at once.
   ~api_server();
   api_server(const api_server&) = delete;

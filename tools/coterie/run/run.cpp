@@ -142,7 +142,6 @@ std::string changed(const run_options& a, const run_options& b) {
 std::vector<std::string_view> unused_libraries(const run_options& o) {
   std::vector<std::string_view> unused;
   if (o.gossip_only && o.local_home.empty()) unused.emplace_back("librocksdb.");
-  if (o.gossip_only && o.http.empty()) unused.emplace_back("libmicrohttpd.");
   return unused;
 }
 
