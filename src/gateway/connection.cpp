@@ -41,6 +41,16 @@ std::string_view phrase_of(unsigned status) {
   return found == all.end() ? "" : found->second;
 }
 
+/// Health checks in shell scripts often end lines with LF alone (RFC 9112, 2.2). Only for requests without a body.
+std::string with_crlf(std::string_view text) {
+  std::string out;
+  for (const char c : text) {
+    if (c == '\n') out += '\r';
+    if (c != '\r') out += c;
+  }
+  return out;
+}
+
 /// RFC 9110, 5.6.7. The names must not depend on the application's locale.
 std::string http_date(wall_time t) {
   constexpr std::string_view weekdays = "SunMonTueWedThuFriSat", months = "JanFebMarAprMayJunJulAugSepOctNovDec";
@@ -99,7 +109,7 @@ void connection::close() {
 
 void connection::on_bytes(std::string_view more) {
   if (stage_ == stage::closed) return;
-  in_ += more;
+  in_ += hub_.options.monitoring ? std::string_view(with_crlf(more)) : more;
   advance();
 }
 

@@ -96,6 +96,9 @@ def connections():
         s.shutdown(socket.SHUT_WR)
         seen = s.makefile("rb").read()
         check("pipelined requests are answered, with any Host or none", seen.count(b"\r\n\r\nlive\n") == 2, seen)
+        s = connect()
+        s.sendall(b"GET /health/live HTTP/1.0\n\n")
+        check("lines may end with LF alone", s.makefile("rb").read().endswith(b"live\n"))
     check("the API is not served here", [ask("b", p)[0] for p in ("/v1/status", "/v1/openapi.json")] == [404, 404])
 
 
