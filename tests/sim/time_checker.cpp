@@ -57,7 +57,8 @@ void time_checker::after_step(std::size_t i) {
   led_in_ = std::max(led_in_, r->current_term());
   const auto stamp = log_.state().globals().last_stamp;
   const auto fastest = world_.right_walls().second;
-  right_ |= stamp <= fastest + time_tolerance;
+  // Only a new stamp shows the log's time. The clocks catch up with an old one while the log is idle.
+  if (std::exchange(newest_stamp_, stamp) != stamp) right_ |= stamp <= fastest + time_tolerance;
   if (world_.now() < trusted_from_ || std::exchange(told_, stamp) == stamp) return;
   if (stamp <= fastest + time_tolerance + drift_) return;
   std::string voters;

@@ -26,7 +26,7 @@ class time_checker {
   void allow_for_drift(const raft::core& leader);
   world& world_;
   const committed_log& log_;
-  wall_time told_;
+  wall_time told_, newest_stamp_;
   virtual_time trusted_from_{};  ///< the log had time to find back to the right clocks
   virtual_time last_led_{};
   virtual_time undecided_{};
