@@ -100,6 +100,7 @@ async def measure(c, kind, seconds):
           f"{elections} elections, {3 - len(memory)} nodes died, peak memory {memory} MiB; {dict(load.outcomes)}", flush=True)
     if lost or elections:
         for name in "abc":
+            print({k: n for k, n in (c.json(name, "status") or {}).get("counters", {}).items() if k.startswith("raft_") and n}, file=sys.stderr)
             print(f"The end of {name}'s log:", *(c.folder / f"{name}.log").read_text().splitlines()[-15:], sep="\n  ", file=sys.stderr)
 
 

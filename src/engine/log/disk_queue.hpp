@@ -92,6 +92,12 @@ class disk_queue {
     if (since) syncs_.add(ctx_.now.steady, ctx_.now.steady - *since);
     return r;
   }
+  /// Returns how long the oldest unfinished synced write has been waiting.
+  duration sync_lag() const {
+    for (const auto& w : waiting_)
+      if (w.sync) return ctx_.now.steady - w.since;
+    return {};
+  }
   const sync_times& recent_syncs() const { return syncs_; }
 
  private:

@@ -270,7 +270,10 @@ void replica::perform(raft::persist_request p, std::vector<raft::message> then_s
 }
 
 bool replica::is_overloaded() const {
-  return leads_ && backlog_.last > core_.applied() && ctx_.now.steady - backlog_.since >= overloaded_after;
+  if (!leads_) return false;
+  // The followers can commit without the leader's disk, which would fall further behind until it has to step down.
+  if (core_.commit() > core_.synced_index() && disk_.sync_lag() >= overloaded_after) return true;
+  return backlog_.last > core_.applied() && ctx_.now.steady - backlog_.since >= overloaded_after;
 }
 
 bool replica::has_budget() const {

@@ -36,7 +36,8 @@ void forwards::on_forward(node_id from, const wire::forward& f) {
     } else if (ctx_.low_disk && grows_data(c->body)) {
       refused.code = errc::limit;
       refused.requests.emplace_back(c->session, c->seq);
-    } else if (replica_->is_overloaded() && waiting_lanes::is_data(c->body) && work_of(c->body) > small_work) {
+    } else if (replica_->is_overloaded() && waiting_lanes::is_data(c->body) &&
+               work_of(c->body) + bytes.view().size() / bytes_per_work > small_work) {
       ctx_.stats.add("forward.refused");
       deferred.requests.emplace_back(c->session, c->seq);
     } else {

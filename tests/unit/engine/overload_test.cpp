@@ -156,3 +156,20 @@ TEST_CASE("a queue warns of its key quota and of its group limit before its leng
   CHECK(info("grouped").warning.find("as many groups as it may") != std::string::npos);
   CHECK(info("grouped").oldest >= 2s);
 }
+
+TEST_CASE("a leader whose disk is behind its followers defers large values, but not small ones", "[overload]") {
+  active_nodes w(3);
+  const auto leader = *w.leader(), follower = (leader + 1) % 3;
+  const auto put = [&](std::size_t size) { return w.call(follower, wire::set_kv{{"k", std::string(size, 'x')}}); };
+  w.hold_disk(leader);
+  put(1);
+  w.run(400ms);
+  const auto large = put(100'000), small = put(1);
+  w.run(200ms);
+  CHECK(w.answers(small).over);
+  CHECK(!w.answers(large).over);
+  w.release_disk(leader);
+  REQUIRE(w.run_until([&] { return w.answers(large).over; }));
+  CHECK(is<wire::kv_set>(w.take_answer(large)));
+  CHECK(w.leader() == leader);
+}
