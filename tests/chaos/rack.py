@@ -29,7 +29,7 @@ import network
 import service_checks  # noqa: E402
 import shim
 from guard import guard
-from nodes import COTERIE, check, cluster, eventually, finish, results, skip
+from nodes import COTERIE, check, cluster, eventually, finish, results, skip  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent
 PORT = 7400

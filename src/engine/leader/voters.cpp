@@ -19,6 +19,7 @@ constexpr duration distance_step = 4ms;
 /// this value, so votes cannot move in a cycle.
 struct misplaced_votes {
   std::size_t missing_in_lead_zone = 0, in_crowded_zones = 0, passive = 0;
+  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison.
   friend auto operator<=>(const misplaced_votes&, const misplaced_votes&) = default;
 };
 
