@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "fuzz/standalone.hpp"
+#include "gateway/exchange.hpp"
 #include "unit/gateway/stage.hpp"
 
 using namespace coterie;
@@ -15,17 +16,24 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string_view text(reinterpret_cast<const char*>(data) + 1, size - 1);
   const std::size_t piece = data[0] + 1u;
   test::stage s;
+  const auto refuse_all = [&s] {
+    while (const auto call = s.calls.empty() ? decltype(s.calls)::node_type() : s.calls.extract(s.calls.begin()))
+      if (!std::holds_alternative<wire::work_queue>(call.mapped()))  // its body goes on
+        s.hub->on_answer(call.key(), failure{errc::no_quorum, "no"}, true);
+  };
   {
     test::player c(s);
     for (std::size_t at = 0; at < text.size(); at += piece) {
       c.talk->on_bytes(text.substr(at, piece));
-      while (const auto call = s.calls.empty() ? decltype(s.calls)::node_type() : s.calls.extract(s.calls.begin()))
-        if (!std::holds_alternative<wire::work_queue>(call.mapped()))  // its body goes on
-          s.hub->on_answer(call.key(), failure{errc::no_quorum, "no"}, true);
+      refuse_all();
       c.talk->on_drained();
     }
     if (!c.got.empty() && !c.got.starts_with("HTTP/1.1 ")) std::abort();
   }
+  // A change outlives its client until the node answers, because its outcome belongs in the audit log.
+  for (const auto& [key, x] : s.hub->exchanges)
+    if (x->asked.method == "GET" || x->lasts()) std::abort();
+  refuse_all();
   if (!s.errors.empty() || !s.hub->exchanges.empty() || s.hub->options.budget->used != 0 || s.hub->next_wake() != never)
     std::abort();
   return 0;
