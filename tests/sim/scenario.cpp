@@ -373,6 +373,8 @@ class scenario {
 
   /// A host that calls in a loop loses time, and nothing else (docs/testing.md).
   void flood() {
+    // A passive leader hands over without any load.
+    world_.run_while_not([this] { return over() || !work_.has_passive_nodes(); }, patience);
     rng r(plan_.seed);
     const auto node = r.below(world_.size());
     // Leadership moves to the preferred zone regardless of load. Any other new term counts against the flood.

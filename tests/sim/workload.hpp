@@ -45,6 +45,7 @@ class workload {
   void flood(std::size_t node, std::uint64_t thousands, std::uint64_t x);
   /// Calls of floods without an answer yet.
   std::size_t unanswered() const { return flooding_.size(); }
+  bool has_passive_nodes() const { return !asleep_.empty(); }
   /// The process is gone: so are its clients' calls.
   void ended(std::size_t node);
   /// A node whose disk was emptied, or that comes back as somebody new, starts over.
