@@ -9,6 +9,7 @@ import time
 
 CRASHED = {"kill", "power", "unreadable", "sync_fails", "no_space", "wipe", "lying"}
 DESTROYED = {"wipe", "lying"}  # one disk at a time: the next one only when all nodes are voters again
+TIME_TO_REJOIN = 12  # Healing cancels pending steps, so a disk is not destroyed within this many seconds of the end.
 
 
 # ---- drawing ----------------------------------------------------------------------------------------------------------
@@ -40,6 +41,7 @@ def draw(seed, seconds, count, kinds=None):
             lasts = round(min(low * (high / low) ** r.random(), max(seconds - at, low)), 2)
             faults.append({"at": round(at, 2), "kind": kind, "for": lasts, **parameters(kind, r, count)})
             at += lasts + r.uniform(0.3, pause)
+    faults = [f for f in faults if f["kind"] not in DESTROYED or f["at"] + f["for"] + TIME_TO_REJOIN < seconds]
     return sorted(faults, key=lambda f: f["at"])
 
 
