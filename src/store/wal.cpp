@@ -65,19 +65,23 @@ bool whole(std::string_view all, const found_record& r, std::uint64_t salt) {
   return get<std::uint64_t>(all, r.begin) == hash64(all.substr(r.begin + 8, r.end - r.begin - 8), salt);
 }
 
-/// Where the disk can't read a block there are zeros: what it held is lost, as if it had rotted.
+/// Reads a segment. A bad block becomes zeros, so only its records are lost. An unreadable header or tail is an error:
+/// the disk may be away for a moment, and recovery would delete or cut a segment that is intact.
 result<std::string> read_all(const fs::path& file) {
   const file_descriptor fd(spare_descriptors::use([&] { return ::open(file.c_str(), O_RDONLY | O_CLOEXEC); }));
   struct stat s {};
   if (!fd || ::fstat(fd.get(), &s) != 0) return failed(file, errno);
   std::string all(static_cast<std::size_t>(s.st_size), '\0');
+  std::size_t readable_end = 0;
   for (std::size_t at = 0; at < all.size();) {
     const auto n = ::pread(fd.get(), all.data() + at, all.size() - at, static_cast<off_t>(at));
     if (n < 0 && errno == EINTR) continue;
-    if (n < 0 && errno != EIO) return failed(file, errno);
+    if (n < 0 && (errno != EIO || at == 0)) return failed(file, errno);
     if (n == 0) all.resize(at);
     at = n < 0 ? (at / disk_block + 1) * disk_block : at + static_cast<std::size_t>(n);
+    if (n > 0) readable_end = at;
   }
+  if (all.size() > readable_end + disk_block) return failed(file, EIO);
   return all;
 }
 

@@ -52,6 +52,7 @@ struct on_disk {
 std::map<ino_t, on_disk> disk;
 bool sync_fails = false;
 std::optional<std::size_t> unreadable;  // a block, of whatever file
+bool rest_is_unreadable = false;        // so are all blocks after it
 
 ino_t inode(int fd) {
   struct stat s {};
@@ -81,7 +82,7 @@ extern "C" int fsync(int fd) { return remember(fd); }
 extern "C" ssize_t pread(int fd, void* to, std::size_t n, off_t at) {
   constexpr std::size_t block = 4'096;
   const auto from = static_cast<std::size_t>(at);
-  if (unreadable && from / block == *unreadable) {
+  if (unreadable && (rest_is_unreadable ? from / block >= *unreadable : from / block == *unreadable)) {
     errno = EIO;
     return -1;
   }
@@ -459,6 +460,23 @@ TEST_CASE("a block that the disk can't read costs the records in it, and no othe
   REQUIRE(g.last - g.first > 25);
   REQUIRE(g.last - g.first < 35);
   w.expect_all(200);
+}
+
+TEST_CASE("a temporary read error fails the opening, and costs no record", "[wal]") {
+  log_world w;
+  w.o.segment = 1 << 20;
+  w.open();
+  w.fill(200);
+  const int error = GENERATE(0, 1, 2);  // the header, the whole file, or its tail
+  unreadable = error == 2 ? 2u : 0u;
+  rest_is_unreadable = error != 0;
+  CHECK_FALSE(w.try_open(0, 200));
+  CHECK(w.gaps.empty());
+  unreadable.reset();
+  rest_is_unreadable = false;
+  w.open(0, 200);
+  CHECK(w.gaps.empty());
+  CHECK(w.found.size() == 200);
 }
 
 TEST_CASE("an essential record that the tables have is not missed", "[wal]") {
