@@ -1,5 +1,5 @@
 // A service on one io_context: many visitors are counted at a time, a change of a switch is heard, and a report is
-// made by one node of the cluster. No thread of the host waits for the cluster. docs/async.md.
+// made by one node of the cluster. No thread of the host waits for the cluster. docs/how-to/async.md.
 #include <cstdlib>
 #include <filesystem>
 #include <iostream>

@@ -1,4 +1,4 @@
-/* A node in a program in C: it counts its starts under a lock, and sends a mail through a queue. docs/c.md.
+/* A node in a program in C: it counts its starts under a lock, and sends a mail through a queue. docs/reference/c.md.
  *
  *     cc c_host.c $(pkg-config --cflags --libs coterie) -o c_host && ./c_host shop-home */
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 // A web site of several equal hosts behind a load balancer. Each visitor has a counter: GET / shows it, POST / adds
 // one. Every host has all counters, from a journal that all of them read, so any host can answer any visitor. The
 // cookie `node` asks the balancer for the host that owns the session: there, reading needs nobody else.
-// docs/balancers.md.
+// docs/how-to/load-balancers.md.
 //
 //   web_host NAME ADDRESS HOME SEED...        HTTP at port 8080 of the address, the node at its port 7400
 #include <coterie/coterie.hpp>

@@ -1,4 +1,4 @@
-// Asio's completion tokens for all functions named async_..., and its executors for callbacks. docs/async.md.
+// Asio's completion tokens for all functions named async_..., and its executors for callbacks. docs/how-to/async.md.
 //
 // The only header that includes Asio: Boost's (1.77 or later) when COTERIE_BOOST_ASIO is defined or there is no other,
 // else the standalone one (1.19 or later). The library itself does not know which.

@@ -1,4 +1,4 @@
-// Calls that no thread waits for: what the functions named async_... give. docs/async.md.
+// Calls that no thread waits for: what the functions named async_... give. docs/how-to/async.md.
 #pragma once
 
 #include <concepts>

@@ -1,5 +1,5 @@
 // Caches: values computed and kept by each node for itself, and forgotten on all nodes when one of them says so.
-// docs/caches.md.
+// docs/services/caches.md.
 #pragma once
 
 #include <array>

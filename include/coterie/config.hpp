@@ -1,5 +1,5 @@
 // A value that all nodes have and that lasts, such as settings that people change: a journal, and its newest entry in
-// memory. docs/journals.md.
+// memory. docs/services/journals.md.
 #pragma once
 
 #include <algorithm>

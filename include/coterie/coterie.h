@@ -1,4 +1,4 @@
-/* A node in a program of any language that can call C. docs/c.md.
+/* A node in a program of any language that can call C. docs/reference/c.md.
  *
  * All functions are thread-safe, but for those that set options; nothing may use a handle that is being freed. No
  * exception leaves them, and none may leave a callback. Names and keys end with a zero; values have a size, and may

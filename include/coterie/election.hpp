@@ -1,4 +1,4 @@
-// One leader of a name in the whole cluster, for work that only one node may do. docs/elections.md.
+// One leader of a name in the whole cluster, for work that only one node may do. docs/services/leader-election.md.
 #pragma once
 
 #include <functional>

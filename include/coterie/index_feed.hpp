@@ -1,5 +1,5 @@
 // Keeps an index of the host up to date from a journal: a search index, a table, whatever each node has for itself.
-// docs/journals.md.
+// docs/services/journals.md.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,5 @@
-// Jobs: code that runs at certain times, each time once in the whole cluster. docs/jobs.md has the exact promises.
+// Jobs: code that runs at certain times, each time once in the whole cluster. docs/services/jobs.md has the exact
+// promises.
 #pragma once
 
 #include <chrono>

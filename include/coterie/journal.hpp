@@ -1,5 +1,5 @@
 // Journals: durable queues of entries that every node processes in the same order, each at its own pace.
-// docs/journals.md.
+// docs/services/journals.md.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,5 @@
-// The kv store: values by key, the same on all nodes, each change at one moment for everybody. docs/kv.md.
+// The kv store: values by key, the same on all nodes, each change at one moment for everybody.
+// docs/services/key-value.md.
 #pragma once
 
 #include <cstdint>
@@ -131,7 +132,7 @@ class [[gnu::visibility("default")]] kv_pages {
 /// The kv store. Thread-safe. All functions wait for a majority, and fail with no_quorum, timeout or indeterminate in
 /// the time of node_options::call_timeout, with closed (what was under way then may have happened), and with
 /// in_callback. Keys have 1 to 255 bytes of printable UTF-8 (bad_name), values up to 1 MiB; there may be 2 million,
-/// with 8 GiB together (limit). docs/kv.md says what holds while members are of an earlier version.
+/// with 8 GiB together (limit). docs/services/key-value.md says what holds while members are of an earlier version.
 class [[gnu::visibility("default")]] kv_store {
  public:
   /// As it stands now: what was acknowledged to anybody before the call is seen. Nothing = there is none.

@@ -1,4 +1,5 @@
-// Cluster locks: one owner in the whole cluster at a time. docs/locks.md says what that is worth and what it costs.
+// Cluster locks: one owner in the whole cluster at a time. docs/services/locks.md says what that is worth and what it
+// costs.
 #pragma once
 
 #include <chrono>
@@ -101,7 +102,7 @@ class [[gnu::visibility("default"), nodiscard("it is given back with this object
 /// The lock of one name. A handle: copies, and handles of the same name on the same node, are the same lock. The owner
 /// is the thread (of this node); it may lock again and has to unlock as often. Meets TimedLockable, so that
 /// std::lock_guard, std::unique_lock and std::scoped_lock work. Waiters are served in the order in which they asked,
-/// the threads of a node together (docs/locks.md).
+/// the threads of a node together (docs/services/locks.md).
 ///
 /// A hold lasts only as long as the node can renew its lease (node_options::session_ttl). Long work watches lost(), or
 /// passes fence() to whatever it writes to. All functions are thread-safe, and speak of the calling thread's own hold.

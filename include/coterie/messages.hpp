@@ -1,5 +1,5 @@
 // Messages: short texts to all other nodes that are there right now, at most once; and questions, which are answered.
-// docs/messages.md.
+// docs/services/pub-sub.md.
 #pragma once
 
 #include <cstdint>

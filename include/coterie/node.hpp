@@ -25,13 +25,14 @@ namespace coterie {
 /// How a node starts. Addresses are HOST or HOST:PORT; the port is 7400 unless given, and 0 is any free one. Relative
 /// names of files count from the directory that the process is in at the start.
 struct node_options {
-  std::string name{};                         ///< shown to people; the machine's name when empty
-  std::string cluster = "default";            ///< nodes of another cluster name are strangers
-  std::vector<std::string> seeds{};           ///< the first members, the same list on every node; names are resolved
-  std::string bind{};                         ///< where to listen; loopback when empty
-  std::string advertise{};                    ///< where others reach it; the bind address when empty
-  std::filesystem::path local_home{};         ///< the directory of this node's data; required unless gossip_only
-  std::filesystem::path key_file{};           ///< the cluster's keys (docs/security.md); empty = nothing is encrypted
+  std::string name{};                  ///< shown to people; the machine's name when empty
+  std::string cluster = "default";     ///< nodes of another cluster name are strangers
+  std::vector<std::string> seeds{};    ///< the first members, the same list on every node; names are resolved
+  std::string bind{};                  ///< where to listen; loopback when empty
+  std::string advertise{};             ///< where others reach it; the bind address when empty
+  std::filesystem::path local_home{};  ///< the directory of this node's data; required unless gossip_only
+  std::filesystem::path
+      key_file{};  ///< the cluster's keys (docs/how-to/tls-and-authentication.md); empty = nothing is encrypted
   std::map<std::string, std::string> tags{};  ///< shown to all members; up to 512 bytes
   executor callbacks{};                       ///< where callbacks run; one thread of the node when empty
   /// One call at a time, on a thread of the node for it. Without one, warnings and errors go to standard error.
@@ -42,7 +43,7 @@ struct node_options {
   bool bootstrap_single = false;
   bool gossip_only = false;  ///< membership, caches and messages, without the log and what needs it
   /// Come back with a new identity after leaving, being removed, or losing data. A node that is alone in its cluster
-  /// goes over to that of its seeds, if they are in another one (docs/growing.md).
+  /// goes over to that of its seeds, if they are in another one (docs/how-to/add-and-replace-nodes.md).
   bool rejoin = false;
   bool insecure = false;  ///< needed to listen beyond loopback without a key
   // How the log is spread; the same on all nodes. The defaults suit clusters of all sizes.
@@ -50,13 +51,14 @@ struct node_options {
   unsigned standbys = 2;       ///< 0 to 8 more are kept ready to vote
   unsigned relay_fan_out = 8;  ///< 1 to 64 of the others are fed by one node
   bool start_passive = false;  ///< takes no work until activate(); a node that was passivated starts so anyway
-  /// HOST:PORT for load balancers, Prometheus and people (docs/operating.md); it tells anybody, and changes nothing.
+  /// HOST:PORT for load balancers, Prometheus and people (docs/how-to/run-a-cluster.md); it tells anybody, and changes
+  /// nothing.
   std::string http{};
   /// How long a node that is being passivated goes on as before, up to 60 s: load balancers see that it is not ready,
   /// and send their requests elsewhere, before gate() closes.
   ms gate_delay{2'000};
-  /// A directory that all nodes see, for files of the hosts (docs/homes.md); empty = none. No service of coterie needs
-  /// it, and the node starts and works without an answer from there.
+  /// A directory that all nodes see, for files of the hosts (docs/how-to/shared-files-and-plugins.md); empty = none. No
+  /// service of coterie needs it, and the node starts and works without an answer from there.
   std::filesystem::path shared_home{};
   /// What this host is made of: versions by name, as of its plugins. All nodes should have the same; who differs is
   /// named in the warnings. Up to 1'000, each name and version of 1 to 255 bytes of printable UTF-8.
@@ -70,7 +72,8 @@ struct node_options {
   /// A Unix socket for people of the process's group who only watch: the command shows things there, and changes
   /// nothing. Empty = none.
   std::filesystem::path read_socket{};
-  // Beside a key, for who has an authority: streams between nodes go by certificates (docs/security.md). PEM files.
+  // Beside a key, for who has an authority: streams between nodes go by certificates
+  // (docs/how-to/tls-and-authentication.md). PEM files.
   std::filesystem::path certificate_file{};      ///< this node's, for its name; empty = streams go by the key
   std::filesystem::path certificate_key_file{};  ///< its private key; empty = in the same file
   std::filesystem::path authority_file{};        ///< whose certificates are believed
@@ -100,7 +103,7 @@ struct [[gnu::abi_tag("since_0_4")]] start_terms {
   /// are quicker then, and the loop takes up to about three times the processor time. With this it sleeps at once.
   bool no_busy_wait = false;
 
-  // The HTTP API (docs/api.md). The node's own user always has it at `api.sock` in the local home.
+  // The HTTP API (docs/how-to/use-the-http-api.md). The node's own user always has it at `api.sock` in the local home.
   std::string api{};  ///< HOST or HOST:PORT (7420) for programs with a token; empty = none
   /// PEM, with its chain. Needed for `api` beyond loopback. The key may be in the same file.
   std::filesystem::path api_certificate{}, api_certificate_key{};

@@ -1,4 +1,4 @@
-// Queues: work that nodes share. Each entry is done by one node at a time, until it is done. docs/queues.md.
+// Queues: work that nodes share. Each entry is done by one node at a time, until it is done. docs/services/queues.md.
 #pragma once
 
 #include <cstddef>

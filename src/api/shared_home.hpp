@@ -1,6 +1,6 @@
-// The shared home of a node (docs/homes.md), which may be slow, hang, or vanish at any time: it is touched by a thread
-// of its own alone, and nobody waits for that without a limit. Knows paths and the mark by which nodes find out whether
-// they see the same directory, not what hosts keep there.
+// The shared home of a node (docs/how-to/shared-files-and-plugins.md), which may be slow, hang, or vanish at any time:
+// it is touched by a thread of its own alone, and nobody waits for that without a limit. Knows paths and the mark by
+// which nodes find out whether they see the same directory, not what hosts keep there.
 #pragma once
 
 #include <chrono>

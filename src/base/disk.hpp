@@ -19,7 +19,8 @@ namespace coterie::disk {
 enum class space : std::uint8_t { meta, log, state, local };
 inline constexpr std::size_t spaces = 4;
 
-/// Stored formats (docs/storage.md, Formats): the one that a new directory has, and the newest that this version reads.
+/// Stored formats (docs/internals/storage.md, Formats): the one that a new directory has, and the newest that this
+/// version reads.
 inline constexpr std::uint64_t first_format = 5, newest_format = 8;
 
 struct op {

@@ -37,7 +37,8 @@ using session_epoch = strong<struct session_tag>;  ///< log index of the session
 using request_seq = strong<struct request_tag>;    ///< number of a request inside its session; the first is 1
 using grant_id = strong<struct grant_tag>;         ///< log index of the entry that granted a lock; 0 = none
 
-/// A fence is the index of the entry that granted it * 2^20 + a number that counts its owners (docs/consensus.md 2).
+/// A fence is the index of the entry that granted it * 2^20 + a number that counts its owners
+/// (docs/internals/consensus.md 2).
 inline constexpr int fence_sequence_bits = 20;
 
 /// Distance b - a of two indexes, 0 when b is not larger.

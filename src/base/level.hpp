@@ -1,13 +1,14 @@
-// Feature levels (docs/upgrading.md): what all members of a cluster must know before any of it is used. A level has the
-// commands, records, peer messages and rules of apply that came with it. The replicated state holds the cluster's
-// level, and apply goes by that, never by the program's version: so every node does the same at the same entry.
+// Feature levels (docs/how-to/upgrade.md): what all members of a cluster must know before any of it is used. A level
+// has the commands, records, peer messages and rules of apply that came with it. The replicated state holds the
+// cluster's level, and apply goes by that, never by the program's version: so every node does the same at the same
+// entry.
 #pragma once
 
 #include <cstdint>
 
 namespace coterie {
 
-/// Also the protocol version that nodes tell each other (docs/protocol.md, Versions).
+/// Also the protocol version that nodes tell each other (docs/internals/protocol.md, Versions).
 using feature_level = std::uint16_t;
 
 inline constexpr feature_level first_level = 1, newest_level = 5;

@@ -1,5 +1,5 @@
-// The memory that a node spends on its clients, and the rule that divides it among them (docs/overload.md). It knows
-// nothing of requests, sockets or clocks.
+// The memory that a node spends on its clients, and the rule that divides it among them (docs/services/overload.md). It
+// knows nothing of requests, sockets or clocks.
 #pragma once
 
 #include <atomic>

@@ -1,5 +1,6 @@
-// A cron expression in Quartz's grammar and the instants it means in a zone (docs/jobs.md, Schedules). Times that a
-// zone skips or repeats follow dst_policy. Pure: reads no clock and no database; the zone's rules are an argument.
+// A cron expression in Quartz's grammar and the instants it means in a zone (docs/services/jobs.md, Schedules). Times
+// that a zone skips or repeats follow dst_policy. Pure: reads no clock and no database; the zone's rules are an
+// argument.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// How far other nodes are (docs/sites.md). Those that matter for who leads are pinged each second; of all others gossip
-// knows a round trip now and then, or estimates it. Decides nothing.
+// How far other nodes are (docs/how-to/multi-region.md). Those that matter for who leads are pinged each second; of all
+// others gossip knows a round trip now and then, or estimates it. Decides nothing.
 #pragma once
 
 #include <deque>

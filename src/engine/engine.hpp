@@ -1,5 +1,5 @@
 // One node, composed: gossip, genesis, consensus, the replicated machine and the node-local services, as one
-// deterministic function of its events. Knows no socket, file, thread or clock (docs/architecture.md).
+// deterministic function of its events. Knows no socket, file, thread or clock (docs/internals/architecture.md).
 #pragma once
 
 #include <cstdint>

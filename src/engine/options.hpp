@@ -71,7 +71,7 @@ struct options {
   std::chrono::milliseconds session_ttl{5'000};  ///< 1-120 s
   enum encryption encryption = encryption::none;
   duration call_timeout = 5s;      ///< for calls that name no time-out themselves
-  double clock_rate_error = 0.01;  ///< rho, the assumed bound (docs/consensus.md 1.9)
+  double clock_rate_error = 0.01;  ///< rho, the assumed bound (docs/internals/consensus.md 1.9)
   duration lease_margin = 100ms;
   std::size_t max_calls = 65'536, max_inflight_requests = 4'096;
   /// The work (log/work.hpp) that one turn applies, and that this node's writes may have in flight.
@@ -86,8 +86,8 @@ struct options {
   std::size_t invalidation_ring = 4'096;
   std::size_t max_kept_locks = 1'000;  ///< locks that a node keeps for its next caller; 0 = none
   duration keep_locks = 10s;           ///< without use; and one that others wanted first is not kept for so long
-  std::size_t relay_fan_out = 8;       ///< nodes that one feeds (docs/consensus.md 1.3)
-  duration runner_patience = 60s;      ///< a due job waits so long for a host that has just started (docs/jobs.md)
+  std::size_t relay_fan_out = 8;       ///< nodes that one feeds (docs/internals/consensus.md 1.3)
+  duration runner_patience = 60s;  ///< a due job waits so long for a host that has just started (docs/services/jobs.md)
   std::uint32_t job_places = machine::usual_places;  ///< runs that begin here at once
   raft::options raft;
   swim::options swim;

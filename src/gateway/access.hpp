@@ -1,4 +1,4 @@
-// Who asks, and what they may do (docs/api.md). What is refused is thrown as a problem.
+// Who asks, and what they may do (docs/how-to/use-the-http-api.md). What is refused is thrown as a problem.
 #pragma once
 
 #include <optional>

@@ -1,5 +1,5 @@
-// Each caller's share of the memory budget and of the node's fixed-size tables (docs/overload.md). A caller is a token,
-// or a user at a Unix socket. For the hub's thread only.
+// Each caller's share of the memory budget and of the node's fixed-size tables (docs/services/overload.md). A caller is
+// a token, or a user at a Unix socket. For the hub's thread only.
 #pragma once
 
 #include <array>

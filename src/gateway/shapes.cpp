@@ -89,7 +89,8 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"verified_line", "Whether this node would have heard of each invalidation.", "type:(verified) is:boolean"},
 
     // Jobs
-    {"job_order", "A job. It has one of cron, every_ms and at, or only after. docs/jobs.md says what the rest means.",
+    {"job_order",
+     "A job. It has one of cron, every_ms and at, or only after. docs/services/jobs.md says what the rest means.",
      "runner:string cron?:string zone?:string dst_gap?:(shift|skip|at_transition) dst_overlap?:(automatic|first|both) "
      "every_ms?:integer at?:time begin?:time end?:time after?:string params?:object "
      "on_misfire?:(fire_once|skip|fire_all) catch_up_ms?:integer on_overlap?:(skip|allow|queue_one|cancel_running) "
@@ -135,7 +136,7 @@ constexpr auto all_shapes = std::to_array<shape>({
      "name:string id:string address:string state:string role:string since:time? rtt_ms:number? tags:object "
      "version:string leader:boolean self:boolean passive:boolean log:integer parent:string? depth:integer"},
     {"member_list", "All members.", "items:[member] next:string?"},
-    {"event_list", "The events that this node still has; docs/command.md has their kinds.",
+    {"event_list", "The events that this node still has; docs/how-to/scripting.md has their kinds.",
      "items:[object] next:integer?"},
     {"event_line", "The next event. Its index counts those of this node since its start.",
      "type:(event) after:integer event:object"},

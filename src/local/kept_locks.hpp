@@ -1,6 +1,6 @@
-// The grants of locks that this process was given (docs/consensus.md 2), each for one owner after the other: the next
-// one takes it without a message as long as nobody else waits for it. Knows nothing of threads that own, of leases or
-// of the cluster: whoever owns the table does.
+// The grants of locks that this process was given (docs/internals/consensus.md 2), each for one owner after the other:
+// the next one takes it without a message as long as nobody else waits for it. Knows nothing of threads that own, of
+// leases or of the cluster: whoever owns the table does.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// What a leader should propose by the state and the time (docs/jobs.md, docs/journals.md): owners, fires, trims.
-// Changes nothing; the entries decide again when they are applied.
+// What a leader should propose by the state and the time (docs/services/jobs.md, docs/services/journals.md): owners,
+// fires, trims. Changes nothing; the entries decide again when they are applied.
 #include <algorithm>
 #include <map>
 #include <queue>

@@ -1,5 +1,5 @@
 // What follows from the end of a run for other jobs: those that come after its success run, and a runner is told of a
-// failure that is not tried again (docs/jobs.md, "After a run"). From level 4 on.
+// failure that is not tried again (docs/services/jobs.md, "After a run"). From level 4 on.
 #include <algorithm>
 
 #include <fmt/format.h>

@@ -145,7 +145,7 @@ answer job_table::fire(turn& t, const fire_job& f, const registry& who) {
   return start(t, it, f, who);
 }
 
-// Claims the fire or records it; overlap is decided here, in the entry of the claim (docs/jobs.md, "Overlap").
+// Claims the fire or records it; overlap is decided here, in the entry of the claim (docs/services/jobs.md, "Overlap").
 answer job_table::start(turn& t, map::iterator it, const fire_job& f, const registry& who) {
   const auto& job = it->second;
   const auto before = owed_before(job.owed, f);

@@ -1,6 +1,6 @@
-// Next times that are worked out anew. After the time of the log was set back (docs/consensus.md 1.11): which times are
-// claimed already, and which next times come too late. When a zone has other rules: what they make of next times. The
-// leader looks for these, some jobs at a time; entries carry what it found.
+// Next times that are worked out anew. After the time of the log was set back (docs/internals/consensus.md 1.11): which
+// times are claimed already, and which next times come too late. When a zone has other rules: what they make of next
+// times. The leader looks for these, some jobs at a time; entries carry what it found.
 #include <algorithm>
 #include <limits>
 

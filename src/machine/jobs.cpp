@@ -189,7 +189,7 @@ bool job_table::is_free(const job_record& job, const turn& t, const registry& wh
   return !job.owner || (t.level >= level_with::gradual_freeing && !who.may_own(job.owner, job.config.runner));
 }
 
-// Whether c.due leaves nothing of the old version at or before the stamp (docs/jobs.md, "Replacing").
+// Whether c.due leaves nothing of the old version at or before the stamp (docs/services/jobs.md, "Replacing").
 bool job_table::settles(const job_record& job, const schedule_job& c, const turn& t, const registry& who) const {
   auto next = job.next;
   for (const auto& f : c.due) {

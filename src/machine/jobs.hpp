@@ -1,4 +1,4 @@
-// Job records: versions, owners, claims, outcomes, histories (docs/jobs.md). Each (job, version,
+// Job records: versions, owners, claims, outcomes, histories (docs/services/jobs.md). Each (job, version,
 // scheduled time, attempt) is claimed at most once. Computes no times: the leader's entries carry them.
 #pragma once
 
@@ -114,7 +114,8 @@ class job_table {
     changed_.mark(it->first);
   }
   static bool claimable(const job_record&, std::optional<wall_time> next, const fire_job&, wall_time latest);
-  /// What takes the job back has to wait: a run of it is claimed, and its time comes then (docs/jobs.md, "On time").
+  /// What takes the job back has to wait: a run of it is claimed, and its time comes then (docs/services/jobs.md, "On
+  /// time").
   static std::optional<answer> too_early(const job_record&, const turn&);
   /// Its times up to here are due.
   static wall_time due_until(const job_record& job, const turn& t) { return t.stamp - delay_of(job); }

@@ -12,8 +12,8 @@ namespace {
 constexpr std::size_t full_block = 16u << 10;  // bytes
 constexpr std::size_t entry_cost = 48;         // what an entry takes beside its text
 
-// Entries get older as time passes, not as clocks are set (docs/consensus.md 1.11): age classes and what removes them
-// go by the turn's `lived`. All entries of an age class were created in one window of this width.
+// Entries get older as time passes, not as clocks are set (docs/internals/consensus.md 1.11): age classes and what
+// removes them go by the turn's `lived`. All entries of an age class were created in one window of this width.
 milliseconds bucket_width(milliseconds keep, const limits& max) {
   const auto parts = [&](std::size_t n) { return keep / static_cast<milliseconds::rep>(std::max<std::size_t>(n, 1)); };
   const auto wanted = std::min(parts(max.retention_buckets), milliseconds(30'000));

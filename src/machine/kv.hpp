@@ -1,5 +1,5 @@
-// The kv store: values by key (docs/kv.md). Each change has a revision, the next number of one counter. A value may end
-// with the session that put it there, or at a time. From level 4 on only short values are in memory.
+// The kv store: values by key (docs/services/key-value.md). Each change has a revision, the next number of one counter.
+// A value may end with the session that put it there, or at a time. From level 4 on only short values are in memory.
 #pragma once
 
 #include <cstdint>

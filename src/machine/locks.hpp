@@ -1,6 +1,6 @@
-// Lock records and their queues (docs/consensus.md 2). Who uses a grant, one after the other, is its node's matter.
-// FIFO, where those who share a lock get it together; a grant's id is the index of the entry that granted it, so fences
-// of one name strictly rise. Knows nothing of leases or of waiting.
+// Lock records and their queues (docs/internals/consensus.md 2). Who uses a grant, one after the other, is its node's
+// matter. FIFO, where those who share a lock get it together; a grant's id is the index of the entry that granted it,
+// so fences of one name strictly rise. Knows nothing of leases or of waiting.
 #pragma once
 
 #include <map>

@@ -174,9 +174,9 @@ std::optional<std::size_t> shared_size(const command_body& b) {
   return n;
 }
 
-// Exactly once (docs/consensus.md 1.9): seq <= acked or used is never executed. A request beyond the client's window
-// can't be remembered, so it is not executed and answered `indeterminate`, which stays true if a delayed duplicate is
-// executed later.
+// Exactly once (docs/internals/consensus.md 1.9): seq <= acked or used is never executed. A request beyond the client's
+// window can't be remembered, so it is not executed and answered `indeterminate`, which stays true if a delayed
+// duplicate is executed later.
 applied machine::apply(log_index index, term_number term, command c) {
   applied out;
   raise_stamp(c.stamp);
@@ -351,7 +351,8 @@ answer machine::open(turn& t, const open_session& c) {
   return result;
 }
 
-// Void unless it stands in an entry of the very term whose leader timed the session out (docs/consensus.md 1.9).
+// Void unless it stands in an entry of the very term whose leader timed the session out
+// (docs/internals/consensus.md 1.9).
 answer machine::expire(turn& t, const expire_session& c) {
   if (registry_.session(c.epoch) == nullptr) {
     unfreed_.erase(c.epoch);

@@ -1,5 +1,5 @@
-// The replicated state machine of a group (docs/consensus.md 1.9, 1.10 and 2, and the pages of the services): in the
-// meta group registry, sessions, locks, jobs, journals, queues; in a data group journals, and of sessions what
+// The replicated state machine of a group (docs/internals/consensus.md 1.9, 1.10 and 2, and the pages of the services):
+// in the meta group registry, sessions, locks, jobs, journals, queues; in a data group journals, and of sessions what
 // exactly-once needs. Deterministic: the same commands at the same indexes give the same state, answers and writes on
 // every node. Reads no clock, no zone rules, no disk. What it decides from is in memory and bounded by `limits`; what
 // it only stores (journal entries, histories, long values) goes out as writes.

@@ -1,5 +1,5 @@
-// One queue: entries are added, given to the sessions that have places for them, and ended (docs/queues.md). Knows
-// nothing of other queues, of keys, or of which cards are in memory.
+// One queue: entries are added, given to the sessions that have places for them, and ended (docs/services/queues.md).
+// Knows nothing of other queues, of keys, or of which cards are in memory.
 #pragma once
 
 #include <cstdint>

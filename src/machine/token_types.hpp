@@ -1,4 +1,4 @@
-// Tokens of the HTTP API as plain data (docs/api.md). The state has their hashes, never a token.
+// Tokens of the HTTP API as plain data (docs/how-to/use-the-http-api.md). The state has their hashes, never a token.
 #pragma once
 
 #include <cstdint>

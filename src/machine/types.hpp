@@ -24,7 +24,8 @@
 
 namespace coterie::machine {
 
-/// Fence of a grant or of a job claim: log index of the granting entry * 2^20 + sequence (docs/consensus.md 2).
+/// Fence of a grant or of a job claim: log index of the granting entry * 2^20 + sequence (docs/internals/consensus.md
+/// 2).
 constexpr std::uint64_t fence_of(log_index granted, std::uint64_t seq = 0) {
   return granted.value << fence_sequence_bits | seq;
 }
@@ -57,31 +58,33 @@ struct remove_member {
   bool forgotten = false;
 };
 
-/// What gossip found, agreed by all: one change of the view, however many it names (docs/membership.md 1).
+/// What gossip found, agreed by all: one change of the view, however many it names (docs/internals/membership.md 1).
 struct change_view {
   std::vector<node_id> failed;  ///< unreachable; who stopped in order has not failed
   std::vector<node_id> back;    ///< answer again
 };
 
-/// Leaders may answer reads alone for so long (docs/consensus.md 1.8); zero = never. The Raft configuration follows.
+/// Leaders may answer reads alone for so long (docs/internals/consensus.md 1.8); zero = never. The Raft configuration
+/// follows.
 struct set_read_lease {
   milliseconds lease{0};
 };
 
-/// Leaders come from this zone while a voter there is fit (docs/sites.md); empty = from any. From level 4 on.
+/// Leaders come from this zone while a voter there is fit (docs/how-to/multi-region.md); empty = from any. From level 4
+/// on.
 struct set_lead_zone {
   std::string zone;
 };
 
-/// All members support it: from here on the state goes by the rules of that level (docs/upgrading.md). Its entry is one
-/// that older versions can't read, so none of them goes past it.
+/// All members support it: from here on the state goes by the rules of that level (docs/how-to/upgrade.md). Its entry
+/// is one that older versions can't read, so none of them goes past it.
 struct raise_level {
   feature_level level = first_level;
   milliseconds leap{0};  ///< as in set_time: of the time before that was known, which nothing told
 };
 
 /// By the leader: the last stamp is not what the voters' clocks say, and the time of the log goes on from here
-/// (docs/consensus.md 1.11).
+/// (docs/internals/consensus.md 1.11).
 struct set_time {
   wall_time now;
   milliseconds leap{0};  ///< by how much the time was set, of what is no passing of time; negative: back
@@ -99,7 +102,7 @@ struct correct_jobs {
   std::string next_id;  ///< jobs before it are all right now; empty = all are
 };
 
-// Sessions (docs/consensus.md 1.9).
+// Sessions (docs/internals/consensus.md 1.9).
 struct open_session {
   node_id node;
   boot_epoch boot;
@@ -255,7 +258,8 @@ struct retimed_job {
   std::uint32_t rules = 0;         ///< their digest
 };
 
-/// By the leader: the jobs' next times were worked out by other rules than its own (docs/jobs.md, "Time zones").
+/// By the leader: the jobs' next times were worked out by other rules than its own (docs/services/jobs.md, "Time
+/// zones").
 struct retime_jobs {
   std::vector<retimed_job> jobs;
 };
@@ -338,7 +342,7 @@ feature_level level_of(const job_config&);
 struct command {
   session_epoch session;
   request_seq seq, ack;
-  wall_time stamp;  ///< the time of the log at proposal (docs/consensus.md 1.11)
+  wall_time stamp;  ///< the time of the log at proposal (docs/internals/consensus.md 1.11)
   command_body body;
 };
 

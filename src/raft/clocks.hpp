@@ -1,6 +1,6 @@
-// What a leader knows of the voters' wall clocks (docs/consensus.md 1.11). Answers tell the time (Cristian 1989): a
-// voter read its clock between the question and the answer, so half a round trip bounds the error. Offsets are from
-// this node's boot clock, which no step of a wall clock changes. Knows nothing of what the time is for.
+// What a leader knows of the voters' wall clocks (docs/internals/consensus.md 1.11). Answers tell the time (Cristian
+// 1989): a voter read its clock between the question and the answer, so half a round trip bounds the error. Offsets are
+// from this node's boot clock, which no step of a wall clock changes. Knows nothing of what the time is for.
 #pragma once
 
 #include <algorithm>

@@ -214,7 +214,8 @@ void core::hand_out_persist(persist_request& p) {
 }
 
 /// A node outside of the configuration acknowledges nothing and elects nobody, and any other node can give it committed
-/// entries again. So it syncs them now and then, or when something else relies on them (docs/consensus.md 1.3).
+/// entries again. So it syncs them now and then, or when something else relies on them
+/// (docs/internals/consensus.md 1.3).
 bool core::wants_sync(const persist_request& p) const {
   if (p.hard || p.truncate_from) return true;
   if (p.entries.empty() && !log_.lazy_since()) return false;  // all of it is synced, or will be
@@ -226,7 +227,7 @@ bool core::wants_sync(const persist_request& p) const {
 }
 
 /// Hands out entries that are committed and written here. The applied index is written to the same log after them, so
-/// it never runs ahead of them on the disk, whatever is lost (docs/consensus.md 1.6).
+/// it never runs ahead of them on the disk, whatever is lost (docs/internals/consensus.md 1.6).
 void core::hand_out_committed(std::vector<entry>& out) {
   if (replacing_) return;
   const auto upto = std::min(commit_, log_.written());

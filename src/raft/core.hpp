@@ -31,7 +31,7 @@
 namespace coterie::raft {
 
 struct options {
-  duration heartbeat = 50ms;              ///< docs/consensus.md 1.5
+  duration heartbeat = 50ms;              ///< docs/internals/consensus.md 1.5
   duration election_timeout_min = 300ms;  ///< both longer, in proportion, where answers take long: set_pace()
   duration election_timeout_max = 600ms;
   std::size_t max_append_bytes = 1 << 20;  ///< payload bytes of one append_request
@@ -50,7 +50,7 @@ struct options {
   /// A node outside the configuration syncs committed entries after so long or so many bytes of payload at the latest.
   duration lazy_sync_period = 1s;
   std::size_t lazy_sync_bytes = 4 << 20;
-  double clock_rate_error = 0.01;  ///< assumed bound (docs/consensus.md 2, S4): read leases depend on it
+  double clock_rate_error = 0.01;  ///< assumed bound (docs/internals/consensus.md 2, S4): read leases depend on it
   planted_bug bug = planted_bug::none;
 };
 
@@ -75,7 +75,7 @@ struct persist_request {
   bool empty() const { return !hard && !truncate_from && entries.empty() && !sync; }
 };
 
-/// Committed entries that another node passed on, and what it knows of the leader (docs/consensus.md 1.3).
+/// Committed entries that another node passed on, and what it knows of the leader (docs/internals/consensus.md 1.3).
 struct relayed {
   log_index prev;              ///< up to here both logs have the same running hash; <= commit()
   std::vector<entry> entries;  ///< after prev, without a gap; all committed
@@ -121,7 +121,7 @@ class core {
   void wait_for_others();
   /// How long a message to a quorum of the voters, a synced write there and the answer take at present. The driver
   /// measures it. Election time-outs are at least five times as long, and at most ten times as long as the options say
-  /// (docs/consensus.md 1.5). Safety does not depend on it.
+  /// (docs/internals/consensus.md 1.5). Safety does not depend on it.
   void set_pace(duration);
   /// The round trip to the leader, which the driver measures, too. Only read_patience() depends on it.
   void set_way_to_leader(duration d) { way_to_leader_ = std::max(d, duration::zero()); }
@@ -143,8 +143,8 @@ class core {
   /// the joint configuration is automatic. Refused (unavailable) unless leader with an applied own-term entry and no
   /// change pending.
   result<log_index> propose_configuration(std::vector<node_id> voters, std::vector<node_id> learners, instant now);
-  /// Changes the read lease of the cluster's leaders (docs/consensus.md 1.8), zero for none; refused like another
-  /// change of the configuration.
+  /// Changes the read lease of the cluster's leaders (docs/internals/consensus.md 1.8), zero for none; refused like
+  /// another change of the configuration.
   result<log_index> propose_read_lease(std::chrono::milliseconds, instant now);
   /// Linearizable read (thesis 6.4), on any node: the answer comes in ready.reads. `id` is chosen by the caller, fresh
   /// for every call.
@@ -157,7 +157,8 @@ class core {
   void on_persisted(std::uint64_t sequence, instant now);
   void on_applied(log_index);
   /// The link to this peer broke: a leader sends it one append at a time until it answers. `crashed`: the peer's own
-  /// process refused or reset the connection. If that was the leader, prevotes start at once (docs/consensus.md 1.5).
+  /// process refused or reset the connection. If that was the leader, prevotes start at once
+  /// (docs/internals/consensus.md 1.5).
   void on_unreachable(node_id, bool crashed, instant now);
   /// This peer started again, and its log ends there: what it acknowledged beyond that no quorum counts any more.
   void on_restarted(node_id, log_index end);

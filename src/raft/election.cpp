@@ -355,7 +355,7 @@ log_index core::unleased() const {
 
 /// For a new leader. A predecessor may answer reads until its lease ends, counted from when it made an entry that is
 /// committed. This node's log has that entry, and received it later than it was made. The length of the lease is in the
-/// configuration at the commit index that this node knows, or in a later one (docs/consensus.md 1.8).
+/// configuration at the commit index that this node knows, or in a later one (docs/internals/consensus.md 1.8).
 void core::await_leases() {
   const bool nobody = !log_.last() || unleased_ == std::pair(log_.last_term(), log_.last());
   lead_->awaited_lease = nobody ? duration::zero() : duration(log_.longest_lease(commit_));

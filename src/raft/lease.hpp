@@ -1,7 +1,7 @@
-// The times that read leases are measured by (LeaseGuard, arXiv 2512.15659; docs/consensus.md 1.8): when a leader made
-// its own entries, and when a node last received an entry of another leader. The holder of a lease believes the faster
-// of two clocks, a node that waits for its end the slower one. Knows nothing of roles, of quorums or of what is in an
-// entry.
+// The times that read leases are measured by (LeaseGuard, arXiv 2512.15659; docs/internals/consensus.md 1.8): when a
+// leader made its own entries, and when a node last received an entry of another leader. The holder of a lease believes
+// the faster of two clocks, a node that waits for its end the slower one. Knows nothing of roles, of quorums or of what
+// is in an entry.
 #pragma once
 
 #include <algorithm>

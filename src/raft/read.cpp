@@ -1,6 +1,6 @@
 // Linearizable reads without log entries (thesis 6.4): a read is served at the commit index of its beginning once a
-// quorum confirmed, after that, that this is still the leader, or at once under a read lease (docs/consensus.md 1.8).
-// Knows nothing of what is read.
+// quorum confirmed, after that, that this is still the leader, or at once under a read lease
+// (docs/internals/consensus.md 1.8). Knows nothing of what is read.
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -58,7 +58,7 @@ void core::add_leader_read(read r) {
 
 /// A follower in this term confirms the term by asking. If it and the leader are a quorum (of two or three voters) no
 /// round is needed: a later leader that was elected before the read began would have needed the vote of one of the two,
-/// and both are still in this term (docs/consensus.md 1.8).
+/// and both are still in this term (docs/internals/consensus.md 1.8).
 void core::on_read_request(const message& m, const read_request& r) {
   if (role_ != role::leader) return send_now(m.from, read_response{r.id, {}, false});
   heard(m.from);
@@ -139,7 +139,7 @@ duration core::read_patience() const {
   return std::max({options_.election_timeout_max, 3 * pace_, 2 * (2 * way_to_leader_ + pace_)});
 }
 
-/// Reads are merged only into a request that starts after they came (docs/consensus.md 1.8).
+/// Reads are merged only into a request that starts after they came (docs/internals/consensus.md 1.8).
 void core::forward_reads() {
   if (waiting_reads_.empty() || attempts_.size() >= options_.max_read_rounds) return;
   read_attempt a{rng_.next(), now_ + read_patience(), {}};

@@ -1,7 +1,7 @@
-// Takes committed entries from another node than the leader (docs/consensus.md 1.3). This is safe for every node: a
-// committed entry is in the log of all later leaders (paper 5.4.3). So a tail that contradicts it was never committed,
-// and the leader would remove it, too. The node acknowledges nothing for these entries. Knows nothing of who passes
-// entries to whom.
+// Takes committed entries from another node than the leader (docs/internals/consensus.md 1.3). This is safe for every
+// node: a committed entry is in the log of all later leaders (paper 5.4.3). So a tail that contradicts it was never
+// committed, and the leader would remove it, too. The node acknowledges nothing for these entries. Knows nothing of who
+// passes entries to whom.
 #include <algorithm>
 #include <iterator>
 
@@ -43,7 +43,7 @@ void core::extend(std::vector<entry>::const_iterator from, std::vector<entry>::c
 }
 
 /// Believes what relays say about the leader, as a hint where to send requests. A node that may vote ignores it, since
-/// it must not delay an election (docs/consensus.md 1.5).
+/// it must not delay an election (docs/internals/consensus.md 1.5).
 void core::heed(const relayed& r) {
   const auto patience = 2 * longest_election_timeout();
   const auto contact = now_ - std::clamp<duration>(r.age, duration::zero(), patience);

@@ -22,7 +22,7 @@ struct configuration {
   std::vector<node_id> outgoing;
   std::vector<node_id> learners;
   std::chrono::milliseconds read_lease{
-      0};  ///< what an entry gives to its leader (docs/consensus.md 1.8); 0 = no leases
+      0};  ///< what an entry gives to its leader (docs/internals/consensus.md 1.8); 0 = no leases
   bool joint() const { return !outgoing.empty(); }
   bool is_voter(node_id) const;    ///< in voters or outgoing
   bool is_learner(node_id) const;  ///< in learners and not (while joint: no longer) a voter

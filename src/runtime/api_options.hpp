@@ -1,4 +1,4 @@
-// Where a node serves the HTTP API (docs/api.md), beside api.sock in its home.
+// Where a node serves the HTTP API (docs/how-to/use-the-http-api.md), beside api.sock in its home.
 #pragma once
 
 #include <filesystem>

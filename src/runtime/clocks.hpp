@@ -1,4 +1,4 @@
-// The clocks of a node, read once a turn (docs/consensus.md 2, S5).
+// The clocks of a node, read once a turn (docs/internals/consensus.md 2, S5).
 #pragma once
 
 #include "base/time.hpp"

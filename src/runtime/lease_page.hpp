@@ -1,5 +1,5 @@
-// The local validity of this node's session as any thread may read it, without a lock (docs/consensus.md 2). A hold is
-// bound to its epoch. Knows clocks and deadlines, not who renews them.
+// The local validity of this node's session as any thread may read it, without a lock (docs/internals/consensus.md 2).
+// A hold is bound to its epoch. Knows clocks and deadlines, not who renews them.
 #pragma once
 
 #include <atomic>

@@ -3,7 +3,7 @@
 //
 // A datagram is fresh when it names the receiver's own salt, drawn at the receiver's start: nobody can have recorded it
 // before that, and what was recorded since is found by its number. Who does not know the salt yet is told it, and sends
-// again what it had sent. docs/security.md has the bytes.
+// again what it had sent. docs/how-to/tls-and-authentication.md has the bytes.
 #pragma once
 
 #include <array>

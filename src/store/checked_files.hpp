@@ -1,6 +1,6 @@
 // The files of the database, between RocksDB and the disk. RocksDB reads only what it wrote: at the first difference
 // the latch closes, whatever RocksDB makes of the error, and nothing more is written. Knows what kinds of files there
-// are; nothing of what is in them. docs/storage.md, Damaged tables. Private to src/store.
+// are; nothing of what is in them. docs/internals/storage.md, Damaged tables. Private to src/store.
 #pragma once
 
 #include <atomic>

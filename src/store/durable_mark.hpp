@@ -1,5 +1,5 @@
 // A few numbers that tell, after a crash, how far a log must reach: kept outside of it, since a log whose end is lost
-// may open clean (docs/consensus.md 1.6). Knows files; knows nothing of what is marked. Private to src/store.
+// may open clean (docs/internals/consensus.md 1.6). Knows files; knows nothing of what is marked. Private to src/store.
 #pragma once
 
 #include <cstddef>

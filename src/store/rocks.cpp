@@ -22,7 +22,7 @@ constexpr std::size_t small_table = 2 << 20;
 constexpr std::size_t small_buffer = 4 << 20;  // of spaces that hold little
 
 /// Tells the latch about errors of flushes and compactions, and keeps RocksDB from "recovering" after an error: a sync
-/// that succeeds after one that failed proves nothing (docs/consensus.md 1.6, cockroach#37102).
+/// that succeeds after one that failed proves nothing (docs/internals/consensus.md 1.6, cockroach#37102).
 class error_listener final : public rocksdb::EventListener {
  public:
   explicit error_listener(std::shared_ptr<failure_latch> latch) : latch_(std::move(latch)) {}
@@ -48,7 +48,7 @@ rocksdb::DBOptions db_options(const std::string& directory, const store::options
   r.env = env;
   r.create_if_missing = true;
   r.create_missing_column_families = true;
-  // docs/consensus.md 1.6
+  // docs/internals/consensus.md 1.6
   r.atomic_flush = true;
   r.max_bgerror_resume_count = 0;
   r.listeners = {std::make_shared<error_listener>(std::move(latch))};

@@ -1,6 +1,6 @@
 // One node's disk: an ordered sequence of atomic batches over four key spaces (base/disk.hpp), frozen views, and the
 // installation of a snapshot. Only load() reads the space `log`. The store keeps bytes and must not know what a key or
-// a value means. RocksDB is behind one pointer. docs/storage.md has the directory.
+// a value means. RocksDB is behind one pointer. docs/internals/storage.md has the directory.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +19,8 @@
 namespace coterie {
 
 /// Used by one thread at a time, but for scans. Calls block for as long as the disk takes. The first error of the disk
-/// is final: from then on every call fails with errc::closed and does not reach the disk (docs/consensus.md 1.6).
+/// is final: from then on every call fails with errc::closed and does not reach the disk
+/// (docs/internals/consensus.md 1.6).
 class store {
  public:
   /// Limits of memory, files and space; sizes in bytes.

@@ -1,6 +1,6 @@
 // The write-ahead log: numbered records in segment files that were filled before, by old records or with zeros, so that
-// a sync has no metadata to write (docs/decisions/0007-a-log-file-of-our-own.md). Knows files and bytes; nothing of
-// RocksDB nor of what a record says. The format is in wal.cpp. Private to src/store.
+// a sync has no metadata to write (docs/internals/decisions/0007-a-log-file-of-our-own.md). Knows files and bytes;
+// nothing of RocksDB nor of what a record says. The format is in wal.cpp. Private to src/store.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,6 @@
-// Genesis between its inputs and its outputs (docs/membership.md 2, steps 1 to 3, 6 and 7): hellos, the slots they
-// answer for, time, and outputs held back until what they depend on is durable. Knows nothing of how ballots decide.
+// Genesis between its inputs and its outputs (docs/internals/membership.md 2, steps 1 to 3, 6 and 7): hellos, the slots
+// they answer for, time, and outputs held back until what they depend on is durable. Knows nothing of how ballots
+// decide.
 #include "swim/genesis.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
-// From one seed list to one cluster, once (docs/membership.md 2): flexible Paxos over the seed slots. Deterministic.
-// Any change of a step needs the same change in the exhaustive model. Knows nothing of Raft (it only hands over who the
-// first voters are), of sockets, or disks.
+// From one seed list to one cluster, once (docs/internals/membership.md 2): flexible Paxos over the seed slots.
+// Deterministic. Any change of a step needs the same change in the exhaustive model. Knows nothing of Raft (it only
+// hands over who the first voters are), of sockets, or disks.
 #pragma once
 
 #include <cstdint>

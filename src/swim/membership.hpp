@@ -33,8 +33,9 @@ struct options {
   std::uint64_t seeds = 0;                          ///< digest of the seed list, as in scope
   std::shared_ptr<const coterie::notary> notary{};  ///< this node's notary; without one it signs and checks nothing
   planted_bug bug = planted_bug::none;
-  std::size_t small_cluster = 7;  ///< up to this size every pair probes each `small_period` (docs/membership.md 1)
-  std::size_t crowd = 32;         ///< above this size a node is slower to accuse, and to repeat data
+  std::size_t small_cluster =
+      7;                   ///< up to this size every pair probes each `small_period` (docs/internals/membership.md 1)
+  std::size_t crowd = 32;  ///< above this size a node is slower to accuse, and to repeat data
   duration small_period = 250ms;
   duration period = 1s;               ///< one direct probe per period above small_cluster
   duration probe_timeout_min = 40ms;  ///< ack time-out = clamp(RTT-adaptive, min, period / 2), times local health
@@ -147,7 +148,7 @@ class membership {
   /// Forget a removed node.
   void forget(node_id);
 
-  // ---- whose word counts (docs/security.md) ----
+  // ---- whose word counts (docs/how-to/tls-and-authentication.md) ----
   /// What this node says of itself to whoever meets it.
   statement own_statement() const;
   /// From now on nobody's word counts that is not signed: all members can sign.

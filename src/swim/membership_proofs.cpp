@@ -1,5 +1,6 @@
-// Whose word counts (docs/security.md): a node speaks for itself alone. What would change something must be signed by
-// the node that it is about, and an accusation by the accuser. Each is checked once, when it comes first.
+// Whose word counts (docs/how-to/tls-and-authentication.md): a node speaks for itself alone. What would change
+// something must be signed by the node that it is about, and an accusation by the accuser. Each is checked once, when
+// it comes first.
 #include <algorithm>
 #include <utility>
 

@@ -19,8 +19,9 @@
 
 namespace coterie::swim {
 
-/// Gossip's verdict; ordered by strength at equal incarnation: a later one overrides an earlier one (docs/membership.md
-/// 1). stopping and left are said only by the node itself; a stopping node becomes unreachable once it has stopped.
+/// Gossip's verdict; ordered by strength at equal incarnation: a later one overrides an earlier one
+/// (docs/internals/membership.md 1). stopping and left are said only by the node itself; a stopping node becomes
+/// unreachable once it has stopped.
 enum class member_state : std::uint8_t { alive, suspect, stopping, unreachable, left };
 const char* to_string(member_state);
 constexpr bool is_living(member_state s) { return s == member_state::alive || s == member_state::suspect; }
@@ -73,8 +74,8 @@ struct user_datum {
   friend bool operator==(const user_datum&, const user_datum&) = default;
 };
 
-/// Whose gossip may meet (docs/membership.md, Isolation): nodes with one cluster name and one id, or, as long as one of
-/// them has none, one seed list.
+/// Whose gossip may meet (docs/internals/membership.md, Isolation): nodes with one cluster name and one id, or, as long
+/// as one of them has none, one seed list.
 struct scope {
   std::string cluster;      ///< name
   cluster_id id;            ///< zero = not known yet

@@ -1,6 +1,6 @@
-// Bytes and structs: the one place that knows Cap'n Proto. A body is one unpacked segment (docs/protocol.md). All
-// decoders are total: any bytes give a value or a failure, with memory bounded by the input's length and the limits of
-// its kind.
+// Bytes and structs: the one place that knows Cap'n Proto. A body is one unpacked segment (docs/internals/protocol.md).
+// All decoders are total: any bytes give a value or a failure, with memory bounded by the input's length and the limits
+// of its kind.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // The 16 bytes before every body on a stream: enough to cut a stream into checked bodies without knowing what they mean
-// (docs/protocol.md).
+// (docs/internals/protocol.md).
 #pragma once
 
 #include <cstddef>

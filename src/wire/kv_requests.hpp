@@ -1,4 +1,5 @@
-// What a client of a node asks and is told about the kv store (docs/kv.md). Plain data; wire/request.hpp has all else.
+// What a client of a node asks and is told about the kv store (docs/services/key-value.md). Plain data;
+// wire/request.hpp has all else.
 #pragma once
 
 #include <cstdint>

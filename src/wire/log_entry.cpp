@@ -1,7 +1,7 @@
 // Entries as the log stores them: a fixed layout, little-endian, so that the leader's bytes of a command are hashed and
 // stored as they came.
 //    0  checksum      XXH3-64 of all that follows
-//    8  running hash  low half, high half (docs/storage.md, Log entries)
+//    8  running hash  low half, high half (docs/internals/storage.md, Log entries)
 //   24  index
 //   32  term
 //   40  kind          0 no-op, 1 command, 2 configuration, 3 upgrade: a command that versions before format 6 can't

@@ -63,7 +63,7 @@ struct forward_refused {
   errc code{};
 };
 
-/// Session renewal, not logged (docs/consensus.md 1.9). `id` is fresh for each one.
+/// Session renewal, not logged (docs/internals/consensus.md 1.9). `id` is fresh for each one.
 struct keepalive {
   session_epoch epoch;
   std::uint64_t id = 0;
@@ -92,8 +92,8 @@ struct keepalive_acks {
 /// The depth of a node whose place in the relay tree is not known: it has no configuration yet, or nobody feeds it.
 inline constexpr std::uint32_t relay_nowhere = 255;
 
-/// A node that the leader does not feed asks another one for committed entries (docs/consensus.md 1.3). One at a time;
-/// the answer waits until there is something to tell.
+/// A node that the leader does not feed asks another one for committed entries (docs/internals/consensus.md 1.3). One
+/// at a time; the answer waits until there is something to tell.
 struct fetch {
   std::uint64_t id = 0;     ///< fresh for each one
   log_index next;           ///< the first entry wanted
@@ -142,7 +142,7 @@ struct snapshot_ack {
   bool ok = false, installed = false;
 };
 
-/// Caches (docs/caches.md, "A lost message is found and repaired"): numbered by origin, cache and boot epoch.
+/// Caches (docs/services/caches.md, "A lost message is found and repaired"): numbered by origin, cache and boot epoch.
 struct invalidation {
   std::string cache;
   std::uint64_t seq = 0;
@@ -264,7 +264,7 @@ struct way {
   std::uint32_t takes_us = 0;
 };
 
-/// What a voter or standby tells its leader each second (docs/sites.md; from level 4 on).
+/// What a voter or standby tells its leader each second (docs/how-to/multi-region.md; from level 4 on).
 struct site_report {
   std::vector<way> ways;  ///< who is missing does not answer
   std::uint32_t usual_sync_us = 0, slow_sync_us = 0;

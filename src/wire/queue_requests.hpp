@@ -1,4 +1,5 @@
-// What a client of a node asks and is told about queues (docs/queues.md). Plain data; wire/request.hpp has all else.
+// What a client of a node asks and is told about queues (docs/services/queues.md). Plain data; wire/request.hpp has all
+// else.
 #pragma once
 
 #include <chrono>

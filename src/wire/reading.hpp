@@ -12,8 +12,8 @@ namespace coterie::wire {
 
 using milliseconds = std::chrono::milliseconds;
 
-/// Makes a read answer at once from the node's own state, without a quorum (docs/consensus.md 1.8). It fails with
-/// errc::unavailable when that state may be older than max_age, or when its age is unknown.
+/// Makes a read answer at once from the node's own state, without a quorum (docs/internals/consensus.md 1.8). It fails
+/// with errc::unavailable when that state may be older than max_age, or when its age is unknown.
 struct staleness {
   std::optional<milliseconds> max_age;  ///< nullopt = however old
 };

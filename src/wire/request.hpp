@@ -58,7 +58,7 @@ struct get_round_trip {
 };
 
 /// An operator tells a forming node to go on without these slots of the seed list. They replace those dropped before
-/// (docs/membership.md 2).
+/// (docs/internals/membership.md 2).
 struct init_without {
   std::vector<address> seeds;
 };
@@ -86,20 +86,21 @@ struct transfer_leadership {
   std::string node;
 };
 
-/// Whether any one machine may go now (docs/operating.md). Answer: replaceable_info; errc::no_quorum without a leader.
+/// Whether any one machine may go now (docs/how-to/run-a-cluster.md). Answer: replaceable_info; errc::no_quorum without
+/// a leader.
 struct get_replaceable {};
 
-/// The length of read leases (docs/consensus.md 1.8): 50 ms to 1 s, or 0: none.
+/// The length of read leases (docs/internals/consensus.md 1.8): 50 ms to 1 s, or 0: none.
 struct set_read_lease {
   std::chrono::milliseconds lease{0};
 };
 
-/// The zone whose nodes lead while one of them is fit (docs/sites.md); empty: none.
+/// The zone whose nodes lead while one of them is fit (docs/how-to/multi-region.md); empty: none.
 struct set_lead_zone {
   std::string zone;
 };
 
-/// Whether this node keeps the cluster at its feature level (docs/upgrading.md).
+/// Whether this node keeps the cluster at its feature level (docs/how-to/upgrade.md).
 struct hold_level {
   bool hold = false;
 };
@@ -409,7 +410,7 @@ struct request
 
 // ---- answers -------------------------------------------------------------------------------------------------------
 struct done {};
-/// Where a node stands in the configuration and in the relay tree (docs/consensus.md 1.2, 1.3).
+/// Where a node stands in the configuration and in the relay tree (docs/internals/consensus.md 1.2, 1.3).
 struct place_info {
   member_role role = member_role::none;
   std::string parent;                     ///< who feeds it; empty = the leader, or nobody
@@ -504,7 +505,7 @@ struct round_trip {
   double error = 0;                    ///< the estimate's relative error: the worse of the two
 };
 
-/// Something that happened, as this node learnt of it. docs/command.md has the kinds and their fields.
+/// Something that happened, as this node learnt of it. docs/how-to/scripting.md has the kinds and their fields.
 struct event_out {
   std::uint64_t index = 0;
   wall_time time;

@@ -1,4 +1,5 @@
-// Estimates of the memory that responses occupy, for the memory budget (docs/overload.md). They are not encoded sizes.
+// Estimates of the memory that responses occupy, for the memory budget (docs/services/overload.md). They are not
+// encoded sizes.
 #pragma once
 
 #include <cstddef>

@@ -1,7 +1,7 @@
 // What a leader sends and is sent with so many members that their engines fit no memory. The voters, the standbys and
 // the first level of the relay tree are whole engines, on a perfect network. All below them are played: each has a
 // place in the registry and a session, whose renewals come to a node of the first level: a leader hears no more of
-// them (docs/consensus.md 1.3). Gossip does not know them; swim_scale --one counts that.
+// them (docs/internals/consensus.md 1.3). Gossip does not know them; swim_scale --one counts that.
 //   leader_scale [MEMBERS...]      200, 1 000 and 4 096 unless named; for more the limit on members is raised
 #include <algorithm>
 #include <cstdlib>

@@ -1,6 +1,6 @@
 // What a durable batch costs: the store beside the bare disk, in one run, while as many processes do the same as a
-// machine has nodes (docs/storage.md, docs/decisions/0007-a-log-file-of-our-own.md). Prints medians in microseconds,
-// and the bytes that reached the disk for each byte of an entry.
+// machine has nodes (docs/internals/storage.md, docs/internals/decisions/0007-a-log-file-of-our-own.md). Prints medians
+// in microseconds, and the bytes that reached the disk for each byte of an entry.
 #include <algorithm>
 #include <array>
 #include <chrono>

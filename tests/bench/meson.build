@@ -18,7 +18,7 @@ benchmark('swim_scale', executable('swim_scale', 'swim_scale.cpp',
   build_by_default: false,
 ))
 
-# The simulated targets of docs/membership.md 4, and smaller forms of them as a test.
+# The simulated targets of docs/internals/membership.md 4, and smaller forms of them as a test.
 swim_targets = executable('swim_targets', 'swim_targets.cpp',
   include_directories: tests_include,
   dependencies: engine_dep,

@@ -1,6 +1,6 @@
 // What a leader sends for each committed entry, what it is sent when all observers read at once, and how often an
-// observer syncs its disk for an entry, with few observers and with many (docs/consensus.md 1.3): whole engines in one
-// process, on a perfect network. It counts frames and syncs, not time.
+// observer syncs its disk for an entry, with few observers and with many (docs/internals/consensus.md 1.3): whole
+// engines in one process, on a perfect network. It counts frames and syncs, not time.
 //   relay_scale [OBSERVERS...]      20 and 200 unless named
 #include <cstdlib>
 #include <map>

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Identity and boot epoch are durable before the first packet leaves (docs/membership.md 1). A node with one seed, which is this script,
+"""Identity and boot epoch are durable before the first packet leaves (docs/internals/membership.md 1). A node with one seed, which is this script,
 ends itself by the preloaded shim around the write that holds its identity, or the next boot epoch: nothing may have come by then. Then
 it may start, and loses its power as soon as the first packet has come: the identity in that packet is still its own afterwards.
 

@@ -30,8 +30,8 @@ NAMES = "abcdefghijklmnop"
 LOSS = 0.05
 EVERY = 10.0
 SHORTEST, LONGEST = 0.1, 3.0
-ANSWER = 0.04       # an answer may take so long before anybody misses it (docs/membership.md 1)
-COMES_AROUND = 1.0  # a statement, with 5 % loss; measured without loss: 0.1 s at 100 agents (docs/membership.md 4)
+ANSWER = 0.04       # an answer may take so long before anybody misses it (docs/internals/membership.md 1)
+COMES_AROUND = 1.0  # a statement, with 5 % loss; measured without loss: 0.1 s at 100 agents (docs/internals/membership.md 4)
 
 
 class agents(cluster):

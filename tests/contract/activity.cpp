@@ -1,5 +1,5 @@
 // A node is taken out of service and put back, on clusters of 1, 3 and 5 nodes, as their leader or not
-// (docs/operating.md).
+// (docs/how-to/run-a-cluster.md).
 #include <algorithm>
 #include <map>
 #include <set>

@@ -1,4 +1,5 @@
-// What caches promise (docs/caches.md), by nodes on loopback in clusters of 1, 3 and 5, while threads read on each.
+// What caches promise (docs/services/caches.md), by nodes on loopback in clusters of 1, 3 and 5, while threads read on
+// each.
 #include <algorithm>
 #include <array>
 #include <atomic>

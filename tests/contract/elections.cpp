@@ -1,4 +1,4 @@
-// Elections as hosts see them (docs/elections.md), in clusters of 1, 3 and 5 nodes.
+// Elections as hosts see them (docs/services/leader-election.md), in clusters of 1, 3 and 5 nodes.
 #include <atomic>
 #include <set>
 

@@ -1,5 +1,5 @@
-// What a job does beside its schedule, the same on clusters of 1, 3 and 5 nodes (docs/jobs.md): runs that are asked
-// for, cancelled, repeated or made to wait, pauses, outputs, and jobs of one node alone.
+// What a job does beside its schedule, the same on clusters of 1, 3 and 5 nodes (docs/services/jobs.md): runs that are
+// asked for, cancelled, repeated or made to wait, pauses, outputs, and jobs of one node alone.
 #include <algorithm>
 #include <set>
 

@@ -1,5 +1,5 @@
-// Jobs in time zones, the same on clusters of 1, 3 and 5 nodes (docs/jobs.md, "Time zones"): the engine on a network
-// and disks that answer at once, with clocks that are moved to the hours that matter.
+// Jobs in time zones, the same on clusters of 1, 3 and 5 nodes (docs/services/jobs.md, "Time zones"): the engine on a
+// network and disks that answer at once, with clocks that are moved to the hours that matter.
 #include <algorithm>
 #include <memory>
 #include <set>

@@ -1,4 +1,5 @@
-// Longer messages, named consumers and reading by position, on clusters of 1, 3 and 5 nodes (docs/journals.md).
+// Longer messages, named consumers and reading by position, on clusters of 1, 3 and 5 nodes
+// (docs/services/journals.md).
 #include <algorithm>
 #include <string>
 #include <vector>

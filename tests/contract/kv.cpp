@@ -1,4 +1,4 @@
-// The register on clusters of 1, 3 and 5 nodes (docs/kv.md).
+// The register on clusters of 1, 3 and 5 nodes (docs/services/key-value.md).
 #include <set>
 #include <string>
 #include <vector>

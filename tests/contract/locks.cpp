@@ -1,5 +1,5 @@
 // Locks that are shared, semaphores, delays, and effects that a lock guards, on clusters of 1, 3 and 5 nodes
-// (docs/locks.md).
+// (docs/services/locks.md).
 #include <algorithm>
 #include <string>
 #include <vector>

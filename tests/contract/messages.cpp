@@ -1,4 +1,4 @@
-// Messages and questions as hosts use them (docs/messages.md), in clusters of 1, 3 and 5.
+// Messages and questions as hosts use them (docs/services/pub-sub.md), in clusters of 1, 3 and 5.
 #include <atomic>
 #include <future>
 #include <map>

@@ -1,4 +1,4 @@
-// Questions of one host to those of other nodes (docs/messages.md), in clusters of 1, 3 and 5 nodes.
+// Questions of one host to those of other nodes (docs/services/pub-sub.md), in clusters of 1, 3 and 5 nodes.
 #include <map>
 #include <string>
 #include <vector>

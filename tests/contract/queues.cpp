@@ -1,4 +1,4 @@
-// Queues as hosts see them (docs/queues.md), in clusters of 1, 3 and 5 nodes.
+// Queues as hosts see them (docs/services/queues.md), in clusters of 1, 3 and 5 nodes.
 #include <algorithm>
 #include <array>
 #include <atomic>

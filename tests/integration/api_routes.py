@@ -274,7 +274,7 @@ def described(a):
     check("ETag is declared", all("ETag" in o["responses"]["200"]["headers"] for o in paths["/v1/values/{name}"].values()))
     check("batches name their option", all("batch=true" in paths[f"/v1/{p}/{{name}}"]["post"]["requestBody"]["description"] for p in ("queues", "journals")))
     made = subprocess.run([sys.executable, ROOT / "tools/api_reference"], input=json.dumps(document), capture_output=True, text=True, check=True).stdout
-    check("the reference is made from it", made == (ROOT / "docs/api_reference.md").read_text(), "see tools/api_reference")
+    check("the reference is made from it", made == (ROOT / "docs/reference/http-api.md").read_text(), "see tools/api_reference")
 
 
 def main():

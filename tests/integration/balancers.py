@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Three web hosts behind HAProxy and nginx, as docs/balancers.md has it: users see no error while hosts go and come back.
+"""Three web hosts behind HAProxy and nginx, as docs/how-to/load-balancers.md has it: users see no error while hosts go and come back.
 
 usage: COTERIE=path/to/coterie WEB_HOST=path/to/example_web_host balancers.py [FOLDER TO KEEP THE LOGS IN]
 The balancers run with the configurations beside the example; only their addresses are filled in. Those that are not

@@ -13,7 +13,7 @@ from nodes import check, cluster, eventually, finish
 
 
 class authority:
-    """Made and used with the commands of docs/security.md."""
+    """Made and used with the commands of docs/how-to/tls-and-authentication.md."""
 
     def __init__(self, folder):
         self.folder = folder

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What docs/growing.md says: machines that began alone become one cluster, a founder gets a new disk, and a node leaves its
+"""What docs/how-to/add-and-replace-nodes.md says: machines that began alone become one cluster, a founder gets a new disk, and a node leaves its
 cluster for another one.
 
 usage: COTERIE=path/to/coterie growing.py

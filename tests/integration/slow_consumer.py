@@ -13,7 +13,7 @@ from nodes import check, cluster, eventually, finish
 
 NAMES = "abcd"
 KEY = "k" * 60_000  # of an event each
-UNREAD = 64 << 20   # bytes that a client may leave unread (docs/protocol.md); the last invalidations are kept for other nodes too
+UNREAD = 64 << 20   # bytes that a client may leave unread (docs/internals/protocol.md); the last invalidations are kept for other nodes too
 
 
 def counter(c, name, what):

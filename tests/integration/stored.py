@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Directories that released versions left open whole: jobs, histories, journals, cursors, identities, fences (docs/storage.md, Formats).
+"""Directories that released versions left open whole: jobs, histories, journals, cursors, identities, fences (docs/internals/storage.md, Formats).
 
 Each archive in `stored` holds the homes of three nodes, one stopped and two killed, and `facts.json`: what they answered before."""
 

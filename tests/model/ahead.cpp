@@ -1,4 +1,4 @@
-// (E) Runs that are claimed ahead of their time (docs/jobs.md, "On time").
+// (E) Runs that are claimed ahead of their time (docs/services/jobs.md, "On time").
 // Run:  sh run NAME   (NAME is this file without .cpp)
 //
 // One job, one scheduled time, the node that is to run it, and somebody who removes the job (or pauses or replaces it).

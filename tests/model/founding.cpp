@@ -1,5 +1,5 @@
-// (F) Who founds, joins or gives up a cluster, whatever the settings say at each start (docs/membership.md 3).
-// Run:  sh run founding
+// (F) Who founds, joins or gives up a cluster, whatever the settings say at each start (docs/internals/membership.md
+// 3). Run:  sh run founding
 //
 // Abstractions:
 //  - Founding by a seed list is one step of all its nodes: genesis.cpp has that protocol. So is joining.

@@ -1,4 +1,4 @@
-// (A) One-shot genesis: flexible Paxos over the seed slots (membership.md section 2).
+// (A) One-shot genesis: flexible Paxos over the seed slots (docs/internals/membership.md section 2).
 // Run:  sh run NAME   (NAME is this file without .cpp)
 //
 // Abstractions, all on the generous side:

@@ -1,4 +1,4 @@
-// The grace period of a job's runner (docs/jobs.md, "Restarting applications").
+// The grace period of a job's runner (docs/services/jobs.md, "Restarting applications").
 // Run:  sh run grace
 //
 // One run falls due while its runner comes and goes and leaders change. Only the leader remembers a withdrawal, and a

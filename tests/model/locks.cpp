@@ -1,5 +1,5 @@
 // clang-format off
-// (B) Node sessions and cached lock grants (docs/consensus.md 1.9 and 2).
+// (B) Node sessions and cached lock grants (docs/internals/consensus.md 1.9 and 2).
 // Run:  sh run NAME   (NAME is this file without .cpp)
 //
 // One exclusive lock, two nodes, a replicated log whose leaders may be stale.

@@ -1,4 +1,5 @@
-// (D) Exactly-once client sessions (consensus.md 1.9): (session, seq) dedupe, result cache trimmed by the client's ack.
+// (D) Exactly-once client sessions (docs/internals/consensus.md 1.9): (session, seq) dedupe, result cache trimmed by
+// the client's ack.
 //
 // A client issues three operations at once over one session; every request ever sent stays deliverable, so retries,
 // duplicates and reordering are covered. A request carries an ack. A snapshot may replace the machine's memory of a

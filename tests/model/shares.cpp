@@ -1,5 +1,5 @@
 // clang-format off
-// Locks that several may have (docs/consensus.md 2): readers and writers, semaphores, delays, guarded effects.
+// Locks that several may have (docs/internals/consensus.md 2): readers and writers, semaphores, delays, guarded effects.
 // Run:  sh run shares
 //
 // One name, three callers, each with a session of its own. What tests/model/sessions proves is assumed: a session ends only

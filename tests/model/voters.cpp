@@ -1,4 +1,5 @@
-// (G) Who votes while machines come, go and are replaced (consensus.md 1.4, operating.md "Changing machines").
+// (G) Who votes while machines come, go and are replaced (docs/internals/consensus.md 1.4, docs/how-to/run-a-cluster.md
+// "Changing machines").
 //
 // Seven machines, of which a few run at a time. Times are states: a live machine is young, then fit for a vote; a dead
 // one is noticed, and silent for long later. A machine may also be cut off for a while, or the network in two. Machines

@@ -18,7 +18,7 @@ namespace coterie::sim {
 
 /// Election safety, log matching, leader append-only, leader completeness, state machine safety, and what never falls
 /// (Raft paper, figure 3); configurations that follow each other share a majority (4.3 there); one cluster id
-/// (docs/membership.md).
+/// (docs/internals/membership.md).
 class consensus_checker {
  public:
   explicit consensus_checker(world& w) : world_(w), seen_(world::max_nodes) {}
@@ -32,7 +32,7 @@ class consensus_checker {
   /// (thesis 6.4).
   void read_served(std::size_t node, std::uint64_t committed_before);
   /// A node told, just now, as of which entry its own state is and how old that may be: nothing is missing from it that
-  /// anybody knew to be committed longer ago (docs/consensus.md 1.8).
+  /// anybody knew to be committed longer ago (docs/internals/consensus.md 1.8).
   void own_state_told(std::size_t node, const wire::as_of&);
   /// Some clock left the assumed bound: what nodes say of ages is not to be believed.
   void clocks_lie() { ages_ = false; }
@@ -79,7 +79,7 @@ class durability_checker {
 };
 
 /// A node that was damaged and healed has all that it had promised: its term, what it applied, and every entry behind
-/// the state that it got, unless that is of another history (docs/consensus.md 1.6).
+/// the state that it got, unless that is of another history (docs/internals/consensus.md 1.6).
 class heal_checker {
  public:
   explicit heal_checker(world& w) : world_(w), had_(world::max_nodes) {}
@@ -93,8 +93,8 @@ class heal_checker {
 };
 
 /// Evidence is monotone: what a node believes of another never goes back in (incarnation, state)
-/// (docs/membership.md); and a node with another seed list is not mixed with before it is in the cluster. Looked at now
-/// and then.
+/// (docs/internals/membership.md); and a node with another seed list is not mixed with before it is in the cluster.
+/// Looked at now and then.
 class membership_checker {
  public:
   explicit membership_checker(world& w) : world_(w), looked_(world::max_nodes), believed_(world::max_nodes) {}
@@ -109,7 +109,7 @@ class membership_checker {
 };
 
 /// Lock exclusion in real time, rising tokens, and what they are for: a resource that refuses older tokens never has to
-/// (docs/locks.md).
+/// (docs/services/locks.md).
 class lock_checker {
  public:
   explicit lock_checker(world& w) : world_(w) {}
@@ -139,7 +139,7 @@ class lock_checker {
 };
 
 /// The replicated state has a feature level only when every member supports it, those included that are away
-/// (docs/upgrading.md).
+/// (docs/how-to/upgrade.md).
 class level_checker {
  public:
   level_checker(world& w, const committed_log& l) : world_(w), log_(l) {}
@@ -151,8 +151,8 @@ class level_checker {
   feature_level level_ = first_level;
 };
 
-/// Every node processes every acknowledged entry, in one order, ids rising (docs/journals.md), and so does a consumer
-/// on each, by a cursor of its own. A node is its identity on disk: a wiped one starts over.
+/// Every node processes every acknowledged entry, in one order, ids rising (docs/services/journals.md), and so does a
+/// consumer on each, by a cursor of its own. A node is its identity on disk: a wiped one starts over.
 class journal_checker {
  public:
   static constexpr std::array consumers{"", "index"};  ///< the first is the node itself
@@ -190,7 +190,7 @@ class journal_checker {
 };
 
 /// Caches follow their source: once everything is quiet no node keeps a value older than an acknowledged invalidation
-/// (docs/caches.md).
+/// (docs/services/caches.md).
 class cache_checker {
  public:
   explicit cache_checker(world& w) : world_(w), held_(world::max_nodes) {}
@@ -208,7 +208,8 @@ class cache_checker {
   std::vector<std::map<std::string, std::uint64_t>> held_;
 };
 
-/// Messages of one sender and channel come at most once and in order, and never to the sender (docs/messages.md).
+/// Messages of one sender and channel come at most once and in order, and never to the sender
+/// (docs/services/pub-sub.md).
 class message_checker {
  public:
   explicit message_checker(world& w) : world_(w), heard_(world::max_nodes) {}

@@ -39,7 +39,7 @@ void draw_tree(rng& r, settings& s) {
 }
 
 /// What a seed may have of what takes voters away: one disk, or members that leave, for a majority has to be there to
-/// make up for it (docs/membership.md).
+/// make up for it (docs/internals/membership.md).
 enum class loss_of_voters : std::uint8_t { none, wipe, leave };
 
 fault draw_fault(rng& r, const settings& s, std::uint64_t kinds, loss_of_voters& lost) {

@@ -95,7 +95,7 @@ class careless_people {
   }
 
   /// The others of its cluster have no vote, or not for certain yet. Without that disk no majority is left that could
-  /// promise them anything: then people make a new cluster (docs/backup.md).
+  /// promise them anything: then people make a new cluster (docs/how-to/backup-and-disaster-recovery.md).
   bool has_the_only_vote(std::size_t i) const {
     const auto v = world_.node(i).look();
     // After a start it may not have applied yet who has joined.

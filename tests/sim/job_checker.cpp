@@ -11,7 +11,7 @@ namespace coterie::sim {
 
 namespace {
 using std::chrono::milliseconds;
-constexpr milliseconds tolerance{1'000};  // of a fire that is on time (docs/jobs.md)
+constexpr milliseconds tolerance{1'000};  // of a fire that is on time (docs/services/jobs.md)
 constexpr milliseconds ever{1'000'000'000'000};
 constexpr milliseconds most_ahead{110};      // that a run is claimed before its time
 constexpr milliseconds clocks_apart{55};     // by which a node may begin too early
@@ -73,7 +73,8 @@ void job_checker::started(std::size_t node, const machine::job_run_record& r) {
   const bool anew = !fresh && made != accounts_.end() && (made->second.rules != 0 || was_set_back_) &&
                     it->second.fence < made->second.since && made->second.since <= r.fence;
   if (anew) it->second = present;
-  // Of what was claimed before the second feature level a job knows the last time alone (docs/consensus.md 1.11).
+  // Of what was claimed before the second feature level a job knows the last time alone
+  // (docs/internals/consensus.md 1.11).
   const auto& first = it->second;
   const bool forgotten = first.level < 2 && was_set_back_;
   if (!fresh && !anew && !forgotten)
@@ -235,7 +236,7 @@ void job_checker::waits(const machine::job_run_record& r) {
   if (!waits_for_end(a->second.config)) fail(r.job, r.scheduled, "waits, and its job does not want that");
 }
 
-// A replaced job owes nothing of its old schedule any more (docs/jobs.md, "Replacing").
+// A replaced job owes nothing of its old schedule any more (docs/services/jobs.md, "Replacing").
 void job_checker::changed(const std::string& id, log_index index, wall_time stamp) {
   const auto& job = log_.state().jobs().at(id);
   const auto [it, fresh] = accounts_.try_emplace(id);
@@ -445,7 +446,7 @@ void job_checker::finished(const machine::job_run_record& r, const std::set<sess
         machine::grant_of(r.fence).value > raised_by_.value)
       fail(r.job, r.scheduled, "is aborted, and never began");
   }
-  // A passivation gives up a run that ignores its stop: the next one does not wait for that (docs/jobs.md).
+  // A passivation gives up a run that ignores its stop: the next one does not wait for that (docs/services/jobs.md).
   if (r.what == machine::outcome::aborted && r.message.ends_with("it went on after it was asked to stop"))
     executing_.erase(r.fence);
   const bool wanted = given_back || (r.what == machine::outcome::lost && a.config.rerun_if_lost);

@@ -1,5 +1,5 @@
 // Jobs, judged from two sides: what the log says of each scheduled time, and what clients of runners see
-// (docs/jobs.md).
+// (docs/services/jobs.md).
 #pragma once
 
 #include <cstdint>

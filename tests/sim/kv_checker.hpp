@@ -1,5 +1,5 @@
 // What watches of the kv store tell: each change once, in the order of revisions, and the same on every node
-// (docs/kv.md).
+// (docs/services/key-value.md).
 #pragma once
 
 #include <cstdint>

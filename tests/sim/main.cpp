@@ -1,4 +1,4 @@
-// The simulator: `sim` runs seeds; see usage() and docs/testing.md. Each seed draws its settings, faults and
+// The simulator: `sim` runs seeds; see usage() and docs/internals/testing.md. Each seed draws its settings, faults and
 // operations, runs them, heals, and must converge; each runs twice and must do the same both times.
 #include <algorithm>
 #include <charconv>

@@ -1,6 +1,6 @@
 // The crash matrix: a process dies before a write, after it, after its sync, after what it allowed was sent, after
 // entries were applied; as leader, follower and candidate; in clusters of 1, 3 and 5; killed, and with the power gone.
-// Seeds go round the cells; each gives a schedule with some such deaths (docs/testing.md).
+// Seeds go round the cells; each gives a schedule with some such deaths (docs/internals/testing.md).
 #pragma once
 
 #include <array>

@@ -1,5 +1,5 @@
-// Judges queues by what their clients see (docs/queues.md): no entry is lost, none has two workers under valid leases,
-// groups go in order, keys keep doubles out, nothing begins early.
+// Judges queues by what their clients see (docs/services/queues.md): no entry is lost, none has two workers under valid
+// leases, groups go in order, keys keep doubles out, nothing begins early.
 #pragma once
 
 #include <cstdint>

@@ -19,8 +19,8 @@ namespace coterie::sim {
 
 namespace {
 
-// How long a healed cluster may take (docs/testing.md): a leader within 20 of the longest election time-outs, all the
-// rest within a minute.
+// How long a healed cluster may take (docs/internals/testing.md): a leader within 20 of the longest election time-outs,
+// all the rest within a minute.
 constexpr duration leader_patience = 20 * 600ms, patience = 60s;
 constexpr duration grant_patience = 30s;  // from one grant to the next, while any lock is held
 constexpr duration restart_after = 1s;    // of a process that ended by itself
@@ -283,7 +283,7 @@ class scenario {
     });
   }
 
-  // A new machine finds the cluster only by a seed that is a member (docs/operating.md).
+  // A new machine finds the cluster only by a seed that is a member (docs/how-to/run-a-cluster.md).
   bool has_seed_beside(std::size_t goes) const {
     for (std::size_t i = 0; i < plan_.set.nodes; ++i)
       if (i != goes && world_.up(i) && world_.node(i).look().session) return true;
@@ -371,7 +371,7 @@ class scenario {
           "after a restore: ");
   }
 
-  /// A host that calls in a loop loses time, and nothing else (docs/testing.md).
+  /// A host that calls in a loop loses time, and nothing else (docs/internals/testing.md).
   void flood() {
     // A passive leader hands over without any load.
     world_.run_while_not([this] { return over() || !work_.has_passive_nodes(); }, patience);

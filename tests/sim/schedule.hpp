@@ -28,10 +28,10 @@ struct settings {
   std::uint64_t session_ttl_ms = 5'000;
   std::uint64_t compact_after = 100'000, keep_entries = 10'000, chunk_bytes = 256 << 10;
   std::uint64_t max_requests = 4'096, max_append_entries = 4'096, max_append_bytes = 1 << 20, max_inflight = 64;
-  std::uint64_t stable_after_ms = 10'000, dead_grace_ms = 30'000;  ///< of voters (docs/consensus.md 1.4)
+  std::uint64_t stable_after_ms = 10'000, dead_grace_ms = 30'000;  ///< of voters (docs/internals/consensus.md 1.4)
   std::uint64_t turn_us = 0;  ///< a node gathers what comes for so long and handles it in one turn; 0: one by one
-  std::uint64_t max_voters = 5, standbys = 2, fan_out = 8;  ///< fan_out: of relays (docs/consensus.md 1.3)
-  std::uint64_t runner_patience_ms = 60'000;                ///< of jobs without a runner (docs/jobs.md)
+  std::uint64_t max_voters = 5, standbys = 2, fan_out = 8;  ///< fan_out: of relays (docs/internals/consensus.md 1.3)
+  std::uint64_t runner_patience_ms = 60'000;                ///< of jobs without a runner (docs/services/jobs.md)
   std::uint64_t runners_late_ms = 1;    ///< a host offers its runners within so long after its node's start
   std::uint64_t old_nodes = 0;          ///< a set: they support the first feature level only, until they are upgraded
   std::uint64_t flood = 0;              ///< thousands of calls at once, in the healed cluster
@@ -104,7 +104,7 @@ enum class operation_kind : std::uint8_t {
   list_locks,  ///< a linearizable read
   invalidate,
   send,
-  read_lease,  ///< of `x` ms from now on (docs/consensus.md 1.8)
+  read_lease,  ///< of `x` ms from now on (docs/internals/consensus.md 1.8)
   replace_job,
   withdraw_runner,  ///< and offer it again, some time later
   lead,             ///< an operator has the node lead

@@ -1,4 +1,4 @@
-// Locks that several may have, and effects that a lock guards (docs/locks.md), as their clients see them.
+// Locks that several may have, and effects that a lock guards (docs/services/locks.md), as their clients see them.
 #pragma once
 
 #include <cstdint>

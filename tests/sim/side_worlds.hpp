@@ -18,7 +18,7 @@ struct side_world {
 };
 
 /// Three machines begin alone or together, get other seeds with a restart, a new disk, or --rejoin, in any order. Then
-/// people do what the warnings say, and there has to be one cluster (docs/growing.md).
+/// people do what the warnings say, and there has to be one cluster (docs/how-to/add-and-replace-nodes.md).
 side_world found_carelessly(std::uint64_t seed, planted_bug, bool trace);
 
 /// What clients of a cluster were given, and keep.
@@ -35,7 +35,8 @@ struct client_memory {
 };
 
 /// The cluster is lost as a whole, but for what one of its nodes had on its disk some time before; `tail`: with the
-/// entries that it had not applied. A new one is made of that, and its clients go on (docs/backup.md).
+/// entries that it had not applied. A new one is made of that, and its clients go on
+/// (docs/how-to/backup-and-disaster-recovery.md).
 side_world restore(const test::memory_disk&, bool tail, const client_memory&, wall_time now, const schedule&,
                    planted_bug, bool trace);
 

@@ -10,8 +10,8 @@
 namespace coterie::sim {
 
 /// While most of three or more voters have a right clock the log's time is never ahead of all right ones, whatever the
-/// others say and whoever leads (docs/consensus.md 1.11). Afterwards no job waits for a time that no clock will show
-/// soon.
+/// others say and whoever leads (docs/internals/consensus.md 1.11). Afterwards no job waits for a time that no clock
+/// will show soon.
 class time_checker {
  public:
   time_checker(world& w, const committed_log& l) : world_(w), log_(l) {}

@@ -1,6 +1,6 @@
 // A whole cluster in one thread: virtual time, a virtual network, simulated disks, and the same engine that runs on
-// real ones. The second driver of the engine (docs/testing.md). Every draw is a hash of the seed, its place (a link, a
-// disk) and its number there, so that what one fault does leaves the draws of other places alone.
+// real ones. The second driver of the engine (docs/internals/testing.md). Every draw is a hash of the seed, its place
+// (a link, a disk) and its number there, so that what one fault does leaves the draws of other places alone.
 #pragma once
 
 #include <array>

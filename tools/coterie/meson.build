@@ -84,7 +84,7 @@ if jemalloc_dep.found()
 endif
 if sources.length() > 0 and have_libcoterie
   # Most commands only speak to a node, and these libraries take long to load. The linker leaves out each of which all that
-  # is used has a stand-in: docs/decisions/0024-the-command-loads-on-demand.md.
+  # is used has a stand-in: docs/internals/decisions/0024-the-command-loads-on-demand.md.
   on_demand = []
   foreach name, found : {'rocksdb': rocksdb_dep, 'ssl': openssl_dep, 'crypto': openssl_dep, 'prometheus-cpp-core': prometheus_cpp_core_dep}
     file = found.get_variable(pkgconfig: 'libdir', default_value: '') / 'lib@0@.so'.format(name)

@@ -1,4 +1,4 @@
-# A node as a container (docs/containers.md). It is made of the Debian package:
+# A node as a container (docs/how-to/kubernetes.md). It is made of the Debian package:
 #   tools/package
 #   docker build -f tools/packaging/Dockerfile -t coterie build/packages
 

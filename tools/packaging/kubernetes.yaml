@@ -1,4 +1,4 @@
-# Three nodes in Kubernetes (docs/containers.md). Set `image`, and make the Secret first:
+# Three nodes in Kubernetes (docs/how-to/kubernetes.md). Set `image`, and make the Secret first:
 #   coterie key generate cluster.key
 #   kubectl create secret generic coterie-key --from-file=cluster.key
 #   kubectl apply -f kubernetes.yaml

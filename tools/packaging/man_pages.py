@@ -27,10 +27,10 @@ def section(command: Command) -> list[str]:
 
 
 def exit_statuses(scripts: str) -> list[str]:
-    """The table of docs/command.md."""
+    """The table of docs/how-to/scripting.md."""
     table = re.search(r"^## Exit statuses\n\n(\|.*)\n.*\n(\|.*)\n", scripts, re.M)
     if table is None:
-        raise ValueError("docs/command.md has no table of exit statuses")
+        raise ValueError("docs/how-to/scripting.md has no table of exit statuses")
     numbers, meanings = ([cell.strip() for cell in row.strip("|").split("|")] for row in table.groups())
     return [line for n, m in zip(numbers, meanings) for line in (".TP", n, roff(m))]
 

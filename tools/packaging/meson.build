@@ -3,7 +3,7 @@ if is_variable('coterie_command') and meson.can_run_host_binaries()
   shares = get_option('datadir')
   manual = get_option('mandir')
   pages = custom_target('pages',
-    command: [find_program('make_pages.py'), coterie_command, files('../../docs/command.md'), '@OUTDIR@'],
+    command: [find_program('make_pages.py'), coterie_command, files('../../docs/how-to/scripting.md'), '@OUTDIR@'],
     output: ['coterie', '_coterie', 'coterie.fish', 'coterie.1', 'coterie.toml.5', 'coterie.toml'],
     depend_files: files('command_help.py', 'completions.py', 'man_pages.py'),
     install: true,

@@ -1,5 +1,5 @@
-// Whose wall clock is wrong, as a leader sees it by its voters and standbys (docs/consensus.md 1.11). Knows nothing of
-// names, or of who is told.
+// Whose wall clock is wrong, as a leader sees it by its voters and standbys (docs/internals/consensus.md 1.11). Knows
+// nothing of names, or of who is told.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,5 @@
-// Whether any one machine may go now (docs/operating.md, Changing machines). Any node is asked; the leader judges,
-// after it has heard all voters anew. Reserves nothing.
+// Whether any one machine may go now (docs/how-to/run-a-cluster.md, Changing machines). Any node is asked; the leader
+// judges, after it has heard all voters anew. Reserves nothing.
 #pragma once
 
 #include <cstdint>

@@ -23,7 +23,7 @@ class handovers {
   bool hand_over();
   /// The others hear of it: who has room should lead.
   void on_disk_space(bool low);
-  /// A leader that may take no data stands in the way of those that could (docs/consensus.md 1.6).
+  /// A leader that may take no data stands in the way of those that could (docs/internals/consensus.md 1.6).
   void relieve();
 
   /// An operator's wish, from whatever node: repeated to whoever leads until it is so.

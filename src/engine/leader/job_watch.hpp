@@ -1,5 +1,5 @@
-// What a leader knows of time and nodes when it looks for jobs that are due (docs/jobs.md, "Missed times"): whose
-// sessions renew, since when it has kept up, and whether runners may still come. Knows no jobs.
+// What a leader knows of time and nodes when it looks for jobs that are due (docs/services/jobs.md, "Missed times"):
+// whose sessions renew, since when it has kept up, and whether runners may still come. Knows no jobs.
 #pragma once
 
 #include <map>

@@ -1,5 +1,5 @@
 // Who is entered in the registry of the log: this node asks for its place where it has none, learns that it was
-// removed, and judges, as the leader, who may come in (docs/membership.md).
+// removed, and judges, as the leader, who may come in (docs/internals/membership.md).
 #pragma once
 
 #include <map>

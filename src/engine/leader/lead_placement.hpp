@@ -1,5 +1,5 @@
-// Where the leader stands (docs/sites.md). Voters and standbys measure the ways between them and tell their leader, who
-// hands over as lead_rules.hpp says, and tells all members why it leads.
+// Where the leader stands (docs/how-to/multi-region.md). Voters and standbys measure the ways between them and tell
+// their leader, who hands over as lead_rules.hpp says, and tells all members why it leads.
 #pragma once
 
 #include <map>

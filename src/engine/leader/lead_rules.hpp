@@ -1,4 +1,5 @@
-// Which voter should lead, and when (docs/sites.md): pure functions of what a leader knows of the ways between members.
+// Which voter should lead, and when (docs/how-to/multi-region.md): pure functions of what a leader knows of the ways
+// between members.
 #pragma once
 
 #include <cstdint>

@@ -198,8 +198,8 @@ std::optional<std::vector<wire::keepalive_ack>> leadership::on_round(const raft:
   return mine;
 }
 
-// The round is confirmed: rules (a) and (b) of docs/consensus.md 1.9 are looked at now, when the acks leave. `commit`
-// was this leader's when the round began.
+// The round is confirmed: rules (a) and (b) of docs/internals/consensus.md 1.9 are looked at now, when the acks leave.
+// `commit` was this leader's when the round began.
 std::vector<wire::keepalive_ack> leadership::acknowledge(const std::vector<session_keeper::waiting>& list,
                                                          log_index commit) {
   std::vector<wire::keepalive_ack> mine;

@@ -1,5 +1,5 @@
-// Which members the next view calls failed, and which back (docs/membership.md 1): gossip's verdicts, gathered so that
-// failures with one cause make one view (Rapid, ATC 2018). Knows nothing of the log.
+// Which members the next view calls failed, and which back (docs/internals/membership.md 1): gossip's verdicts,
+// gathered so that failures with one cause make one view (Rapid, ATC 2018). Knows nothing of the log.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// Which members vote (docs/consensus.md 1.4): a pure function of what the leader knows of them.
+// Which members vote (docs/internals/consensus.md 1.4): a pure function of what the leader knows of them.
 #pragma once
 
 #include <optional>

@@ -1,6 +1,6 @@
 // A node whose data is damaged where others can help (recovery.hpp: damage) takes no part in the log before it has a
 // whole state from a peer: no vote, no acknowledgement, nothing to read; to the others it is a node that has not come
-// back yet. Then it starts as after any other restart (docs/consensus.md 1.6).
+// back yet. Then it starts as after any other restart (docs/internals/consensus.md 1.6).
 //
 // Why nothing is forgotten by it. Term and vote are whole. Of the log it keeps the end, where what it acknowledged last
 // stands: all entries behind the state that comes, if the running hash says that they followed it. If they did not,

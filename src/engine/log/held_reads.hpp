@@ -1,5 +1,5 @@
 // Reads that a leader has not passed to Raft yet, because a value's end has come and the log does not say so
-// (docs/consensus.md 1.8). To Raft they are messages that take longer.
+// (docs/internals/consensus.md 1.8). To Raft they are messages that take longer.
 #pragma once
 
 #include <cstddef>

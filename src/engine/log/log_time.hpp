@@ -1,6 +1,6 @@
-// The time that a leader stamps by (docs/consensus.md 1.11): what the voters' clocks agree on, never one clock alone.
-// Where they can't decide, the log's own time goes on. Every node follows the stamps, since any may lead next. Knows
-// nothing of how clocks are compared (raft/clocks.hpp) or of what stamps are for.
+// The time that a leader stamps by (docs/internals/consensus.md 1.11): what the voters' clocks agree on, never one
+// clock alone. Where they can't decide, the log's own time goes on. Every node follows the stamps, since any may lead
+// next. Knows nothing of how clocks are compared (raft/clocks.hpp) or of what stamps are for.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// How fast this node and the voters are, as time-outs need to know it (docs/consensus.md 1.5).
+// How fast this node and the voters are, as time-outs need to know it (docs/internals/consensus.md 1.5).
 #pragma once
 
 #include <deque>

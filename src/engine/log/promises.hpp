@@ -1,6 +1,6 @@
 // Which committed entries each member of the Raft configuration is known to have on its disk. The leader tells it to
 // the others with its appends. So whoever comes back with less is noticed, whoever leads by then
-// (docs/decisions/0005-peers-notice-copied-disks.md).
+// (docs/internals/decisions/0005-peers-notice-copied-disks.md).
 #pragma once
 
 #include <optional>

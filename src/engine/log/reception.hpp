@@ -1,5 +1,5 @@
 // A state that comes from another node, in chunks: written beside the present one, until both are changed in one batch
-// (docs/consensus.md 1.7). Knows the order of chunks; who may send one, and when, is for those who have one.
+// (docs/internals/consensus.md 1.7). Knows the order of chunks; who may send one, and when, is for those who have one.
 #pragma once
 
 #include <map>

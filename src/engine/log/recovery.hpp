@@ -51,7 +51,8 @@ enum class end_of_identity : std::uint8_t {
 /// Beside an installed state: what `meta` says of it, and which entries go. `kept`: those behind it stay.
 disk::batch installed_writes(const raft::snapshot_meta&, hash128_value chain, bool kept,
                              const std::vector<machine::record>& state);
-/// What a directory needs whose state has this level: earlier versions would go by their own rules (docs/upgrading.md).
+/// What a directory needs whose state has this level: earlier versions would go by their own rules
+/// (docs/how-to/upgrade.md).
 std::optional<disk::op> format_of(feature_level);
 disk::op mark_ended(end_of_identity);
 /// Stores the key of a node that has none yet.
@@ -119,8 +120,8 @@ disk::op state_write(machine::write);
 /// What applying changed since the last call, for the disk.
 disk::batch state_writes(machine::machine&);
 
-/// What every founder starts from: the genesis record as log entry 1 with a constant term (docs/membership.md 2, step
-/// 6).
+/// What every founder starts from: the genesis record as log entry 1 with a constant term (docs/internals/membership.md
+/// 2, step 6).
 raft::snapshot_meta founder_base(const swim::genesis_record&);
 std::vector<machine::member_record> founder_members(const swim::genesis_record&);
 

@@ -388,8 +388,8 @@ bool replica::encode_changes(std::size_t most) {
 }
 
 // The state follows from the log, so it is written now and then, behind the entries that made it: applied never exceeds
-// the log, whatever a crash leaves of both (docs/consensus.md 1.6). That they are committed is logged, so that a start
-// makes it again without asking anybody.
+// the log, whatever a crash leaves of both (docs/internals/consensus.md 1.6). That they are committed is logged, so
+// that a start makes it again without asking anybody.
 void replica::save_state() {
   const bool tells = promises_.has_news() && machine_.globals().level >= level_with::shared_promises;
   const bool moved = saved_ != core_.applied();
@@ -412,7 +412,7 @@ void replica::save_state() {
 }
 
 // The oldest entry that is wanted by whoever gets the state or has just got it. Without it they would need the state
-// again, perhaps for ever (docs/consensus.md 1.7).
+// again, perhaps for ever (docs/internals/consensus.md 1.7).
 log_index replica::wanted_from() const {
   auto from = core_.applied();
   for (const auto& [id, t] : transfers_) from = std::min(from, t.meta.index);

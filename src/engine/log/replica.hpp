@@ -94,7 +94,7 @@ class replica {
   const machine::machine& machine() const { return machine_; }
   node_id leader() const { return core_.leader(); }
   bool leading() const { return core_.leader() == ctx_.self && core_.leader_ready(); }
-  /// Committed and written here: what other nodes may have (docs/decisions/0014-observers-sync-lazily.md).
+  /// Committed and written here: what other nodes may have (docs/internals/decisions/0014-observers-sync-lazily.md).
   log_index available() const {
     if (ctx_.opt->bug == planted_bug::uncommitted_relay) return core_.written_index();
     return std::min(core_.commit(), core_.written_index());

@@ -1,6 +1,6 @@
-// The chunks of a state for one other node (docs/consensus.md 1.7). The first pass has all rows of a frozen view. That
-// may take longer than the log is kept, so the keys that change meanwhile are noted, and a further pass has just those,
-// of a new view. Knows neither the other node nor Raft.
+// The chunks of a state for one other node (docs/internals/consensus.md 1.7). The first pass has all rows of a frozen
+// view. That may take longer than the log is kept, so the keys that change meanwhile are noted, and a further pass has
+// just those, of a new view. Knows neither the other node nor Raft.
 #pragma once
 
 #include <cstddef>

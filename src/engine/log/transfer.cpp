@@ -1,7 +1,7 @@
 // Snapshots on their way: a leader, or a parent in the relay tree, streams a frozen view of its state in key ranges,
-// the other node collects the chunks beside its present state and switches atomically (docs/consensus.md 1.7). It
-// acknowledges a chunk when it is written. All chunks of a node keep to one rate; after a cut a leader goes on with the
-// chunk that was not acknowledged.
+// the other node collects the chunks beside its present state and switches atomically
+// (docs/internals/consensus.md 1.7). It acknowledges a chunk when it is written. All chunks of a node keep to one rate;
+// after a cut a leader goes on with the chunk that was not acknowledged.
 #include <algorithm>
 #include <optional>
 #include <utility>

@@ -1,5 +1,5 @@
-// No read sees a value after its end (docs/consensus.md 1.8). Readers go by the time of the last command that they have
-// applied. So where an end lies between that and now, the leader appends a command before it confirms a read.
+// No read sees a value after its end (docs/internals/consensus.md 1.8). Readers go by the time of the last command that
+// they have applied. So where an end lies between that and now, the leader appends a command before it confirms a read.
 #include <algorithm>
 #include <utility>
 

@@ -1,5 +1,6 @@
-// Estimates how much CPU time a command takes to apply and save (docs/decisions/0030-turns-do-bounded-work.md). The
-// estimate only schedules work on one node and never affects the replicated state.
+// Estimates how much CPU time a command takes to apply and save
+// (docs/internals/decisions/0030-turns-do-bounded-work.md). The estimate only schedules work on one node and never
+// affects the replicated state.
 #pragma once
 
 #include <cstddef>

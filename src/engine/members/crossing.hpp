@@ -1,6 +1,6 @@
 // `--rejoin` where nothing has ended: before the node votes or serves, it asks its seeds for another cluster of its
-// name, and gives its own up if there is one (docs/membership.md 3). Knows neither streams nor what is done with the
-// data.
+// name, and gives its own up if there is one (docs/internals/membership.md 3). Knows neither streams nor what is done
+// with the data.
 #pragma once
 
 #include "engine/context.hpp"

@@ -246,7 +246,7 @@ std::optional<wire::join_answer> hellos::too_old(const swim::hello& h) const {
 }
 
 // A disk that was copied or put back in time comes with a start that is over, or without what it acknowledged. Its
-// votes and acks must not count (docs/consensus.md 1.6).
+// votes and acks must not count (docs/internals/consensus.md 1.6).
 std::optional<wire::join_answer> hellos::judge(const swim::hello& h) {
   const auto outdated = [&](std::string_view what) {
     return wire::join_answer{wire::join_verdict::outdated,

@@ -1,5 +1,5 @@
-// When a cluster takes the next feature level (docs/upgrading.md): as soon as every member supports it, those that are
-// away included.
+// When a cluster takes the next feature level (docs/how-to/upgrade.md): as soon as every member supports it, those that
+// are away included.
 #pragma once
 
 #include <optional>

@@ -1,5 +1,5 @@
 // Clusters that have this one's name and are not this one: who showed them, where and since when. They stay apart, and
-// people are told (docs/membership.md 3). Knows neither streams nor how a node joins or moves.
+// people are told (docs/internals/membership.md 3). Knows neither streams nor how a node joins or moves.
 #pragma once
 
 #include <string>

@@ -1,6 +1,6 @@
 // What the nodes of a cluster should have in common beside its log: the plugins of their hosts, and the shared home
-// (docs/homes.md). Each says by gossip what it has; a difference is an event, and a warning while it lasts. Knows no
-// files, and does nothing about a difference.
+// (docs/how-to/shared-files-and-plugins.md). Each says by gossip what it has; a difference is an event, and a warning
+// while it lasts. Knows no files, and does nothing about a difference.
 #pragma once
 
 #include <cstdint>

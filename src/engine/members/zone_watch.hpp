@@ -1,5 +1,5 @@
-// Whether all nodes go by the same time zone rules (docs/jobs.md, "Time zones"). The leader gossips the version of its
-// own, who has another one says so, and all are told what the leader makes of it.
+// Whether all nodes go by the same time zone rules (docs/services/jobs.md, "Time zones"). The leader gossips the
+// version of its own, who has another one says so, and all are told what the leader makes of it.
 #pragma once
 
 #include <optional>

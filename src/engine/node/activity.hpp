@@ -1,6 +1,6 @@
-// Whether this node takes work (docs/operating.md). A passive one replicates, votes and processes journals, gets no
-// lock and no entry of a queue, and starts no run, also after a restart, until somebody activates it. Knows the order
-// in which work is put down, not what it is.
+// Whether this node takes work (docs/how-to/run-a-cluster.md). A passive one replicates, votes and processes journals,
+// gets no lock and no entry of a queue, and starts no run, also after a restart, until somebody activates it. Knows the
+// order in which work is put down, not what it is.
 #pragma once
 
 #include <deque>

@@ -170,7 +170,8 @@ bool node::settle_genesis() {
   return !actions.empty();
 }
 
-// The cluster id and the genesis record are durable: from here on there is a log (docs/membership.md 2, steps 6 and 7).
+// The cluster id and the genesis record are durable: from here on there is a log (docs/internals/membership.md 2, steps
+// 6 and 7).
 void node::form() {
   if (replica || healer || crossing.asks()) return;
   const auto& a = genesis->state();

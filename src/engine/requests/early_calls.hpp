@@ -1,5 +1,5 @@
 // Calls that can't go on yet, mostly in a cluster that is just formed: not everybody has said yet what it supports
-// (docs/upgrading.md). They wait for it, as long as they were given.
+// (docs/how-to/upgrade.md). They wait for it, as long as they were given.
 #pragma once
 
 #include <algorithm>

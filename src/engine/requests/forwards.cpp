@@ -10,7 +10,7 @@
 namespace coterie::engine {
 
 namespace {
-/// What a leader alone decides is never forwarded (docs/consensus.md 1.9, docs/upgrading.md).
+/// What a leader alone decides is never forwarded (docs/internals/consensus.md 1.9, docs/how-to/upgrade.md).
 bool is_of_leaders_own(const machine::command_body& b) {
   return std::holds_alternative<machine::expire_session>(b) || std::holds_alternative<machine::raise_level>(b) ||
          std::holds_alternative<machine::set_time>(b) || std::holds_alternative<machine::correct_jobs>(b) ||

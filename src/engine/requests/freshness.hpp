@@ -1,5 +1,5 @@
-// How old this node's applied state may be (docs/consensus.md 1.8): from what a leader confirmed, by a quorum round
-// begun after this node had asked, to be all that was committed before. Knows nothing of what is read.
+// How old this node's applied state may be (docs/internals/consensus.md 1.8): from what a leader confirmed, by a quorum
+// round begun after this node had asked, to be all that was committed before. Knows nothing of what is read.
 #pragma once
 
 #include <deque>

@@ -1,7 +1,7 @@
-// What this node wants in the log: exactly-once commands (docs/consensus.md 1.9). Each gets (session, seq), goes to the
-// leader, is repeated until its entry is applied here, and is executed once. A caller that stops waiting is told what
-// is certain: no_quorum, timeout or limit when no copy is under way, indeterminate when one may be; the command itself
-// is then carried on in the background, so that the acknowledgement can move.
+// What this node wants in the log: exactly-once commands (docs/internals/consensus.md 1.9). Each gets (session, seq),
+// goes to the leader, is repeated until its entry is applied here, and is executed once. A caller that stops waiting is
+// told what is certain: no_quorum, timeout or limit when no copy is under way, indeterminate when one may be; the
+// command itself is then carried on in the background, so that the acknowledgement can move.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,6 @@
 // Reads of the replicated state: linearizable ones, which wait for a quorum and for the entries that it confirmed, and
-// those of the state as this node has it, with its age (docs/consensus.md 1.8). Knows nothing of what is read.
+// those of the state as this node has it, with its age (docs/internals/consensus.md 1.8). Knows nothing of what is
+// read.
 #pragma once
 
 #include <optional>

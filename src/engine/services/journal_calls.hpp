@@ -1,5 +1,6 @@
 // Journals as this node reads them: its places in them, one `process` at a time for each, reads from the disk. Cursors
-// are local and durable; they are synced before `process` is answered (docs/journals.md, "At least once per node").
+// are local and durable; they are synced before `process` is answered (docs/services/journals.md, "At least once per
+// node").
 //
 // A place is "orders", the node's own, or "orders/search", that of a named consumer: as its cursor is stored, which the
 // first release reads and keeps.

@@ -1,6 +1,6 @@
-// Committed entries passed from node to node outside the Raft configuration (docs/consensus.md 1.3), at both ends: a
-// child asks its parent and asks on, a parent holds the question until there is something to tell. Knows who may be
-// asked (relay_tree.hpp), not who is a member or why; nothing here counts for a quorum.
+// Committed entries passed from node to node outside the Raft configuration (docs/internals/consensus.md 1.3), at both
+// ends: a child asks its parent and asks on, a parent holds the question until there is something to tell. Knows who
+// may be asked (relay_tree.hpp), not who is a member or why; nothing here counts for a quorum.
 //
 // An answer is taken only from whom was asked, and continues exactly what is committed here, so changing the parent
 // leaves no gap and takes nothing twice. A parent stands nearer to the voters than what its child says of itself,

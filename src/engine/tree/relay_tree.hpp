@@ -1,5 +1,5 @@
-// Who feeds whom outside the Raft configuration (docs/consensus.md 1.3): a pure function of the members. All who see
-// the same members see the same levels, and as far as they know the same coordinates, the same tree.
+// Who feeds whom outside the Raft configuration (docs/internals/consensus.md 1.3): a pure function of the members. All
+// who see the same members see the same levels, and as far as they know the same coordinates, the same tree.
 #pragma once
 
 #include <cstdint>

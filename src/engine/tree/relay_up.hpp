@@ -1,10 +1,10 @@
 // What nodes outside the Raft configuration ask of the leader goes up the relay tree as entries come down it
-// (docs/consensus.md 1.3): linearizable reads and commands of a node and of its children, together in one message to
-// its parent. Knows nothing of what is read or commanded.
+// (docs/internals/consensus.md 1.3): linearizable reads and commands of a node and of its children, together in one
+// message to its parent. Knows nothing of what is read or commanded.
 //
-// A read is merged only into a question that starts after it came, under a fresh id each time (docs/consensus.md 1.8,
-// etcd#20418): so each node on the way, and the leader's quorum round at the end, is later than the read's beginning.
-// Whoever gets no answer from its parent asks the leader itself.
+// A read is merged only into a question that starts after it came, under a fresh id each time
+// (docs/internals/consensus.md 1.8, etcd#20418): so each node on the way, and the leader's quorum round at the end, is
+// later than the read's beginning. Whoever gets no answer from its parent asks the leader itself.
 #pragma once
 
 #include <cstdint>

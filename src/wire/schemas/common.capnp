@@ -1,4 +1,4 @@
-# Values that several schemas share. Rules for changes: docs/protocol.md, Versions.
+# Values that several schemas share. Rules for changes: docs/internals/protocol.md, Versions.
 @0x8949995628a13671;
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("coterie::wire::schema");

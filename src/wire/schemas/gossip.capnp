@@ -34,7 +34,7 @@ struct Statement {
   name @11 :Text;
   version @12 :Text;
   tags @13 :List(Pair);
-  # Who says it, by Ed25519 (docs/protocol.md, Signatures). From level 3 on nothing else counts.
+  # Who says it, by Ed25519 (docs/internals/protocol.md, Signatures). From level 3 on nothing else counts.
   key @14 :Data;         # of the node that it is about
   signature @15 :Data;   # that node's, of all above but accuser and an accusation's state
   accusation @16 :Data;  # the accuser's, of id, epoch, counter and state

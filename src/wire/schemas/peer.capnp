@@ -174,7 +174,7 @@ struct Peer {
         lo @54 :UInt64;
       }
     }
-    fetch :group {  # asks a relay parent for committed entries (docs/consensus.md 1.3)
+    fetch :group {  # asks a relay parent for committed entries (docs/internals/consensus.md 1.3)
       id @55 :UInt64;
       next @56 :UInt64;
       chain :group {  # running hash of the log before next

@@ -15,7 +15,7 @@ WAITING, INVALIDATED = 30, 200
 
 
 def append(s: stage, name: str, journal: str, message: str, keyed: bool) -> bool:
-    """As docs/api.md tells clients to repeat. False: nobody knows."""
+    """As docs/how-to/use-the-http-api.md tells clients to repeat. False: nobody knows."""
     for _ in range(20):
         got = s.door(name)("POST", f"journals/{journal}", message, {"Idempotency-Key": message} if keyed else None, timeout_ms=55_000)
         if got.status == 201 or got.body["repeat"] == "no" or (got.body["repeat"] == "same_key" and not keyed):

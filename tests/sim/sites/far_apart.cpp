@@ -1,4 +1,4 @@
-// What has to work when others are 320 ms away, and while a site is cut off (docs/sites.md).
+// What has to work when others are 320 ms away, and while a site is cut off (docs/how-to/multi-region.md).
 #include "sim/sites/site_world.hpp"
 
 using namespace coterie;

@@ -1,4 +1,5 @@
-// Leadership comes to the voter that is nearest to all, or where an operator wants it, and stays (docs/sites.md).
+// Leadership comes to the voter that is nearest to all, or where an operator wants it, and stays
+// (docs/how-to/multi-region.md).
 #include "sim/sites/site_world.hpp"
 
 using namespace coterie;

@@ -1,5 +1,5 @@
 // No call takes more round trips than it needs, from wherever it comes. `sim_sites '[table]'` prints them for
-// docs/performance.md.
+// docs/reference/benchmarks.md.
 #include <functional>
 
 #include <fmt/format.h>

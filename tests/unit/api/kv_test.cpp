@@ -1,4 +1,4 @@
-// The register as hosts use it (docs/kv.md).
+// The register as hosts use it (docs/services/key-value.md).
 #include <condition_variable>
 #include <mutex>
 #include <vector>

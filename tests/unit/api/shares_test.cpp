@@ -1,4 +1,4 @@
-// Locks for several owners, and what they guard, as hosts use them (docs/locks.md).
+// Locks for several owners, and what they guard, as hosts use them (docs/services/locks.md).
 #include <mutex>
 #include <optional>
 #include <shared_mutex>

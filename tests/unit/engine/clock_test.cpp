@@ -1,5 +1,5 @@
-// Wrong wall clocks and what the cluster does by them: jobs, journals, what status says (docs/consensus.md 1.11). The
-// rules themselves are in log_time_test.cpp, and machine's time_test.cpp.
+// Wrong wall clocks and what the cluster does by them: jobs, journals, what status says
+// (docs/internals/consensus.md 1.11). The rules themselves are in log_time_test.cpp, and machine's time_test.cpp.
 #include <algorithm>
 
 #include "catch.hpp"

@@ -1,5 +1,5 @@
 // Several clusters where one was meant: machines that began alone, a founder with a new disk, and how a node goes over
-// to another cluster (docs/membership.md 3).
+// to another cluster (docs/internals/membership.md 3).
 #include <algorithm>
 
 #include "catch.hpp"

@@ -1,5 +1,5 @@
-// Damage that peers heal (docs/consensus.md 1.6): the node is silent until it has a state from one of them, and forgets
-// nothing by it.
+// Damage that peers heal (docs/internals/consensus.md 1.6): the node is silent until it has a state from one of them,
+// and forgets nothing by it.
 #include <algorithm>
 
 #include "base/big_endian.hpp"

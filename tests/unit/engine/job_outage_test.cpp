@@ -1,4 +1,5 @@
-// What becomes of jobs that fall due while nodes are away: they run when it is certain who runs them (docs/jobs.md).
+// What becomes of jobs that fall due while nodes are away: they run when it is certain who runs them
+// (docs/services/jobs.md).
 #include "catch.hpp"
 #include "engine/leader/job_watch.hpp"
 #include "unit/engine/job_world.hpp"

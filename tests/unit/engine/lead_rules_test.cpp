@@ -1,4 +1,4 @@
-// Which voter should lead, and when (docs/sites.md), rule by rule.
+// Which voter should lead, and when (docs/how-to/multi-region.md), rule by rule.
 #include <algorithm>
 
 #include "catch.hpp"

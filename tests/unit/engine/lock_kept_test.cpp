@@ -1,4 +1,5 @@
-// Grants that a node keeps for its next caller (docs/consensus.md 2): what they save, and when they go to others.
+// Grants that a node keeps for its next caller (docs/internals/consensus.md 2): what they save, and when they go to
+// others.
 #include <algorithm>
 
 #include "catch.hpp"

@@ -206,7 +206,7 @@ TEST_CASE("a read lease is set on any node, is in force everywhere, and lets the
   REQUIRE(raft("raft_lease_reads") == 1);
 
   // Cut off it goes on for a while, but nobody's session is renewed by that: the next leader may be elected already
-  // (docs/consensus.md 1.9, c).
+  // (docs/internals/consensus.md 1.9, c).
   REQUIRE(is<wire::appended>(w.ask(leader, wire::append_journal{"orders", "", {{"t", "m"}}})));
   const auto valid = w[leader].look().validity.steady;
   w.cut(leader);

@@ -1,4 +1,4 @@
-// Observers (docs/consensus.md 1.3): fed by one another, without a gap, and nothing of the leader's.
+// Observers (docs/internals/consensus.md 1.3): fed by one another, without a gap, and nothing of the leader's.
 #include <algorithm>
 #include <map>
 #include <set>
@@ -68,7 +68,7 @@ struct relay_world : active_nodes {
     const auto& a = answers(id).list;
     return a.empty() ? std::nullopt : std::optional(a.front());
   }
-  /// The running hash of the log at an entry, as the disk has it (docs/storage.md, Log entries).
+  /// The running hash of the log at an entry, as the disk has it (docs/internals/storage.md, Log entries).
   hash128_value chain(std::size_t i, log_index at) {
     const auto e = disk(i).durable(disk::space::log, engine::log_key(at));
     if (!e) return {};

@@ -1,4 +1,4 @@
-// Who feeds whom (docs/consensus.md 1.3): levels, zones, and what one that is gone changes.
+// Who feeds whom (docs/internals/consensus.md 1.3): levels, zones, and what one that is gone changes.
 #include <algorithm>
 #include <map>
 #include <set>

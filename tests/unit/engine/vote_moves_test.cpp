@@ -1,4 +1,5 @@
-// Whole nodes hand their votes on when they stop together, or when they are non-voters (docs/consensus.md 1.4).
+// Whole nodes hand their votes on when they stop together, or when they are non-voters
+// (docs/internals/consensus.md 1.4).
 #include "catch.hpp"
 #include "engine/members/non_voters.hpp"
 #include "unit/engine/expect.hpp"

@@ -1,4 +1,5 @@
-// Which members vote (docs/consensus.md 1.4), rule by rule, and that no sequence of choices ever loses a quorum.
+// Which members vote (docs/internals/consensus.md 1.4), rule by rule, and that no sequence of choices ever loses a
+// quorum.
 #include <algorithm>
 #include <map>
 

@@ -1,4 +1,5 @@
-// What the HTTP API does with time, with clients that go or are slow, and with a node that stops (docs/api.md).
+// What the HTTP API does with time, with clients that go or are slow, and with a node that stops
+// (docs/how-to/use-the-http-api.md).
 #include <fmt/format.h>
 
 #include "catch.hpp"

@@ -1,4 +1,4 @@
-// How the HTTP API admits work when memory or a shared table is scarce (docs/overload.md).
+// How the HTTP API admits work when memory or a shared table is scarce (docs/services/overload.md).
 #include <list>
 
 #include <fmt/format.h>

@@ -1,4 +1,4 @@
-// Runs claimed ahead of their time, so that they begin on it (docs/jobs.md, "On time"; tests/model/ahead.cpp).
+// Runs claimed ahead of their time, so that they begin on it (docs/services/jobs.md, "On time"; tests/model/ahead.cpp).
 #include "catch.hpp"
 #include "world.hpp"
 

@@ -1,4 +1,4 @@
-// Jobs: schedules, owners, fires, outcomes (docs/jobs.md).
+// Jobs: schedules, owners, fires, outcomes (docs/services/jobs.md).
 #include "base/hash.hpp"
 #include "catch.hpp"
 #include "world.hpp"

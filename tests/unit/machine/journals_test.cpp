@@ -1,4 +1,4 @@
-// Journals: ids, limits, keys, retention (docs/journals.md).
+// Journals: ids, limits, keys, retention (docs/services/journals.md).
 #include "catch.hpp"
 #include "machine/check.hpp"
 #include "world.hpp"

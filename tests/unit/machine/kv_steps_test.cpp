@@ -1,4 +1,4 @@
-// Steps, counters, values that end, and long values on the disk (docs/kv.md).
+// Steps, counters, values that end, and long values on the disk (docs/services/key-value.md).
 #include <limits>
 
 #include "base/random.hpp"

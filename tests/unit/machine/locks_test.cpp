@@ -1,4 +1,4 @@
-// Locks: exclusion, order of waiters, tokens (docs/locks.md).
+// Locks: exclusion, order of waiters, tokens (docs/services/locks.md).
 #include "catch.hpp"
 #include "world.hpp"
 

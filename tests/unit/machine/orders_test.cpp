@@ -1,5 +1,5 @@
 // What the schedule does not say: runs that wait, that are cancelled, repeated or asked for, and jobs that pause
-// (docs/jobs.md).
+// (docs/services/jobs.md).
 #include <algorithm>
 
 #include "catch.hpp"

@@ -1,4 +1,4 @@
-// What follows from the end of a run: jobs that come after it, and the report of a failure (docs/jobs.md).
+// What follows from the end of a run: jobs that come after it, and the report of a failure (docs/services/jobs.md).
 #include "catch.hpp"
 #include "unit/machine/world.hpp"
 

@@ -1,4 +1,5 @@
-// Which node begins which run, from feature level 4 on, and what comes of runs that are cut off (docs/jobs.md).
+// Which node begins which run, from feature level 4 on, and what comes of runs that are cut off
+// (docs/services/jobs.md).
 #include "catch.hpp"
 #include "world.hpp"
 

@@ -1,4 +1,5 @@
-// The time of the log set by an entry (docs/consensus.md 1.11): jobs, journals, and what is not to happen twice.
+// The time of the log set by an entry (docs/internals/consensus.md 1.11): jobs, journals, and what is not to happen
+// twice.
 #include <set>
 
 #include "catch.hpp"

@@ -1,5 +1,5 @@
-// Jobs in time zones (docs/jobs.md): the leader's rules decide, and when they change, or another leader has others,
-// next times are worked out anew by entries of the log.
+// Jobs in time zones (docs/services/jobs.md): the leader's rules decide, and when they change, or another leader has
+// others, next times are worked out anew by entries of the log.
 #include <map>
 #include <set>
 

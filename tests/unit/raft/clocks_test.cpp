@@ -1,5 +1,5 @@
-// What a leader knows of the voters' wall clocks (docs/consensus.md 1.11). What the log's time makes of it is in
-// log_time_test.cpp.
+// What a leader knows of the voters' wall clocks (docs/internals/consensus.md 1.11). What the log's time makes of it is
+// in log_time_test.cpp.
 #include "catch.hpp"
 #include "cluster.hpp"
 

@@ -679,7 +679,7 @@ TEST_CASE("a leader that nobody stores for steps down, unless it is alone") {
   CHECK(one.leader() == 1);
 }
 
-// ---- a copy of a disk (docs/consensus.md 1.6)
+// ---- a copy of a disk (docs/internals/consensus.md 1.6)
 // ------------------------------------------------------------------------
 
 TEST_CASE("the only voter among others waits before it leads, so that they can tell it what it forgot") {

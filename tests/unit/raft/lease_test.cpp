@@ -1,5 +1,5 @@
-// Read leases (docs/consensus.md 1.8; LeaseGuard, arXiv 2512.15659): who may answer at once, and who has to wait for
-// it. What clients see of it in a world of faults is in kv_test.cpp and stress_test.cpp.
+// Read leases (docs/internals/consensus.md 1.8; LeaseGuard, arXiv 2512.15659): who may answer at once, and who has to
+// wait for it. What clients see of it in a world of faults is in kv_test.cpp and stress_test.cpp.
 #include <algorithm>
 
 #include "catch.hpp"

@@ -1,5 +1,5 @@
-// Committed entries fed by another node than the leader (docs/consensus.md 1.3): what is taken, what is refused, and
-// that no mixture of both ways breaks a property of figure 3.
+// Committed entries fed by another node than the leader (docs/internals/consensus.md 1.3): what is taken, what is
+// refused, and that no mixture of both ways breaks a property of figure 3.
 #include "catch.hpp"
 #include "cluster.hpp"
 

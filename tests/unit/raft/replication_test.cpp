@@ -152,7 +152,8 @@ TEST_CASE("paper 5.3: a second leader in one term is not believed (craft#386)", 
   CHECK(f.core.commit() == log_index(0));
 }
 
-// ---- durability (docs/consensus.md 1.6) ----------------------------------------------------------------------------
+// ---- durability (docs/internals/consensus.md 1.6)
+// ----------------------------------------------------------------------------
 
 TEST_CASE("an append is acknowledged only after the write of its entries (redpanda: why fsync)", "[lesson]") {
   follower f(with_log(voters({1, 2}), 1, {}));

@@ -1,5 +1,6 @@
 // Transcripts: a few cores, told step by step what happens, and everything that they say written down beside it, to be
-// read and compared (docs/testing.md 1). `raft_transcripts FILE...` says where a file is not what happens; with
+// read and compared (docs/internals/testing.md 1). `raft_transcripts FILE...` says where a file is not what happens;
+// with
 // --rewrite it writes what happens into the files, for a person to read the difference.
 //
 // A file is blocks of one command, a line `----`, and what it gives, up to an empty line. Commands:

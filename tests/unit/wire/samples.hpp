@@ -22,7 +22,7 @@ inline bytes copy_of(const shared_bytes& b) { return copy(b.view()); }
 inline void store(bytes& to, std::size_t at, std::uint64_t v, std::size_t size) {
   for (std::size_t i = 0; i < size; ++i) to[at + i] = static_cast<std::byte>(v >> (8 * i));
 }
-/// The datagram around `body`, made from the words of docs/protocol.md.
+/// The datagram around `body`, made from the words of docs/internals/protocol.md.
 inline bytes datagram_around(byte_view body) {
   bytes whole = to_bytes("ctre\x01\x05");
   whole.resize(header_size);
@@ -31,7 +31,7 @@ inline bytes datagram_around(byte_view body) {
   whole.insert(whole.end(), body.begin(), body.end());
   return whole;
 }
-/// A log entry with its running hash (after zero) and checksum made right, from the words of docs/storage.md.
+/// A log entry with its running hash (after zero) and checksum made right, from the words of docs/internals/storage.md.
 inline bytes relinked(bytes entry) {
   if (entry.size() < 48) return entry;
   std::fill_n(entry.begin() + 8, 16, std::byte{});

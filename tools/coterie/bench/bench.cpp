@@ -460,7 +460,8 @@ std::string human_us(double us) {
 int bench(const common& c, const bench_options& o) {
 #ifdef COTERIE_QUICK_BUILD
   complain(
-      "tools/up built this quickly, so it is slower than it could be; docs/installing.md says how to build it fully");
+      "tools/up built this quickly, so it is slower than it could be; docs/how-to/install.md says how to build it "
+      "fully");
 #endif
   subject s(o.data, o.what == "grow" ? 1 : o.nodes, o.what == "job" ? o.nodes : o.hosted ? 1 : 0);
   std::optional<subject> keyed;  // beside the other, so that both have the same machine

@@ -1,4 +1,5 @@
-// The five fields of a crontab's line as an expression of jobs (docs/jobs.md, Schedules). Pure; knows no zones.
+// The five fields of a crontab's line as an expression of jobs (docs/services/jobs.md, Schedules). Pure; knows no
+// zones.
 #pragma once
 
 #include <array>

@@ -1,5 +1,6 @@
-// Locks and elections from the shell. `lock exec` keeps the lease's end itself (docs/locks.md): whatever becomes of the
-// node, of the connection, or of this process, the command does not outlive the validity that it was told.
+// Locks and elections from the shell. `lock exec` keeps the lease's end itself (docs/services/locks.md): whatever
+// becomes of the node, of the connection, or of this process, the command does not outlive the validity that it was
+// told.
 #include <algorithm>
 #include <array>
 #include <cerrno>

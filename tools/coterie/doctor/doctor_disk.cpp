@@ -116,9 +116,9 @@ std::optional<finding> contents(const looked_at& l, const fs::path& data) {
   if (std::ifstream note(data / "damaged"); note) {
     std::string what;
     std::getline(note, what);
-    return finding{
-        name, verdict::wrong, "damage was found: " + what,
-        "start it with --rejoin, and it gets everything from the others; see docs/backup.md if there are none"};
+    return finding{name, verdict::wrong, "damage was found: " + what,
+                   "start it with --rejoin, and it gets everything from the others; see "
+                   "docs/how-to/backup-and-disaster-recovery.md if there are none"};
   }
   const auto wal = data / "db" / "wal";
   if (!fs::exists(data / "db", ec)) {

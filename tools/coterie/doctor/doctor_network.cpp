@@ -129,7 +129,7 @@ finding advertised(const address& at, const std::vector<address>& seeds) {
 }
 
 finding certificate(const result<std::shared_ptr<const secure::certificates>>& own, const run_options& o) {
-  if (!own) return {"certificate", verdict::wrong, own.error().message, "see docs/security.md"};
+  if (!own) return {"certificate", verdict::wrong, own.error().message, "see docs/how-to/tls-and-authentication.md"};
   const auto now = wall_now();
   if ((*own)->begins() > now)
     return {
@@ -154,7 +154,7 @@ finding encryption(const address& bind, const run_options& o) {
             o.accept_unencrypted ? "leave --accept-unencrypted out when all nodes have the key" : ""};
   if (bind.is_loopback()) return {"encryption", verdict::ok, "none, and only this machine can connect", ""};
   return {"encryption", verdict::warning, fmt::format("none: whoever reaches port {} gets in", bind.port),
-          "give all nodes a key, see docs/security.md"};
+          "give all nodes a key, see docs/how-to/tls-and-authentication.md"};
 }
 
 // ---- seeds ---------------------------------------------------------------------------------------------------------
@@ -208,7 +208,7 @@ finding list_of_seeds(const neighbourhood& n, const std::vector<seed_answer>& al
       clusters.insert(a.hello->cluster_known);
   if (clusters.size() > 1)
     return {check, verdict::wrong, fmt::format("they belong to {} clusters of one name", clusters.size()),
-            "see docs/operating.md, Warnings"};
+            "see docs/how-to/run-a-cluster.md, Warnings"};
   if (std::any_of(all.begin(), all.end(), [&](const auto& a) { return n.is_self(a); }))
     return {check, verdict::ok, count + ", and this node is one", ""};
   if (!clusters.empty()) return {check, verdict::ok, count + ": this node joins their cluster", ""};

@@ -1,5 +1,5 @@
-// The clocks by which a node tells the end of its lease (docs/locks.md), as another process of its machine reads them.
-// Knows nothing of what is held.
+// The clocks by which a node tells the end of its lease (docs/services/locks.md), as another process of its machine
+// reads them. Knows nothing of what is held.
 #pragma once
 
 #include <chrono>

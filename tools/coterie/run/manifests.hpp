@@ -1,5 +1,5 @@
 // What a host is made of, as said by the manifests in its shared home: one small TOML file for each plugin
-// (docs/homes.md). Knows files, nothing of nodes.
+// (docs/how-to/shared-files-and-plugins.md). Knows files, nothing of nodes.
 #pragma once
 
 #include <filesystem>

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::string_view sample_head = R"(
 # Settings of the node that `coterie run --config FILE` starts; the service reads /etc/coterie/coterie.toml.
-# As they stand they make a cluster of one that only this machine reaches. It can grow: see docs/growing.md.
+# As they stand they make a cluster of one that only this machine reaches. It can grow: see docs/how-to/add-and-replace-nodes.md.
 # Take the # away before a setting to use it. An option on the command line wins over its setting here.
 # SIGHUP (systemctl reload coterie) reads `log` and the runners again; all else needs a restart.
 )";

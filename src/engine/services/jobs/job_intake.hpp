@@ -1,6 +1,6 @@
 // New jobs, and orders to jobs, on their way to the log. Time zones get their names as the database spells them. What
 // the first release did not know waits a moment where the cluster is so young that not everybody has said yet what it
-// supports (docs/upgrading.md).
+// supports (docs/how-to/upgrade.md).
 #pragma once
 
 #include <limits>

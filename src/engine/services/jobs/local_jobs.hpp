@@ -1,6 +1,6 @@
-// Jobs of this node alone (docs/jobs.md, "Local jobs"): in no log, and gone with the process, or with their runner.
-// They go by the rules of the cluster's jobs, for they are in a state machine of the same kind, whose log is this
-// node's word.
+// Jobs of this node alone (docs/services/jobs.md, "Local jobs"): in no log, and gone with the process, or with their
+// runner. They go by the rules of the cluster's jobs, for they are in a state machine of the same kind, whose log is
+// this node's word.
 #pragma once
 
 #include <map>

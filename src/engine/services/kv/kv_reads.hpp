@@ -1,5 +1,5 @@
 // Reads of the kv store: of the state as it is applied, and in pages, each list of which has a frozen view of the disk
-// (docs/kv.md). They wait in line while the disk has enough to read.
+// (docs/services/key-value.md). They wait in line while the disk has enough to read.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // What changes in the kv store, for this node's watchers. The last changes are remembered, for who saw the state of a
-// moment ago (docs/kv.md). Watchers are told a part in each turn, however many there are.
+// moment ago (docs/services/key-value.md). Watchers are told a part in each turn, however many there are.
 #pragma once
 
 #include <cstddef>

@@ -1,8 +1,8 @@
-// Locks as this node's callers see them (docs/locks.md, docs/consensus.md 2). For each name the node stands in the
-// replicated queue, once for all callers that came before somebody of another node: it gives each grant to them one
-// after the other, by fences that count up. Unused, the grant is kept for the next caller, here or in the client that
-// used it last, until somebody else waits for it. A hold is bound to the epoch it was granted under. No turn walks
-// through all that is held or waited for.
+// Locks as this node's callers see them (docs/services/locks.md, docs/internals/consensus.md 2). For each name the node
+// stands in the replicated queue, once for all callers that came before somebody of another node: it gives each grant
+// to them one after the other, by fences that count up. Unused, the grant is kept for the next caller, here or in the
+// client that used it last, until somebody else waits for it. A hold is bound to the epoch it was granted under. No
+// turn walks through all that is held or waited for.
 //
 // Here it is decided who gets what, and who is refused. What is known has parts of its own, each of which uses only
 // those before it: the lines, the callers, the places in the queue, the grants, and who uses them.

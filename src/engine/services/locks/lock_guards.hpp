@@ -1,6 +1,6 @@
-// Effects that only the present owner of a lock may have (docs/locks.md). Who that is under a grant that a node keeps
-// for one owner after the other, only that node knows: it is asked, and its next owner gets another grant. So what the
-// log refuses from then on is right.
+// Effects that only the present owner of a lock may have (docs/services/locks.md). Who that is under a grant that a
+// node keeps for one owner after the other, only that node knows: it is asked, and its next owner gets another grant.
+// So what the log refuses from then on is right.
 #pragma once
 
 #include <functional>

@@ -1,5 +1,5 @@
-// Whether a lock is used is known only where its grant is kept (docs/consensus.md 2). This asks there: each node that
-// holds a grant, this one too, and gathers what they say. Knows nothing of queues.
+// Whether a lock is used is known only where its grant is kept (docs/internals/consensus.md 2). This asks there: each
+// node that holds a grant, this one too, and gathers what they say. Knows nothing of queues.
 #pragma once
 
 #include <cstdint>

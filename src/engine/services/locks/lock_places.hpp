@@ -1,7 +1,7 @@
-// This node's places in the replicated queue of each lock (docs/consensus.md 2). One place is for all callers that came
-// before somebody of another node queued behind it; who comes later gets a further one, also while the node still holds
-// the lock. So callers are served in the order in which they asked, and a lock that one node uses alone costs nothing.
-// Knows nothing of how callers are answered.
+// This node's places in the replicated queue of each lock (docs/internals/consensus.md 2). One place is for all callers
+// that came before somebody of another node queued behind it; who comes later gets a further one, also while the node
+// still holds the lock. So callers are served in the order in which they asked, and a lock that one node uses alone
+// costs nothing. Knows nothing of how callers are answered.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
-// Holds beside others: of those who share a lock, and of a semaphore's permits (docs/locks.md). Each caller has its own
-// place in the replicated queue, and no grant is kept. What a caller needs next follows from its own state and the
-// node's, so that one walk over all of them, a part a turn, does for renewals, for the end of a session, and for that
-// of the node.
+// Holds beside others: of those who share a lock, and of a semaphore's permits (docs/services/locks.md). Each caller
+// has its own place in the replicated queue, and no grant is kept. What a caller needs next follows from its own state
+// and the node's, so that one walk over all of them, a part a turn, does for renewals, for the end of a session, and
+// for that of the node.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // Whether nodes give a cache the same settings. Each says by gossip what it gave, as digests; a difference is an event.
-// Nothing is done about it: each node keeps its own (docs/caches.md).
+// Nothing is done about it: each node keeps its own (docs/services/caches.md).
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // Whether what a cache of this node keeps may be believed. It may while this node hears of a majority, and has all that
-// others are known to have invalidated (docs/caches.md). Knows no keys and no values.
+// others are known to have invalidated (docs/services/caches.md). Knows no keys and no values.
 #pragma once
 
 #include <map>

@@ -1,5 +1,5 @@
-// Questions of hosts to the hosts of other nodes, and the answers (docs/messages.md). Each is asked of a node at most
-// once, and neither side keeps anything of it beyond its deadline.
+// Questions of hosts to the hosts of other nodes, and the answers (docs/services/pub-sub.md). Each is asked of a node
+// at most once, and neither side keeps anything of it beyond its deadline.
 #pragma once
 
 #include <cstddef>

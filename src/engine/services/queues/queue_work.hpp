@@ -1,6 +1,6 @@
 // Queues as this node works on them: how many places it offers, which entries the log gave its session, and how they
 // ended. An entry begins only while the lease is valid, and goes back only when its worker has ended it or the last
-// deadline that the worker was told has passed (docs/queues.md). That no two have it at a time rests on this.
+// deadline that the worker was told has passed (docs/services/queues.md). That no two have it at a time rests on this.
 #pragma once
 
 #include <cstdint>
