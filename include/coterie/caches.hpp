@@ -48,7 +48,10 @@ struct cache_settings {
   friend bool operator==(const cache_settings&, const cache_settings&) = default;
 };
 
+struct entry_terms;
 /// What one entry has of its own. A function of the host says it of each value that is loaded, put or copied.
+using entry_options = entry_terms;
+/// Older name of entry_options.
 struct entry_terms {
   /// Since it was loaded or put. What cache_settings says holds, too: the first end counts.
   std::optional<ms> expire_after{};
@@ -155,7 +158,7 @@ struct cache_types {
   cache_core::value (*decode)(std::span<const std::byte>) = nullptr;
 };
 
-using terms_function = std::function<entry_terms(const std::string& key, const void* value)>;
+using terms_function = std::function<entry_options(const std::string& key, const void* value)>;
 
 template <class K>
 std::string encode_key(const K& key) {
@@ -271,9 +274,11 @@ class cache {
   }
   /// Forgets everything, everywhere.
   void remove_all() { core_.remove_all(); }
-  /// As remove, for all entries with that mark (entry_terms), which has 1 to 255 bytes of printable UTF-8 (bad_name).
+  /// As remove, for all entries with that mark (entry_options), which has 1 to 255 bytes of printable UTF-8 (bad_name).
   /// A cache by_copy forgets everything, and so does a node whose cache knows no marks.
-  void remove_marked(std::string_view mark) { core_.remove_marked(mark); }
+  void remove_tagged(std::string_view tag) { core_.remove_marked(tag); }
+  /// Older name of remove_tagged().
+  void remove_marked(std::string_view tag) { remove_tagged(tag); }
   /// remove, and returns once every live node has applied it. Fails with indeterminate when that takes longer, and with
   /// limit when 65 536 calls wait for this node already (both go on by themselves), in_callback.
   void invalidate_and_wait(const K& key, ms timeout = ms(5'000)) {
@@ -376,7 +381,9 @@ class local_cache {
     return was_here;
   }
   void remove_all() { core_.remove_all(); }
-  void remove_marked(std::string_view mark) { core_.remove_marked(mark); }
+  void remove_tagged(std::string_view tag) { core_.remove_marked(tag); }
+  /// Older name of remove_tagged().
+  void remove_marked(std::string_view tag) { remove_tagged(tag); }
   std::vector<K> keys() const {
     std::vector<K> r;
     for (const auto& at : core_.keys())
@@ -450,12 +457,12 @@ class [[gnu::visibility("default")]] cache_manager {
   /// loader runs on the thread that gets, several at a time for different keys, and may wait. Unless it is local the
   /// name is the same cache on every node. Fails with exists when it is there with other types or settings, bad_name,
   /// limit (1 024 caches), closed, in_callback. `weigher`: for cache_settings::max_weight; a value weighs 1 at least.
-  /// `terms` gives each entry an expiry of its own, or marks. `S`: for cache_settings::by_copy.
+  /// `per_entry` gives each entry an expiry of its own, or marks. `S`: for cache_settings::by_copy.
   template <class K, class V, class S = default_serializer<V>>
   requires serializer_for<default_serializer<K>, K> cache<K, V> get(
       std::string_view name, std::function<V(const K&)> loader, cache_settings settings = {},
       std::function<std::uint64_t(const K&, const V&)> weigher = {},
-      std::function<entry_terms(const K&, const V&)> terms = {}) {
+      std::function<entry_options(const K&, const V&)> per_entry = {}) {
     const auto load = std::make_shared<const std::function<V(const K&)>>(std::move(loader));
     detail::cache_types t{typeid(cache<K, V>), load, [load](const std::string& key, const detail::cache_core::value&) {
                             return std::make_shared<const V>((*load)(detail::decode_key<K>(key)));
@@ -472,8 +479,8 @@ class [[gnu::visibility("default")]] cache_manager {
       };
     }
     detail::terms_function of_entry;
-    if (terms)
-      of_entry = [f = std::move(terms)](const std::string& key, const void* v) {
+    if (per_entry)
+      of_entry = [f = std::move(per_entry)](const std::string& key, const void* v) {
         return f(detail::decode_key<K>(key), *static_cast<const V*>(v));
       };
     return cache<K, V>(open(name, std::move(t), settings, std::move(of_entry)));
@@ -482,7 +489,7 @@ class [[gnu::visibility("default")]] cache_manager {
   template <hashable K, class V>
   local_cache<K, V> local(std::string_view name, std::function<V(const K&)> loader, cache_settings settings = {},
                           std::function<std::uint64_t(const K&, const V&)> weigher = {},
-                          std::function<entry_terms(const K&, const V&)> terms = {}) {
+                          std::function<entry_options(const K&, const V&)> per_entry = {}) {
     using entry = typename local_cache<K, V>::entry;
     const auto load = std::make_shared<const std::function<V(const K&)>>(std::move(loader));
     detail::cache_types t{typeid(local_cache<K, V>), load,
@@ -497,8 +504,8 @@ class [[gnu::visibility("default")]] cache_manager {
       };
     settings.local = true;
     detail::terms_function of_entry;
-    if (terms)
-      of_entry = [f = std::move(terms)](const std::string&, const void* v) {
+    if (per_entry)
+      of_entry = [f = std::move(per_entry)](const std::string&, const void* v) {
         const auto& e = *static_cast<const entry*>(v);
         return f(e.key, e.value);
       };

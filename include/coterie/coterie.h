@@ -108,22 +108,22 @@ void coterie_subscription_free(coterie_subscription*);
 /* Whether work has to end: after waiting so long for that, of 0 now. The stop lives until its callback returns. */
 int coterie_stop_requested(const coterie_stop*, int64_t wait);
 
-/* ---- values. Items: name: the key; value; number: its revision. `lasts` of 0 is for ever. */
+/* ---- values. Items: name: the key; value; number: its revision. `ttl` of 0 is for ever. */
 
 /* One item, or none. */
 coterie_call* coterie_kv_get(coterie_node*, const char* key);
 /* Number: the revision to watch from. */
 coterie_call* coterie_kv_list(coterie_node*, const char* prefix);
 /* Number: its revision. */
-coterie_call* coterie_kv_put(coterie_node*, const char* key, const void* value, size_t size, int64_t lasts);
+coterie_call* coterie_kv_put(coterie_node*, const char* key, const void* value, size_t size, int64_t ttl);
 /* Only while the key has that revision (0 = there is none). Number: the new one; 0 = it was not put. */
 coterie_call* coterie_kv_put_if(coterie_node*, const char* key, uint64_t revision, const void* value, size_t size,
-                                int64_t lasts);
+                                int64_t ttl);
 /* Number: 1 = it was there. */
 coterie_call* coterie_kv_remove(coterie_node*, const char* key);
-coterie_call* coterie_kv_touch(coterie_node*, const char* key, int64_t lasts);
+coterie_call* coterie_kv_touch(coterie_node*, const char* key, int64_t ttl);
 /* Number: the sum, to be read as int64_t. */
-coterie_call* coterie_kv_add(coterie_node*, const char* key, int64_t amount, int64_t lasts);
+coterie_call* coterie_kv_add(coterie_node*, const char* key, int64_t amount, int64_t ttl);
 
 /* As a position: nothing that is there already. */
 #define COTERIE_FROM_NOW UINT64_MAX
@@ -158,10 +158,16 @@ coterie_call* coterie_leader(coterie_node*, const char* name);
 /* Number: the id. */
 coterie_call* coterie_queue_add(coterie_node*, const char* queue, const char* type, const char* message, size_t size,
                                 const char* key, const char* group, int64_t delay);
-enum coterie_work { COTERIE_DONE = 0, COTERIE_TRY_AGAIN = 1, COTERIE_REFUSED = 2 };
+enum coterie_work {
+  COTERIE_DONE = 0,                  /* The entry is complete and leaves the queue. */
+  COTERIE_RETRY = 1,                 /* Retry after the backoff; dead-letter after the last attempt. */
+  COTERIE_REJECT = 2,                /* Dead-letter the entry now. */
+  COTERIE_TRY_AGAIN = COTERIE_RETRY, /* Older name of COTERIE_RETRY. */
+  COTERIE_REFUSED = COTERIE_REJECT   /* Older name of COTERIE_REJECT. */
+};
 /* Calls `f` for entries, so many at a time, each on a thread of its own; more: the fence. `f` gives a coterie_work,
  * and may write why to its last argument, which has room for 1 000 bytes with the zero. */
-int coterie_queue_work(coterie_node*, const char* queue, uint32_t at_a_time,
+int coterie_queue_work(coterie_node*, const char* queue, uint32_t concurrency,
                        int (*f)(void* user, const coterie_item*, const coterie_stop*, char* why), void* user,
                        coterie_subscription**);
 

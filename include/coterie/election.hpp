@@ -6,6 +6,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <utility>
 
 #include "coterie/common.hpp"
 #include "coterie/locks.hpp"
@@ -25,6 +26,8 @@ class [[gnu::visibility("default"), nodiscard("a handle is no candidate: call st
   /// and while the node is passive, it just does not lead. The end of the subscription waits for a term under way.
   /// `label`: what all see of this leader, as its address; up to 255 bytes. Throws bad_name, closed, and limit: a node
   /// has up to 1 000 candidates.
+  subscription campaign(term lead, std::string label = {}) { return stand(std::move(lead), std::move(label)); }
+  /// Older name of campaign().
   subscription stand(term, std::string label = {});
 
   /// Who leads now; nothing = nobody. Waits for a majority, and fails as cluster_mutex::info does.

@@ -127,7 +127,10 @@ struct job_config {
   friend bool operator==(const job_config&, const job_config&) = default;
 };
 
+struct job_terms;
 /// What else a job may say. Apart from job_config, whose size programs have that were built before.
+using job_options = job_terms;
+/// Older name of job_options.
 struct job_terms {
   std::map<std::string, std::string> tags{};  ///< only nodes with all of these run it; up to 16
   ms keep = std::chrono::hours(7 * 24);       ///< a job that never runs again is removed so long after its last run
@@ -217,6 +220,9 @@ class [[gnu::visibility("default")]] job_service {
 
   /// So many runs of the cluster's jobs this node takes at once, 1 to 1 000, each on a thread of its own; 16 unless it
   /// is set. Those of runners with an executor do not count. Fails with bad_argument, closed.
+  void set_concurrency(std::size_t concurrency) { set_places(concurrency); }
+  void set_concurrency(std::size_t concurrency, std::error_code & ec) { set_places(concurrency, ec); }
+  /// Older name of set_concurrency().
   void set_places(std::size_t);
   void set_places(std::size_t, std::error_code&);
 
@@ -225,14 +231,14 @@ class [[gnu::visibility("default")]] job_service {
   /// longer than catch_up ago makes no job: false, and a warning. Fails with bad_name, cron_error, bad_argument, limit.
   bool schedule_job(std::string_view id, const job_config&, if_exists = if_exists::keep);
   bool schedule_job(std::string_view id, const job_config&, if_exists, std::error_code&);
-  /// The same with more to say. Such terms are part of the job: a call without them means the usual ones.
-  bool schedule_job(std::string_view id, const job_config&, const job_terms&, if_exists = if_exists::keep);
-  bool schedule_job(std::string_view id, const job_config&, const job_terms&, if_exists, std::error_code&);
+  /// The same with more to say. Such options are part of the job: a call without them means the usual ones.
+  bool schedule_job(std::string_view id, const job_config&, const job_options&, if_exists = if_exists::keep);
+  bool schedule_job(std::string_view id, const job_config&, const job_options&, if_exists, std::error_code&);
   /// The same under a generated id, which is returned.
   std::string schedule_job(const job_config&);
   std::string schedule_job(const job_config&, std::error_code&);
-  std::string schedule_job(const job_config&, const job_terms&);
-  std::string schedule_job(const job_config&, const job_terms&, std::error_code&);
+  std::string schedule_job(const job_config&, const job_options&);
+  std::string schedule_job(const job_config&, const job_options&, std::error_code&);
   /// Removes it on all nodes; false when there is none. A run under way goes on.
   bool unschedule(std::string_view id);
   bool unschedule(std::string_view id, std::error_code&);
@@ -279,9 +285,9 @@ class [[gnu::visibility("default")]] job_service {
 
   // ---- without a thread that waits (coterie/async.hpp)
   async_call<bool> async_schedule_job(std::string_view id, const job_config& config, if_exists how = if_exists::keep);
-  async_call<bool> async_schedule_job(std::string_view id, const job_config& config, const job_terms& terms,
+  async_call<bool> async_schedule_job(std::string_view id, const job_config& config, const job_options& options,
                                       if_exists how);
-  async_call<std::string> async_schedule_job(const job_config& config, const job_terms& terms = {});
+  async_call<std::string> async_schedule_job(const job_config& config, const job_options& options = {});
   async_call<bool> async_unschedule(std::string_view id);
   async_call<bool> async_pause(std::string_view id);
   async_call<bool> async_resume(std::string_view id);
@@ -304,15 +310,15 @@ class [[gnu::visibility("default")]] job_service {
                           detail::token_but<if_exists> auto token) {
     return async_schedule_job(id, config, how)(std::move(token));
   }
-  auto async_schedule_job(std::string_view id, const job_config& config, const job_terms& terms, if_exists how,
+  auto async_schedule_job(std::string_view id, const job_config& config, const job_options& options, if_exists how,
                           auto token) {
-    return async_schedule_job(id, config, terms, how)(std::move(token));
+    return async_schedule_job(id, config, options, how)(std::move(token));
   }
-  auto async_schedule_job(const job_config& config, detail::token_but<job_terms> auto token) {
+  auto async_schedule_job(const job_config& config, detail::token_but<job_options> auto token) {
     return async_schedule_job(config)(std::move(token));
   }
-  auto async_schedule_job(const job_config& config, const job_terms& terms, auto token) {
-    return async_schedule_job(config, terms)(std::move(token));
+  auto async_schedule_job(const job_config& config, const job_options& options, auto token) {
+    return async_schedule_job(config, options)(std::move(token));
   }
   auto async_unschedule(std::string_view id, auto token) { return async_unschedule(id)(std::move(token)); }
   auto async_pause(std::string_view id, auto token) { return async_pause(id)(std::move(token)); }

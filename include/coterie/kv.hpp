@@ -62,30 +62,35 @@ struct kv_change {
   bool more = false;  ///< further changes of this revision follow: they were one step
 };
 
+class kv_step;
 /// Conditions and changes for kv_store::change: up to 1 000 together, with 8 MiB. Each change sees those before it.
+using kv_transaction = kv_step;
+/// Older name of kv_transaction.
 class kv_step {
  public:
   /// Only while the key has this revision; 0 = while there is none.
-  kv_step& if_revision(std::string_view key, std::uint64_t revision) {
+  kv_transaction& if_revision(std::string_view key, std::uint64_t revision) {
     conditions_.push_back({std::string(key), revision});
     return *this;
   }
   /// Only while that lock is held by that fence; else the step fails with lock_lost.
-  kv_step& only_with(held_lock lock) {
+  kv_transaction& only_with(held_lock lock) {
     lock_ = std::move(lock);
     return *this;
   }
   /// These are as the functions of kv_store. A span of 0 is for ever.
-  kv_step& put(std::string_view key, std::string_view value, ms lasts = {}) {
-    return with({action::put, std::string(key), std::string(value), 0, lasts});
+  kv_transaction& put(std::string_view key, std::string_view value, ms ttl = {}) {
+    return with({action::put, std::string(key), std::string(value), 0, ttl});
   }
-  kv_step& add(std::string_view key, std::int64_t amount, ms lasts = {}) {
-    return with({action::add, std::string(key), {}, amount, lasts});
+  kv_transaction& add(std::string_view key, std::int64_t amount, ms ttl = {}) {
+    return with({action::add, std::string(key), {}, amount, ttl});
   }
-  kv_step& touch(std::string_view key, ms lasts) { return with({action::touch, std::string(key), {}, 0, lasts}); }
-  kv_step& remove(std::string_view key) { return with({action::remove, std::string(key), {}, 0, {}}); }
+  kv_transaction& touch(std::string_view key, ms ttl) { return with({action::touch, std::string(key), {}, 0, ttl}); }
+  kv_transaction& remove(std::string_view key) { return with({action::remove, std::string(key), {}, 0, {}}); }
   /// Up to 10 000 keys in all; with more the step fails with limit.
-  kv_step& remove_all(std::string_view prefix) { return with({action::remove_all, std::string(prefix), {}, 0, {}}); }
+  kv_transaction& remove_all(std::string_view prefix) {
+    return with({action::remove_all, std::string(prefix), {}, 0, {}});
+  }
 
  private:
   friend struct detail::kv_steps;
@@ -100,7 +105,7 @@ class kv_step {
     std::int64_t amount;
     ms lasts;
   };
-  kv_step& with(change c) {
+  kv_transaction& with(change c) {
     changes_.push_back(std::move(c));
     return *this;
   }
@@ -153,18 +158,26 @@ class [[gnu::visibility("default")]] kv_store {
   std::uint64_t put(std::string_view key, std::string_view value, const kv_options&, std::error_code&);
   /// The same for a value that ends after that time, of 1 ms to ten years (bad_argument). A later put says anew how
   /// long it lasts.
-  std::uint64_t put_for(std::string_view key, std::string_view value, ms lasts, const kv_options& = {});
-  std::uint64_t put_for(std::string_view key, std::string_view value, ms lasts, const kv_options&, std::error_code&);
+  std::uint64_t put_with_ttl(std::string_view key, std::string_view value, ms ttl, const kv_options& how = {}) {
+    return put_for(key, value, ttl, how);
+  }
+  std::uint64_t put_with_ttl(std::string_view key, std::string_view value, ms ttl, const kv_options& how,
+                             std::error_code& ec) {
+    return put_for(key, value, ttl, how, ec);
+  }
+  /// Older name of put_with_ttl().
+  std::uint64_t put_for(std::string_view key, std::string_view value, ms ttl, const kv_options& = {});
+  std::uint64_t put_for(std::string_view key, std::string_view value, ms ttl, const kv_options&, std::error_code&);
   /// The value lasts so long from now on; 0 = for ever. It keeps its revision, and watches are not told. False: there
   /// is none.
-  bool touch(std::string_view key, ms lasts);
-  bool touch(std::string_view key, ms lasts, std::error_code&);
+  bool touch(std::string_view key, ms ttl);
+  bool touch(std::string_view key, ms ttl, std::error_code&);
   /// Adds to a decimal number of 64 bits, or to 0 when there is none, and returns the sum. A key that this makes ends
-  /// after `lasts` (0 = never); one that was there keeps its end. Fails with bad_argument for another value.
-  std::int64_t add(std::string_view key, std::int64_t amount = 1, ms lasts = {});
-  std::int64_t add(std::string_view key, std::int64_t amount, ms lasts, std::error_code&);
+  /// after `ttl` (0 = never); one that was there keeps its end. Fails with bad_argument for another value.
+  std::int64_t add(std::string_view key, std::int64_t amount = 1, ms ttl = {});
+  std::int64_t add(std::string_view key, std::int64_t amount, ms ttl, std::error_code&);
   /// Only while the key has this revision (0 = while there is none): returns the new one, or nothing when it has
-  /// another. Like put(), it removes the key's TTL: to set one, use a kv_step with if_revision() and put().
+  /// another. Like put(), it removes the key's TTL: to set one, use a kv_transaction with if_revision() and put().
   [[nodiscard("nothing: it was not put")]] std::optional<std::uint64_t> compare_and_set(
       std::string_view key, std::uint64_t revision, std::string_view value, const kv_options& = {});
   [[nodiscard("nothing: it was not put")]] std::optional<std::uint64_t> compare_and_set(
@@ -182,8 +195,16 @@ class [[gnu::visibility("default")]] kv_store {
   std::uint64_t remove_all(std::string_view prefix);
   std::uint64_t remove_all(std::string_view prefix, std::error_code&);
   /// All changes at one moment and under one revision, which is returned; nothing when a condition does not hold.
-  [[nodiscard("nothing: a condition did not hold")]] std::optional<std::uint64_t> change(const kv_step&);
-  [[nodiscard("nothing: a condition did not hold")]] std::optional<std::uint64_t> change(const kv_step&,
+  [[nodiscard("nothing: a condition did not hold")]] std::optional<std::uint64_t> commit(const kv_transaction& txn) {
+    return change(txn);
+  }
+  [[nodiscard("nothing: a condition did not hold")]] std::optional<std::uint64_t> commit(const kv_transaction& txn,
+                                                                                         std::error_code& ec) {
+    return change(txn, ec);
+  }
+  /// Older name of commit().
+  [[nodiscard("nothing: a condition did not hold")]] std::optional<std::uint64_t> change(const kv_transaction&);
+  [[nodiscard("nothing: a condition did not hold")]] std::optional<std::uint64_t> change(const kv_transaction&,
                                                                                          std::error_code&);
 
   using handler = std::function<void(const kv_change&)>;
@@ -199,17 +220,19 @@ class [[gnu::visibility("default")]] kv_store {
   async_call<kv_list> async_list(std::string_view prefix) const;
   async_call<std::optional<ms>> async_time_left(std::string_view key) const;
   async_call<std::uint64_t> async_put(std::string_view key, std::string_view value, const kv_options& how = {});
-  async_call<std::uint64_t> async_put_for(std::string_view key, std::string_view value, ms lasts,
-                                          const kv_options& how = {});
-  async_call<bool> async_touch(std::string_view key, ms lasts);
-  async_call<std::int64_t> async_add(std::string_view key, std::int64_t amount, ms lasts = {});
+  async_call<std::uint64_t> async_put_with_ttl(std::string_view key, std::string_view value, ms ttl,
+                                               const kv_options& how = {}) {
+    return async_put_for(key, value, ttl, how);
+  }
+  async_call<bool> async_touch(std::string_view key, ms ttl);
+  async_call<std::int64_t> async_add(std::string_view key, std::int64_t amount, ms ttl = {});
   async_call<std::optional<std::uint64_t>> async_compare_and_set(std::string_view key, std::uint64_t revision,
                                                                  std::string_view value, const kv_options& how = {});
   async_call<bool> async_remove(std::string_view key, const std::optional<held_lock>& only_with = {});
   async_call<bool> async_compare_and_remove(std::string_view key, std::uint64_t revision,
                                             const std::optional<held_lock>& only_with = {});
   async_call<std::uint64_t> async_remove_all(std::string_view prefix);
-  async_call<std::optional<std::uint64_t>> async_change(const kv_step& step);
+  async_call<std::optional<std::uint64_t>> async_commit(const kv_transaction& txn) { return async_change(txn); }
   /// The same with a completion token (coterie/asio.hpp).
   auto async_get(std::string_view key, auto token) const { return async_get(key)(std::move(token)); }
   auto async_list(std::string_view prefix, auto token) const { return async_list(prefix)(std::move(token)); }
@@ -220,18 +243,19 @@ class [[gnu::visibility("default")]] kv_store {
   auto async_put(std::string_view key, std::string_view value, const kv_options& how, auto token) {
     return async_put(key, value, how)(std::move(token));
   }
-  auto async_put_for(std::string_view key, std::string_view value, ms lasts, detail::token_but<kv_options> auto token) {
-    return async_put_for(key, value, lasts)(std::move(token));
+  auto async_put_with_ttl(std::string_view key, std::string_view value, ms ttl,
+                          detail::token_but<kv_options> auto token) {
+    return async_put_with_ttl(key, value, ttl)(std::move(token));
   }
-  auto async_put_for(std::string_view key, std::string_view value, ms lasts, const kv_options& how, auto token) {
-    return async_put_for(key, value, lasts, how)(std::move(token));
+  auto async_put_with_ttl(std::string_view key, std::string_view value, ms ttl, const kv_options& how, auto token) {
+    return async_put_with_ttl(key, value, ttl, how)(std::move(token));
   }
-  auto async_touch(std::string_view key, ms lasts, auto token) { return async_touch(key, lasts)(std::move(token)); }
+  auto async_touch(std::string_view key, ms ttl, auto token) { return async_touch(key, ttl)(std::move(token)); }
   auto async_add(std::string_view key, std::int64_t amount, detail::token_but<ms> auto token) {
     return async_add(key, amount)(std::move(token));
   }
-  auto async_add(std::string_view key, std::int64_t amount, ms lasts, auto token) {
-    return async_add(key, amount, lasts)(std::move(token));
+  auto async_add(std::string_view key, std::int64_t amount, ms ttl, auto token) {
+    return async_add(key, amount, ttl)(std::move(token));
   }
   auto async_compare_and_set(std::string_view key, std::uint64_t revision, std::string_view value,
                              detail::token_but<kv_options> auto token) {
@@ -256,7 +280,19 @@ class [[gnu::visibility("default")]] kv_store {
     return async_compare_and_remove(key, revision, only_with)(std::move(token));
   }
   auto async_remove_all(std::string_view prefix, auto token) { return async_remove_all(prefix)(std::move(token)); }
-  auto async_change(const kv_step& step, auto token) { return async_change(step)(std::move(token)); }
+  auto async_commit(const kv_transaction& txn, auto token) { return async_commit(txn)(std::move(token)); }
+  /// Older name of async_put_with_ttl().
+  async_call<std::uint64_t> async_put_for(std::string_view key, std::string_view value, ms ttl,
+                                          const kv_options& how = {});
+  auto async_put_for(std::string_view key, std::string_view value, ms ttl, detail::token_but<kv_options> auto token) {
+    return async_put_for(key, value, ttl)(std::move(token));
+  }
+  auto async_put_for(std::string_view key, std::string_view value, ms ttl, const kv_options& how, auto token) {
+    return async_put_for(key, value, ttl, how)(std::move(token));
+  }
+  /// Older name of async_commit().
+  async_call<std::optional<std::uint64_t>> async_change(const kv_transaction&);
+  auto async_change(const kv_transaction& txn, auto token) { return async_change(txn)(std::move(token)); }
 
  private:
   friend struct detail::maker;

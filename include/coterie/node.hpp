@@ -92,7 +92,10 @@ struct node_options {
   std::size_t messages_per_second = 0;  ///< that this node sends, questions included; 0 = as many as go
 };
 
+struct [[gnu::abi_tag("since_0_4")]] start_terms;
 /// Further options for node::start(). They are separate because released programs fix the size of node_options.
+using start_options = start_terms;
+/// Older name of start_options.
 struct [[gnu::abi_tag("since_0_4")]] start_terms {
   /// With node_options::rejoin: the id of the cluster to give up for that of the seeds, or its beginning. Needed where
   /// the cluster has other members.
@@ -178,11 +181,11 @@ class [[gnu::visibility("default"), nodiscard("the node ends with this object: k
   [[gnu::abi_tag("since_0_3")]] static node start(node_options);
   /// The same; on an error the node is of no use but to be destroyed.
   [[gnu::abi_tag("since_0_3")]] static node start(node_options, std::error_code&);
-  static node start(node_options, const start_terms&);
-  static node start(node_options, const start_terms&, std::error_code&);
+  static node start(node_options, const start_options&);
+  static node start(node_options, const start_options&, std::error_code&);
   /// Throws what start() would say of these options before it opens the home or a port. Changes nothing.
-  static void check(const node_options&, const start_terms& = {});
-  static void check(const node_options&, const start_terms&, std::error_code&);
+  static void check(const node_options&, const start_options& = {});
+  static void check(const node_options&, const start_options&, std::error_code&);
 
   node(node &&) noexcept;
   node& operator=(node&&) noexcept;
@@ -221,6 +224,10 @@ class [[gnu::visibility("default"), nodiscard("the node ends with this object: k
   /// Whether this node should take requests of users now: it was activated, and does not stop. Closes a while after
   /// a passivation began (node_options::gate_delay). A node that has lost contact with the others still takes them.
   /// Never waits.
+  [[nodiscard("it stops nothing: refuse the request when it is false")]] bool accepting_requests() const noexcept {
+    return gate();
+  }
+  /// Older name of accepting_requests().
   [[nodiscard("it stops nothing: refuse the request when it is false")]] bool gate() const noexcept;
   /// Runs work on threads of the node, up to 16, while gate() is open; else it throws errc::passive, or closed.
   executor bound_executor() const;
@@ -274,6 +281,8 @@ class [[gnu::visibility("default"), nodiscard("the node ends with this object: k
   /// host:port where it listens, with the real port.
   std::string address() const;
   /// The directory of this node's data: absolute, the same for the life of the node; empty without one.
+  std::filesystem::path data_directory() const { return local_home(); }
+  /// Older name of data_directory().
   std::filesystem::path local_home() const;
   /// node_options::shared_home, in the same way. Never looks there.
   std::filesystem::path shared_home() const;

@@ -69,11 +69,15 @@ struct [[nodiscard("the handler has to return it")]] work_result {
   static work_result done() { return {}; }
   /// It is tried again after `pause`, or that of its queue; after its last attempt it is put aside. When its stop was
   /// requested this is no attempt, and the entry is due at once.
-  static work_result failed(std::string why, std::optional<ms> pause = {}) {
-    return {kind::failed, std::move(why), pause};
+  static work_result retry(std::string why, std::optional<ms> backoff = {}) {
+    return {kind::failed, std::move(why), backoff};
   }
   /// No further attempt would help: it is put aside now.
-  static work_result refused(std::string why) { return {kind::refused, std::move(why), {}}; }
+  static work_result reject(std::string why) { return {kind::refused, std::move(why), {}}; }
+  /// Older name of retry().
+  static work_result failed(std::string why, std::optional<ms> backoff = {}) { return retry(std::move(why), backoff); }
+  /// Older name of reject().
+  static work_result refused(std::string why) { return reject(std::move(why)); }
 };
 
 /// Tells people how far the work is, in up to 255 bytes: this node shows the last text, and nothing is replicated.
@@ -125,20 +129,27 @@ class [[gnu::visibility("default")]] queue {
   std::vector<std::uint64_t> add(std::span<const queue_item>);
   std::vector<std::uint64_t> add(std::span<const queue_item>, std::error_code&);
 
-  /// Makes this node do up to `at_a_time` entries at once, each by a call of the handler: on threads of the node, made
-  /// when they are needed, or on the executor. Unlike other callbacks these calls overlap. Waits for the node alone:
-  /// without a majority, below feature level 4, and while the node is passive, the worker just gets nothing.
+  /// Makes this node do up to `concurrency` entries at once, each by a call of the handler: on threads of the node,
+  /// made when they are needed, or on the executor. Unlike other callbacks these calls overlap. Waits for the node
+  /// alone: without a majority, below feature level 4, and while the node is passive, the worker just gets nothing.
   ///
   /// The end of the subscription requests the stops, waits for the handlers of other threads, and hands back what was
   /// not done. Throws bad_argument for no handler or no place, and limit when the workers of this queue on this node
   /// would have more than 1 000 places together.
-  subscription work(work_handler, std::uint32_t at_a_time = 1, executor = {});
-  subscription work(work_handler, std::uint32_t at_a_time, executor, std::error_code&);
+  subscription work(work_handler, std::uint32_t concurrency = 1, executor = {});
+  subscription work(work_handler, std::uint32_t concurrency, executor, std::error_code&);
 
   /// Linearizable. A queue that is not there is an empty one.
   queue_info info() const;
   queue_info info(std::error_code&) const;
   /// The entries that were put aside and have a larger id than `after`, by id; fewer than `max` when that is all.
+  std::vector<queue_entry> dead_letters(std::uint64_t after = 0, std::size_t max = 100) const {
+    return aside(after, max);
+  }
+  std::vector<queue_entry> dead_letters(std::uint64_t after, std::size_t max, std::error_code & ec) const {
+    return aside(after, max, ec);
+  }
+  /// Older name of dead_letters().
   std::vector<queue_entry> aside(std::uint64_t after = 0, std::size_t max = 100) const;
   std::vector<queue_entry> aside(std::uint64_t after, std::size_t max, std::error_code&) const;
   /// Makes an entry that is aside due again, with all its attempts. False: no such entry is aside.
@@ -159,7 +170,9 @@ class [[gnu::visibility("default")]] queue {
   async_call<std::uint64_t> async_add(const queue_item& item);
   async_call<std::vector<std::uint64_t>> async_add(std::span<const queue_item> items);
   async_call<queue_info> async_info() const;
-  async_call<std::vector<queue_entry>> async_aside(std::uint64_t after, std::size_t max) const;
+  async_call<std::vector<queue_entry>> async_dead_letters(std::uint64_t after, std::size_t max) const {
+    return async_aside(after, max);
+  }
   async_call<bool> async_retry(std::uint64_t id);
   async_call<bool> async_remove(std::uint64_t id);
   async_call<bool> async_drop();
@@ -169,13 +182,18 @@ class [[gnu::visibility("default")]] queue {
   auto async_add(const queue_item& item, auto token) { return async_add(item)(std::move(token)); }
   auto async_add(std::span<const queue_item> items, auto token) { return async_add(items)(std::move(token)); }
   auto async_info(auto token) const { return async_info()(std::move(token)); }
-  auto async_aside(std::uint64_t after, std::size_t max, auto token) const {
-    return async_aside(after, max)(std::move(token));
+  auto async_dead_letters(std::uint64_t after, std::size_t max, auto token) const {
+    return async_dead_letters(after, max)(std::move(token));
   }
   auto async_retry(std::uint64_t id, auto token) { return async_retry(id)(std::move(token)); }
   auto async_remove(std::uint64_t id, auto token) { return async_remove(id)(std::move(token)); }
   auto async_drop(auto token) { return async_drop()(std::move(token)); }
   auto async_declare(const queue_options& options, auto token) { return async_declare(options)(std::move(token)); }
+  /// Older name of async_dead_letters().
+  async_call<std::vector<queue_entry>> async_aside(std::uint64_t after, std::size_t max) const;
+  auto async_aside(std::uint64_t after, std::size_t max, auto token) const {
+    return async_aside(after, max)(std::move(token));
+  }
 
  private:
   friend struct detail::maker;
