@@ -61,9 +61,23 @@ std::optional<std::uint64_t> manifest_number(std::string_view name) {
   return r.ec == std::errc() ? std::optional(n) : std::nullopt;
 }
 
-std::string read_small(const fs::path& file) {
+/// Returns the contents of a file, which are empty if it does not exist. Returns nothing after an I/O error.
+std::optional<std::string> read_whole(const fs::path& file) {
   auto in = to_read(file);
-  return {std::istreambuf_iterator<char>(in), {}};
+  if (!in && errno != ENOENT) return std::nullopt;
+  try {
+    return std::string(std::istreambuf_iterator<char>(in), {});
+  } catch (const std::ios::failure&) {
+    return std::nullopt;
+  }
+}
+
+rocksdb::Status unreadable(const std::string& file) {
+  return rocksdb::Status::IOError(fmt::format("{} can't be read: {}", file, std::strerror(errno)));
+}
+
+std::optional<page_sums> stored_sums(const std::string& table) {
+  return page_sums::decode(read_whole(table + sums_suffix).value_or(""));
 }
 
 /// Up to `size`; nullopt when the disk does not give them all.
@@ -187,7 +201,7 @@ bool checked_files::believed(const std::string& table) const {
 }
 
 rocksdb::Status checked_files::find_sums(const std::string& table, std::optional<page_sums>& to) {
-  if ((to = page_sums::decode(read_small(table + sums_suffix)))) return {};
+  if ((to = stored_sums(table))) return {};
   return compare(table, to);
 }
 
@@ -198,7 +212,7 @@ rocksdb::Status checked_files::compare(const std::string& table, std::optional<p
   if (error || !file)
     return rocksdb::Status::IOError(fmt::format("{} can't be opened: {}", table, std::strerror(errno)));
   to = sums_of(std::move(file), size);
-  const auto known = page_sums::decode(read_small(table + sums_suffix));
+  const auto known = stored_sums(table);
   rocksdb::Status s;
   if (!to || (known && known->encode() != to->encode())) s = damaged(table, "is not what was written");
   // Its own checksums, by the plain file.
@@ -332,15 +346,19 @@ rocksdb::Status checked_files::check_manifest() {
   if (!mark) return rocksdb::Status::IOError(mark.error().message);
   const auto known = mark->value();
   mark_ = std::move(*mark);
-  const auto text = read_small(directory_ / "CURRENT");
-  const auto number = manifest_number(text).value_or(0);
+  const auto text = read_whole(directory_ / "CURRENT");
+  if (!text) return unreadable("CURRENT");
+  const auto number = manifest_number(*text).value_or(0);
   if (number < known[0]) return damaged("CURRENT", fmt::format("does not name the manifest {}", known[0]));
-  const auto name = text.substr(0, text.find('\n'));
-  if (number == known[0] && number != 0) {
-    const auto found = sums_of(to_read(directory_ / name), known[1]);
-    if (!found || hash64(found->encode()) != known[2]) return damaged(name, "is not what was written");
-  } else if (number != 0 && !is_sound_manifest(directory_ / name)) {
-    return damaged(name, "is not what was written");
+  if (number != 0) {
+    const auto name = text->substr(0, text->find('\n'));
+    const auto manifest = read_whole(directory_ / name);
+    if (!manifest) return unreadable(name);
+    page_sums synced;
+    synced.add(std::string_view(*manifest).substr(0, known[1]));
+    const bool intact = number == known[0] ? synced.size() == known[1] && hash64(synced.encode()) == known[2]
+                                           : is_sound_manifest(*manifest);
+    if (!intact) return damaged(name, "is not what was written");
   }
   std::error_code error;
   for (const auto& f : fs::directory_iterator(directory_, error)) {

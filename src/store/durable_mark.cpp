@@ -48,9 +48,12 @@ bool write_slot(int fd, const slot& s) {
   return ::pwrite(fd, b.data(), b.size(), static_cast<off_t>(s.sequence % 2) * slot_distance) == std::ssize(b);
 }
 
-std::optional<slot> read_slot(int fd, int number, std::size_t count) {
+/// Returns nothing if the slot is not intact. Sets `error` if the read itself fails.
+std::optional<slot> read_slot(int fd, int number, std::size_t count, int& error) {
   std::string b(size_of_slot(count), '\0');
-  if (::pread(fd, b.data(), b.size(), number * slot_distance) != std::ssize(b)) return std::nullopt;
+  const auto length = ::pread(fd, b.data(), b.size(), number * slot_distance);
+  if (length < 0) error = errno;
+  if (length != std::ssize(b)) return std::nullopt;
   const auto checked = std::string_view(b).substr(0, b.size() - 8);
   if (!checked.starts_with(magic) || get_u64(b, checked.size()) != hash64(checked)) return std::nullopt;
   slot s{get_u64(b, magic.size()), {}};
@@ -67,14 +70,17 @@ result<durable_mark> durable_mark::open(const std::filesystem::path& file, std::
     return fail(errno == ENOENT ? errc::not_found : errc::unavailable,
                 fmt::format("{} can't be opened: {}", file.string(), std::strerror(errno)));
   }
-  auto even = read_slot(fd.get(), 0, count), odd = read_slot(fd.get(), 1, count);
+  int error = 0;
+  auto even = read_slot(fd.get(), 0, count, error), odd = read_slot(fd.get(), 1, count, error);
+  if (!even && !odd && error != 0)
+    return fail(errc::unavailable, fmt::format("{} can't be read: {}", file.string(), std::strerror(error)));
   if (!even && !odd && may_create) {  // new, or never finished
     even = slot{0, numbers(count)}, odd = slot{1, numbers(count)};
     if (!write_slot(fd.get(), *even) || !write_slot(fd.get(), *odd) || !sync_directory(file.parent_path())) {
       return fail(errc::unavailable, fmt::format("{} can't be written: {}", file.string(), std::strerror(errno)));
     }
   }
-  if (!even && !odd) return fail(errc::unavailable, fmt::format("{} is damaged", file.string()));
+  if (!even && !odd) return fail(errc::not_found, fmt::format("{} is damaged", file.string()));
   auto& newest = !odd || (even && even->sequence > odd->sequence) ? *even : *odd;
   return durable_mark(file, std::move(fd), newest.sequence, std::move(newest.value));
 }

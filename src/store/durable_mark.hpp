@@ -18,8 +18,8 @@ class durable_mark {
  public:
   using numbers = std::vector<std::uint64_t>;
 
-  /// Opens the file, of `count` numbers; creates it when `may_create`. Fails with errc::not_found when it is missing,
-  /// errc::unavailable when it can't be read or holds no whole slot.
+  /// Opens the file, of `count` numbers; creates it when `may_create`. Fails with errc::not_found when it is missing
+  /// or holds no intact slot, and with errc::unavailable after an I/O error, which may be temporary.
   static result<durable_mark> open(const std::filesystem::path& file, std::size_t count, bool may_create);
 
   /// Those set last; zeros in a new file.

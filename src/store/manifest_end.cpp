@@ -1,10 +1,6 @@
 #include "store/manifest_end.hpp"
 
 #include <algorithm>
-#include <fstream>
-#include <iterator>
-#include <string>
-#include <string_view>
 
 #include <rocksdb/file_checksum.h>
 
@@ -16,7 +12,7 @@ namespace {
 // A record lies within one block: a masked CRC-32C of all behind the length, 2 bytes of length, the type, the data.
 constexpr std::size_t block = 32 << 10, header = 7;
 
-std::uint32_t masked_sum(const std::string& s) {
+std::uint32_t masked_sum(std::string_view s) {
   static const auto factory = rocksdb::GetFileChecksumGenCrc32cFactory();
   const auto sum = factory->CreateFileChecksumGenerator({});
   sum->Update(s.data(), s.size());
@@ -28,9 +24,7 @@ std::uint32_t masked_sum(const std::string& s) {
 
 }  // namespace
 
-bool is_sound_manifest(const std::filesystem::path& file) {
-  std::ifstream in(file, std::ios::binary);
-  const std::string all{std::istreambuf_iterator<char>(in), {}};
+bool is_sound_manifest(std::string_view all) {
   for (std::size_t at = 0; at + header <= all.size();) {
     const auto end = std::min(all.size(), (at / block + 1) * block);
     if (at + header > end) {

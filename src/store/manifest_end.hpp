@@ -2,11 +2,11 @@
 // that record, so without tables. Knows how its logs are framed, and nothing of what is in them. Private to src/store.
 #pragma once
 
-#include <filesystem>
+#include <string_view>
 
 namespace coterie {
 
 /// Every record is as it was written, but that the last one may have been cut off.
-bool is_sound_manifest(const std::filesystem::path&);
+bool is_sound_manifest(std::string_view contents);
 
 }  // namespace coterie

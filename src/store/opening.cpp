@@ -60,7 +60,7 @@ result<void> store::impl::open_all() {
 result<void> store::impl::open_mark(bool existed) {
   const auto file = directory.path() / "synced";
   auto m = durable_mark::open(file, 1, !existed);
-  if (!m && existed) {
+  if (!m && existed && m.error().code == errc::not_found) {
     if (auto r = note_damage(m.error().message); !r) return r;
     std::error_code ignored;
     std::filesystem::remove(file, ignored);

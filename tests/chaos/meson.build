@@ -27,6 +27,7 @@ if is_variable('coterie_command')
   test('chaos_crash_matrix', files('crash_matrix.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 300,
     priority: 1)
   test('chaos_written_files', files('written_files.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim])
+  test('chaos_read_errors', files('read_errors.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 300)
   test('chaos_first_packet', files('first_packet.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 180)
   chaos_wire = executable('chaos_wire', 'sites/wire.cpp', override_options: quickly_compiled)
   test('chaos_sites', files('sites/run.py'), suite: 'chaos', env: chaos_env + {'CHAOS_WIRE': chaos_wire.full_path()}, args: ['--short', 'placement', 'far_leader', 'cut_off'],

@@ -239,20 +239,17 @@ TEST_CASE("nor does any byte of a manifest that an earlier version has written",
   fs::path manifest;
   for (const auto& f : fs::directory_iterator(t.path() / "db"))
     if (f.path().filename().string().starts_with("MANIFEST-")) manifest = f.path();
-  const auto size = fs::file_size(manifest);
-  REQUIRE(is_sound_manifest(manifest));
-  for (std::uint64_t bit = 0; bit < 8 * size; ++bit) {
-    const auto at = bit / 8;
-    const place p{manifest.filename(), at, 1 << bit % 8};
-    flip(t.path() / "db", p);
-    INFO("byte " << at << " of " << size);
-    CHECK_FALSE(is_sound_manifest(manifest));
-    flip(t.path() / "db", p);
+  std::ifstream in(manifest, std::ios::binary);
+  const std::string whole{std::istreambuf_iterator<char>(in), {}};
+  REQUIRE(whole.size() == fs::file_size(manifest));
+  REQUIRE(is_sound_manifest(whole));
+  for (std::size_t bit = 0; bit < 8 * whole.size(); ++bit) {
+    auto flipped = whole;
+    flipped[bit / 8] ^= static_cast<char>(1 << bit % 8);
+    INFO("byte " << bit / 8 << " of " << whole.size());
+    CHECK_FALSE(is_sound_manifest(flipped));
   }
-  for (std::uint64_t left = size - 1; left > size - 20; --left) {
-    fs::resize_file(manifest, left);
-    CHECK(is_sound_manifest(manifest));
-  }
+  for (std::size_t cut = 1; cut < 20; ++cut) CHECK(is_sound_manifest(whole.substr(0, whole.size() - cut)));
 }
 
 // A merge that meets damage, and is not told of it, would leave rows out and delete the tables that have them.

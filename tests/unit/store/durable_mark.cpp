@@ -66,7 +66,7 @@ TEST_CASE("a torn write leaves the value before it", "[durable_mark]") {
     tear(file, 1);
     const auto r = durable_mark::open(file, 1, false);
     REQUIRE_FALSE(r);
-    CHECK(r.error().code == errc::unavailable);
+    CHECK(r.error().code == errc::not_found);
   }
 }
 
