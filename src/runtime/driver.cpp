@@ -64,6 +64,7 @@ struct driver::impl {
   ~impl();
 
   result<void> start();
+  void replay_log();
   bool moves();
   void settle(bool moves) {
     if (!std::exchange(has_settled, true)) settled.set_value(moves);
@@ -214,14 +215,15 @@ result<void> driver::impl::start() {
   if (opt.engine.advertise.is_loopback()) opt.engine.genesis.listen = opt.bind.port == 0 ? 0ms : 1'500ms;
   asks = opt.engine.rejoin && home->has_cluster;
   has_settled = !asks;
-  names = control_names::open({opt.home, net::control_directory(), opt.engine.name});
   if (!proof.keys && !bound.is_loopback())
     log(log_level::warn,
         fmt::format("listening on {} without encryption: whoever reaches it can read and change everything",
                     bound.str()));
 
   node.emplace(opt.engine, std::move(home->state), read_clocks(), random_word());
+  replay_log();
   network->start();
+  names = control_names::open({opt.home, net::control_directory(), opt.engine.name});
   if (auto ok = serve_control(proof.keys); !ok) return ok;
   if (auto ok = serve_api(); !ok) return ok;
   if (home->disk)
@@ -238,10 +240,7 @@ result<void> driver::impl::start() {
         std::make_unique<zone_thread>(zones::system_folder(), [this](std::shared_ptr<const calendar::zone_set> z) {
           asio::post(io, [this, z = std::move(z)]() mutable { events.push_back(engine::zones_in{std::move(z)}); });
         });
-  if (proof.keys) {
-    events.push_back(engine::keys_in{names_of(*proof.keys)});
-    key_reader = std::make_unique<credential_thread>(opt, std::move(marks), credential_sinks());
-  }
+  if (proof.keys) key_reader = std::make_unique<credential_thread>(opt, std::move(marks), credential_sinks());
   events.push_back(engine::wake{});
   loop = start_thread("coterie-loop", [this] { run(); });
   name_keeper.emplace("coterie-names", names_mended, [this, looks = 0]() mutable {
@@ -249,6 +248,14 @@ result<void> driver::impl::start() {
     mend_doors();
   });
   return {};
+}
+
+/// The engine's first turn applies the stored log, which can take seconds. It runs before the listeners open, so that
+/// clients are refused and can go elsewhere instead of waiting beyond their timeouts. The loop performs its actions.
+void driver::impl::replay_log() {
+  if (proof.keys) batch.push_back(engine::keys_in{names_of(*proof.keys)});
+  batch.push_back(engine::wake{});
+  node->step(batch, read_clocks(), actions);
 }
 
 void driver::impl::mend_doors() {
