@@ -162,7 +162,7 @@ result<void> load_log(const disk::image& image, recovered_state& r, bool salvage
   // What it acknowledged last has to be whole: nobody else can say what that was.
   if (found->what.empty()) found->what = image.log_damage;
   if (!found->what.empty() && salvage) {
-    r.left_out = found->what;
+    r.left_out = image.log_damage.empty() ? found->what : image.log_damage;
     keep_what_follows(image, r);
     return {};
   }
