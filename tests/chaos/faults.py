@@ -189,6 +189,7 @@ class player:
     def do_terminate(self, names, fault):
         for n in names:
             process = self.rack.nodes[n]
+            self.rack.await_signal_setup(n)
             process.terminate()
             self.rack.state[n] = "ending"
             self.expect_end(n, process, 20, [0], "ends within 20 s of SIGTERM with 0", fault["for"])

@@ -141,6 +141,15 @@ class rack(loaded):
                                                 stdout=log, stderr=log)
         self.state[name] = "up"
 
+    def await_signal_setup(self, name):
+        """Just after start(), the process is still one of the wrappers or the loader, and SIGTERM would kill that."""
+        process = self.nodes[name]
+
+        def blocks_sigterm():
+            mask = pathlib.Path(f"/proc/{process.pid}/status").read_text().partition("SigBlk:")[2].split()[0]
+            return int(mask, 16) >> (signal.SIGTERM - 1) & 1
+        eventually(lambda: process.poll() is not None or blocks_sigterm(), 5)
+
     def crash(self, name):
         if self.state[name] != "down":
             self.kill(name)
