@@ -115,7 +115,7 @@ struct driver::impl {
     } catch (const std::exception& e) {
       log(log_level::error, fmt::format("an exception from {}: {}", what, e.what()));
     } catch (...) {
-      log(log_level::error, fmt::format("{} threw something that is no std::exception", what));
+      log(log_level::error, fmt::format("{} threw an exception that is not a std::exception", what));
     }
   }
 
@@ -217,8 +217,9 @@ result<void> driver::impl::start() {
   has_settled = !asks;
   if (!proof.keys && !bound.is_loopback())
     log(log_level::warn,
-        fmt::format("listening on {} without encryption: whoever reaches it can read and change everything",
-                    bound.str()));
+        fmt::format(
+            "listening on {} without encryption: anyone who can reach this address can read and change everything",
+            bound.str()));
 
   node.emplace(opt.engine, std::move(home->state), read_clocks(), random_word());
   replay_log();
@@ -295,14 +296,14 @@ void driver::impl::take_certificates(result<secure::certified> now) {
     if (auto why = why_kept(proof.certificates, *now, opt, read_clocks().wall); !why.empty())
       now = fail(errc::unavailable, std::move(why));
   certificate_trouble =
-      now ? "" : fmt::format("this node goes on with its former certificate: {}", now.error().message);
+      now ? "" : fmt::format("this node keeps using its previous certificate: {}", now.error().message);
   if (now) proof.certificates = std::move(*now);
   if (!now) log(log_level::warn, certificate_trouble);
 }
 
 void driver::impl::take_keys(result<std::shared_ptr<const secure::keyring>> now) {
   if (over) return;
-  key_trouble = now ? "" : fmt::format("this node goes on with its former keys: {}", now.error().message);
+  key_trouble = now ? "" : fmt::format("this node keeps using its previous keys: {}", now.error().message);
   if (!now) log(log_level::warn, key_trouble);
   if (now) proof.keys = std::move(*now);
   network->use(proof.keys, proof.certificates);
@@ -335,7 +336,8 @@ result<void> driver::impl::serve_control(const std::shared_ptr<const secure::key
        }});
   if (!opened) return tl::unexpected(opened.error());
   control = std::move(*opened);
-  if (control->remote()) log(log_level::info, fmt::format("administrators get in at {}", control->remote().str()));
+  if (control->remote())
+    log(log_level::info, fmt::format("listening for remote administration on {}", control->remote().str()));
   control->start();
   return {};
 }
@@ -645,7 +647,8 @@ void driver::end_runner(engine::call_id id) {
 
 wire::response driver::ask(wire::request what) {
   if (on_loop_thread())
-    return failure{errc::in_callback, "a call that waits, from inside a callback of the node: use the other form"};
+    return failure{errc::in_callback,
+                   "a blocking call was made inside one of the node's callbacks: use the async_ form instead"};
   auto promise = std::make_shared<std::promise<wire::response>>();
   auto answer = promise->get_future();
   submit(std::move(what), [promise](const wire::response& r, bool last) {

@@ -180,7 +180,7 @@ class checked_files::table_reader final : public rocksdb::FSRandomAccessFileOwne
     if (!s.ok()) return rocksdb::status_to_io_status(damaged(name_, s.ToString()));
     if (found.size() != last - first || !sums_->fit(first, found.ToStringView()))
       return rocksdb::status_to_io_status(
-          damaged(name_, fmt::format("is not what was written, between {} and {}", first, last)));
+          damaged(name_, fmt::format("has a checksum mismatch between bytes {} and {}", first, last)));
     std::copy_n(found.data() + (offset - first), end - offset, scratch);
     result = Slice(scratch, end - offset);
     return s;
@@ -214,7 +214,7 @@ rocksdb::Status checked_files::compare(const std::string& table, std::optional<p
   to = sums_of(std::move(file), size);
   const auto known = stored_sums(table);
   rocksdb::Status s;
-  if (!to || (known && known->encode() != to->encode())) s = damaged(table, "is not what was written");
+  if (!to || (known && known->encode() != to->encode())) s = damaged(table, "has a checksum mismatch");
   // Its own checksums, by the plain file.
   rocksdb::SstFileReader reader{rocksdb::Options()};
   if (s.ok()) s = check_properties(table);
@@ -358,7 +358,7 @@ rocksdb::Status checked_files::check_manifest() {
     synced.add(std::string_view(*manifest).substr(0, known[1]));
     const bool intact = number == known[0] ? synced.size() == known[1] && hash64(synced.encode()) == known[2]
                                            : is_sound_manifest(*manifest);
-    if (!intact) return damaged(name, "is not what was written");
+    if (!intact) return damaged(name, "has a checksum mismatch");
   }
   std::error_code error;
   for (const auto& f : fs::directory_iterator(directory_, error)) {

@@ -78,14 +78,15 @@ result<data_directory> data_directory::open(const fs::path& given) {
     return fail(errc::bad_argument,
                 fmt::format("{} can't be written ({}): {}", name, reason(error),
                             error == ENOSPC || error == EDQUOT ? "free some space, or choose another --data"
-                                                               : "give it to this user, or choose another --data"));
+                                                               : "make this user its owner, or choose another --data"));
   }
   // flock belongs to the open file: it also keeps out a second store in this process, and ends with the process
   if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK) {
-      return fail(errc::bad_argument,
-                  fmt::format("{} can't be locked ({}): choose another --data, on a file system with locks", name,
-                              reason(errno)));
+      return fail(
+          errc::bad_argument,
+          fmt::format("{} can't be locked ({}): choose another --data, on a file system that supports file locks", name,
+                      reason(errno)));
     }
     const long pid = holder(lock.get());
     const auto who = pid > 0 ? fmt::format(" (pid {})", pid) : std::string();

@@ -23,8 +23,7 @@ void failure_latch::close(const std::string& reason) {
 failure failure_latch::why() const {
   const std::lock_guard lock(mutex_);
   return {errc::closed,
-          fmt::format("the disk under {} failed ({}): make sure that it is sound and has space, then start "
-                      "the node again",
+          fmt::format("the disk under {} failed ({}): check it for errors and free space, then start the node again",
                       directory_, reason_)};
 }
 

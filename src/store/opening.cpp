@@ -16,8 +16,9 @@ namespace {
 auto cannot_open(const std::string& name, const std::string& what) {
   return fail(
       errc::unavailable,
-      fmt::format("opening {} failed ({}): make sure that the disk is sound, has space, and belongs to this user", name,
-                  what));
+      fmt::format(
+          "opening {} failed ({}): check the disk for errors and free space, and that this user owns the directory",
+          name, what));
 }
 
 /// The note that is kept across restarts; empty text = none. One that is there counts, whatever can be read of it.
@@ -25,7 +26,7 @@ std::string read_note(const std::filesystem::path& file) {
   std::ifstream in(file);
   std::string r;
   std::getline(in, r);
-  return r.empty() && in.is_open() ? "damage was found here before" : r;
+  return r.empty() && in.is_open() ? "an earlier start found damage in this directory" : r;
 }
 
 bool write_note(const std::filesystem::path& file, const std::string& text) {
@@ -43,7 +44,7 @@ result<void> store::impl::open_all() {
   const auto path = directory.path() / "db";
   if ((::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) || !sync_directory(directory.path())) {
     return fail(errc::bad_argument,
-                fmt::format("{} can't be written ({}): give it to this user, or choose another --data",
+                fmt::format("{} can't be written ({}): make this user its owner, or choose another --data",
                             directory.path().string(), std::strerror(errno)));
   }
   std::error_code ignored;
@@ -83,15 +84,16 @@ result<void> store::impl::open_database(const std::string& path) {
   const auto name = directory.path().string();
   const auto text = s.ToString();
   if (s.IsInvalidArgument() && text.find("olumn famil") != std::string::npos) {
-    return fail(errc::unavailable, fmt::format("{} was written by another version ({}): run that version, or move it "
-                                               "away, and the node joins under a new id",
+    return fail(errc::unavailable, fmt::format("{} was written by another version ({}): run that version, or move the "
+                                               "directory away so that the node joins under a new id",
                                                name, text));
   }
   if (s.IsCorruption() || s.IsPathNotFound() || s.IsInvalidArgument() || s.IsNotSupported()) {
-    return fail(errc::unavailable,
-                fmt::format("the data in {} is damaged ({}): move it away and start again, the node then "
-                            "joins under a new id",
-                            name, text));
+    return fail(
+        errc::unavailable,
+        fmt::format(
+            "the data in {} is damaged ({}): move it away and start the node again, so that it joins under a new id",
+            name, text));
   }
   return cannot_open(name, text);
 }
@@ -119,9 +121,10 @@ result<bool> store::impl::check_format() {
   if (!*format || (**format >= disk::first_format && **format <= disk::newest_format)) return format->has_value();
   const bool newer = **format > disk::newest_format;
   return fail(errc::unavailable,
-              fmt::format("{} was written by {} version (format {}, this one knows {} to {}): run that version{}",
+              fmt::format("{} was written by {} version (format {}; this version reads {} to {}): run that version{}",
                           directory.path().string(), newer ? "a newer" : "an earlier", **format, disk::first_format,
-                          disk::newest_format, newer ? "" : ", or move it away, and the node joins under a new id"));
+                          disk::newest_format,
+                          newer ? "" : ", or move the directory away so that the node joins under a new id"));
 }
 
 /// The tables hold everything up to their position, all spaces alike; the log has what came behind, and the rows of
@@ -152,7 +155,9 @@ result<void> store::impl::open_log() {
   };
   f.record = [&, this](std::uint64_t number, std::string_view payload) {
     const auto parts = log_rows::split(payload);
-    if (!parts) return note_damage(fmt::format("record {} of the write-ahead log is none of this version", number));
+    if (!parts)
+      return note_damage(
+          fmt::format("record {} of the write-ahead log has a format that this version cannot read", number));
     if (std::exchange(cut_off, false)) drop_rows();
     rows.found(number, parts->rows);
     log_rows::apply(number, parts->rows, there);
@@ -175,9 +180,11 @@ result<void> store::impl::open_log() {
 /// Tables were found damaged. What is in `state` comes again from others; nothing else does.
 result<void> store::impl::examine_tables() {
   if (const auto what = database.damaged_table({rocks::meta, rocks::local, rocks::own}))
-    return fail(errc::unavailable, fmt::format("the data in {} is damaged ({}): move it away and start again, the node "
-                                               "then joins under a new id",
-                                               directory.path().string(), *what));
+    return fail(
+        errc::unavailable,
+        fmt::format(
+            "the data in {} is damaged ({}): move it away and start the node again, so that it joins under a new id",
+            directory.path().string(), *what));
   state_damage = database.damaged_table({rocks::state}).value_or("");
   database.files->examined();
   return state_damage.empty() ? trust_tables() : result<void>();
@@ -188,7 +195,8 @@ result<void> store::impl::find_lost_state() {
   const auto lost = own_value(state_lost_key);
   if (!lost) return tl::unexpected(lost.error());
   state_lost = lost->has_value();
-  if (state_lost && state_damage.empty()) state_damage = "the state was damaged and is gone";
+  if (state_lost && state_damage.empty())
+    state_damage = "the damaged state was discarded and has not been replaced yet";
   return {};
 }
 
@@ -241,7 +249,7 @@ result<void> store::impl::note_damage(const std::string& what) {
     std::replace(damage.begin(), damage.end(), '\n', ' ');
   }
   if (write_note(damage_file(), damage)) return {};
-  return fail(errc::unavailable, fmt::format("{} can't be written ({}): make sure that the disk is sound and has space",
+  return fail(errc::unavailable, fmt::format("{} can't be written ({}): check the disk for errors and free space",
                                              damage_file().string(), std::strerror(errno)));
 }
 

@@ -306,9 +306,9 @@ store::scan::~scan() = default;
 result<store::page> store::scan::read() const { return parts_->store.read(parts_->what, parts_->of); }
 
 result<store::scan> store::begin_scan(query q) {
-  if (q.in == disk::space::log) return fail(errc::bad_argument, "of the log nothing is read but by load()");
+  if (q.in == disk::space::log) return fail(errc::bad_argument, "the log can be read only with load()");
   if (q.in == disk::space::state && !impl_->state_damage.empty())
-    return fail(errc::unavailable, "the state here is damaged: " + impl_->state_damage);
+    return fail(errc::unavailable, "this node's stored state is damaged: " + impl_->state_damage);
   if (auto r = impl_->up_to_date(); !r) return tl::unexpected(r.error());
   if (q.view == 0) return scan(std::unique_ptr<scan::parts>(new scan::parts{*impl_, std::move(q), impl_->freeze()}));
   const auto it = impl_->views.find(q.view);

@@ -47,10 +47,10 @@ std::string advice(const CLI::App& all, const std::vector<std::string>& words, b
     at = at->get_subcommand(w);
   }
   const auto name = at->get_name();
-  if (!dashes && name == "answer") return "what answer runs stands behind --: coterie answer CHANNEL -- COMMAND";
-  if (!dashes && name == "lead") return "what lead runs stands behind --: coterie lead NAME -- COMMAND";
+  if (!dashes && name == "answer") return "write the command to run after --: coterie answer CHANNEL -- COMMAND";
+  if (!dashes && name == "lead") return "write the command to run after --: coterie lead NAME -- COMMAND";
   if (!dashes && (name == "exec" || name == "process" || name == "work"))
-    return fmt::format("what {} runs stands behind --: coterie {} {} NAME -- COMMAND", name,
+    return fmt::format("write the command that {} runs after --: coterie {} {} NAME -- COMMAND", name,
                        at->get_parent()->get_name(), name);
   return {};
 }

@@ -61,7 +61,7 @@ result<found_log> read_log(const disk::image& image, log_index base, hash128_val
   };
   for (const auto& [key, value] : image.log) {
     const auto at = parse_log_key(key);
-    if (!at) return broken("a log entry is of no log");
+    if (!at) return broken("a log entry has an invalid key");
     if (*at == log_index(0)) {  // mark_committed()
       auto mark = read_mark(value);
       if (!mark) return broken("the commit index does not decode");
@@ -315,7 +315,7 @@ disk::op mark_passive(bool passive) { return mark("passive", passive); }
 
 std::string farewell(end_of_identity e) {
   if (e == end_of_identity::forgotten)
-    return "this node was gone for so long that it lost its place: start it again, and it comes back with a new "
+    return "this node was offline for so long that it lost its membership: start it again, and it joins with a new "
            "identity";
   const auto what = [&] {
     switch (e) {
@@ -324,13 +324,13 @@ std::string farewell(end_of_identity e) {
       case end_of_identity::removed:
         return "this node was removed from its cluster";
       case end_of_identity::given_up:
-        return "this node gave its cluster up";
+        return "this node has abandoned its cluster";
       case end_of_identity::outdated:
       case end_of_identity::forgotten:
         break;
     }
-    return "this data directory is an older copy of what this node had (a restored backup or a cloned disk), or its "
-           "disk has lost writes: it does not know what it promised since";
+    return "this data directory is an older copy of the node's data (a restored backup or a cloned disk), or its disk "
+           "has lost writes, so it lacks votes and entries that the node acknowledged";
   };
   return fmt::format("{}: run it with --rejoin to come back with a new identity{}", what(),
                      e == end_of_identity::outdated
@@ -513,7 +513,7 @@ result<prepared> read_home(const disk::image& image, std::uint64_t random_hi, st
     identity = nullptr;
   } else if (ended) {
     const auto name = std::find(end_names.begin(), end_names.end(), as_text(*ended));
-    if (name == end_names.end()) return broken("the end of the identity does not decode");
+    if (name == end_names.end()) return broken("the record of why the node left its cluster does not decode");
     const auto why = static_cast<end_of_identity>(name - end_names.begin());
     if (!rejoin && why != end_of_identity::forgotten) return fail(errc::closed, farewell(why));
     r.passive = was_passivated(image);
@@ -527,9 +527,10 @@ result<prepared> read_home(const disk::image& image, std::uint64_t random_hi, st
     if (auto ok = load_living(image, *identity, r, salvage); !ok) return tl::unexpected(ok.error());
     if (!salvage && seeds_name_others && is_waiting_to_join(r)) forget_cluster(p);
     if (!salvage && seeds_name_others && never_used(r)) {
-      p.note =
-          fmt::format("the cluster {} that this node had alone was never used: it is dropped for that of the seeds",
-                      r.acceptor.id.short_str());
+      p.note = fmt::format(
+          "this node's single-node cluster {} was never used, so it is dropped and the node joins the cluster of its "
+          "seeds",
+          r.acceptor.id.short_str());
       begin_anew(p);
       identity = nullptr;
     }

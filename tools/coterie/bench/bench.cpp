@@ -101,7 +101,7 @@ row load_host(subject& s, std::string what, unsigned in_flight, ms lasts, Call c
           if (!why.empty()) failure = why;
         });
     }
-    if (!failure.empty()) throw command_error(failed, "a call of the host failed: " + failure);
+    if (!failure.empty()) throw command_error(failed, "a call to the embedded node failed: " + failure);
     return static_cast<double>(done) / (us_since(begun) / 1e6);
   });
 }
@@ -381,7 +381,7 @@ void take_turns(client c, clock::time_point end, bool with_release, std::vector<
 /// timed.
 std::vector<double> take_kept(subject& s, ms lasts) {
   auto host = s.start_here(s.cluster().add());
-  if (!host.wait_ready(ms(20'000))) throw command_error(failed, "the host's node did not join within 20 s");
+  if (!host.wait_ready(ms(20'000))) throw command_error(failed, "the embedded node did not join within 20 s");
   auto m = host.locks().get("bench.kept");
   std::vector<double> us;
   for (const auto end = clock::now() + lasts; clock::now() < end;) {
@@ -460,8 +460,8 @@ std::string human_us(double us) {
 int bench(const common& c, const bench_options& o) {
 #ifdef COTERIE_QUICK_BUILD
   complain(
-      "tools/up built this quickly, so it is slower than it could be; docs/how-to/install.md says how to build it "
-      "fully");
+      "tools/up built this program with little optimization, so it is slower than it could be; see "
+      "docs/how-to/install.md for an optimized build");
 #endif
   subject s(o.data, o.what == "grow" ? 1 : o.nodes, o.what == "job" ? o.nodes : o.hosted ? 1 : 0);
   std::optional<subject> keyed;  // beside the other, so that both have the same machine

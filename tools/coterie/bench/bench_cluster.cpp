@@ -52,7 +52,7 @@ void subject::wait_ready() {
       }
       if (clock::now() >= until)
         throw command_error(
-            failed, "the nodes did not become a cluster within 60 s" + cluster_.last_log(cluster_.nodes().front()));
+            failed, "the nodes did not form a cluster within 60 s" + cluster_.last_log(cluster_.nodes().front()));
       std::this_thread::sleep_for(20ms);
     }
 }
@@ -96,7 +96,7 @@ double subject::cpu_seconds() {
 void subject::lead(const local_node& n) {
   const auto until = clock::now() + 20s;
   while (leader().name != n.name) {
-    if (clock::now() >= until) throw command_error(failed, fmt::format("node {} does not become the leader", n.name));
+    if (clock::now() >= until) throw command_error(failed, fmt::format("node {} did not become the leader", n.name));
     talk(n).ask(wire::transfer_leadership{n.name}, ms(20'000));
   }
 }

@@ -136,7 +136,7 @@ class field {
     for (const auto* n : cluster_.reap())
       if (victim_ == none || n != &cluster_.nodes()[victim_])
         throw command_error(
-            failed, fmt::format("{}: the agent {} has ended{}", agents_.system, n->name, cluster_.last_log(*n)));
+            failed, fmt::format("{}: the agent {} has exited{}", agents_.system, n->name, cluster_.last_log(*n)));
   }
 
   void subscribe(std::size_t i) {
@@ -212,7 +212,7 @@ int bench_membership(const common& c, const bench_membership_options& o) {
   if (o.keyed) systems.push_back(coterie_agents(true));
   if (o.peer == "serf") systems.push_back(serf_agents());
   const bool own_network = enter_own_network();
-  if (!own_network) progress("no network namespace can be made here, so traffic is not counted");
+  if (!own_network) progress("cannot create a network namespace here, so traffic is not counted");
   const double rtt = loopback_round_trip(200);
   std::vector<membership_row> rows;
   for (const auto& s : systems) measure(s, o, own_network, rows);

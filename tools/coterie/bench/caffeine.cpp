@@ -86,7 +86,7 @@ class java_program {
     write("keys", keys);
     std::array<int, 2> to{}, from{};
     if (::pipe2(to.data(), O_CLOEXEC) != 0 || ::pipe2(from.data(), O_CLOEXEC) != 0)
-      throw command_error(failed, "cannot make a pipe");
+      throw command_error(failed, "cannot create a pipe");
     const auto close_theirs = [&] {
       ::close(to[0]);
       ::close(from[1]);
@@ -124,7 +124,7 @@ class java_program {
     std::fflush(ask_);
     std::array<char, 64> line{};
     if (std::fgets(line.data(), line.size(), answers_) == nullptr)
-      throw command_error(failed, "--peer caffeine: the Java program ended; what it said is above");
+      throw command_error(failed, "--peer caffeine: the Java program exited; see its output above");
     return line.data();
   }
   void write(const char* file, std::string_view text) const {
@@ -155,9 +155,8 @@ cache_system caffeine(std::size_t entries) {
     throw command_error(
         failed, fmt::format("--peer caffeine: there is no {}: Debian has it in the package libcaffeine-java", jar));
   if (std::system("java --list-modules 2>/dev/null | grep -q jdk.compiler") != 0)
-    throw command_error(failed,
-                        "--peer caffeine: there is no program java that can compile: Debian has it in the package "
-                        "default-jdk-headless");
+    throw command_error(
+        failed, "--peer caffeine: no Java compiler was found: Debian has it in the package default-jdk-headless");
   const auto java = std::make_shared<java_program>(entries);
   return {"caffeine",
           "Caffeine " + std::filesystem::canonical(jar).stem().string(),

@@ -83,7 +83,7 @@ double loopback_round_trip(std::size_t size) {
 double shared_fdatasync(const std::filesystem::path& where, unsigned processes, std::size_t size) {
   std::vector<pid_t> children;
   std::array<int, 2> p{};
-  if (::pipe2(p.data(), O_CLOEXEC) != 0) throw command_error(failed, "cannot make a pipe");
+  if (::pipe2(p.data(), O_CLOEXEC) != 0) throw command_error(failed, "cannot create a pipe");
   for (unsigned i = 0; i < processes; ++i) {
     const auto child = ::fork();
     if (child != 0) {

@@ -77,7 +77,7 @@ class serf_watch : public agent_watch {
     if (!plain) hear(body, number == call::stream ? body.at("Event").get<std::string>() : "members");
     return true;
   } catch (const json::exception& e) {
-    throw command_error(failed, fmt::format("what Serf said is not understood: {}", e.what()));
+    throw command_error(failed, fmt::format("cannot parse Serf's response: {}", e.what()));
   }
 
   void hear(const json& body, const std::string& what) {

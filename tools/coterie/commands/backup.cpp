@@ -23,7 +23,7 @@ class new_file {
  public:
   explicit new_file(std::string name) : name_(std::move(name)), part_(name_ + ".part") {
     if (::access(name_.c_str(), F_OK) == 0)
-      throw command_error(failed, fmt::format("{} is there already: name another file", name_));
+      throw command_error(failed, fmt::format("{} already exists: choose another file name", name_));
     fd_ = ::open(part_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd_ < 0) give_up("written");
   }

@@ -79,7 +79,7 @@ int wait_for_members(const common& c, std::uint32_t count) {
       }
       if (status == no_node) {
         status = timed_out;
-        why = fmt::format("not yet {} members in a formed cluster: see coterie status", count);
+        why = fmt::format("the cluster does not have {} members yet: see coterie status", count);
         const auto s = node.ask<wire::status_info>(wire::get_status{}, ms(1'000));
         if (!s.warnings.empty()) why += fmt::format(" ({})", s.warnings.front());
       }
@@ -153,7 +153,8 @@ wire::replaceable_info replaceable(const common& c) {
   const auto s = node.ask<wire::status_info>(wire::get_status{}, c.patience());
   if (s.level.supported >= level_with::moving_votes)
     return node.ask<wire::replaceable_info>(wire::get_replaceable{}, c.patience());
-  if (!s.quorum) throw command_error(no_quorum, "no machine may go: there is no contact with a majority of the voters");
+  if (!s.quorum)
+    throw command_error(no_quorum, "no node can be stopped safely: there is no contact with a majority of the voters");
   const auto spare = s.quorum_alive - std::min(s.quorum_alive, s.quorum_size / 2 + 1);
   return {spare > 0, spare, spare > 0 ? "" : fmt::format("{} of {} voters live", s.quorum_alive, s.quorum_size)};
 }
@@ -242,8 +243,8 @@ int events(const common& c, std::uint64_t since) {
       c.as_json ? print_line(to_json(e)) : print_text(text(e));
     }
   };
-  return through_restarts([&] { return c.connect(); }, {"events of that time may be missed, and indexes begin anew"},
-                          follow);
+  return through_restarts([&] { return c.connect(); },
+                          {"events may have been missed in the meantime, and event indexes start again"}, follow);
 }
 
 int why(const common& c, const std::string& node) {
@@ -254,10 +255,10 @@ int why(const common& c, const std::string& node) {
   }
   print_text(fmt::format("{} ({}) at {} is {}{}\n", e.who.name, e.who.id.short_str(), e.who.at.str(),
                          painted(e.who.state), e.who.since == wall_time() ? "" : " since " + clock_of(e.who.since)));
-  print_text(fmt::format("incarnation {}.{}; health of the node that says so: {}\n", e.epoch, e.counter,
+  print_text(fmt::format("incarnation {}.{}; local health score of the reporting node: {}\n", e.epoch, e.counter,
                          e.local_health == 0 ? "good" : fmt::format("{} (0 is good)", e.local_health)));
   if (e.transitions.empty()) {
-    print_text("nothing was seen of it since this node started\n");
+    print_text("no membership event was recorded for it since this node started\n");
     return ok;
   }
   table t({"TIME", "WHAT", "EVIDENCE"});
@@ -280,7 +281,7 @@ int rtt(const common& c, std::vector<std::string> nodes) {
   print_text(fmt::format("{} - {}: {}{}\n", r.from, r.to,
                          r.estimated_ms
                              ? fmt::format("estimated {:.2f} ms (+-{:.0f} %)", *r.estimated_ms, r.error * 100)
-                             : "not estimated yet, their coordinates are still moving",
+                             : "not estimated yet, because the network coordinates have not converged",
                          r.measured_ms ? fmt::format(", measured {:.2f} ms", *r.measured_ms) : ""));
   return ok;
 }
@@ -290,7 +291,8 @@ int remove_member(const common& c, const std::string& node) {
   if (c.as_json)
     print(json{{"node", node}, {"state", "removed"}});
   else
-    print_text(fmt::format("{} has lost its place; it comes back only with a new identity (run --rejoin)\n", node));
+    print_text(
+        fmt::format("{} was removed from the cluster; it can return only with a new identity (run --rejoin)\n", node));
   return ok;
 }
 
@@ -397,26 +399,26 @@ int cluster_lead_from(const common& c, std::optional<std::string> zone) {
     print(json{{"lead_zone", or_null(*zone)}});
   else
     print_text(zone->empty() ? "anywhere: the voter that is nearest to all members leads\n"
-                             : fmt::format("{}: a voter of this zone leads, while one is fit\n", *zone));
+                             : fmt::format("{}: a voter of this zone leads, as long as one is healthy\n", *zone));
   return ok;
 }
 
 /// Formation by the operator's word. What that word is has to be seen whatever is asked for.
 int cluster_init(const common& c, const cluster_init_options& o) {
   if (o.without.empty() == o.discard.empty())
-    throw command_error(
-        wrong_usage,
-        "cluster init takes either --without SEED... or --discard RECORD: a cluster whose seeds all answer "
-        "forms by itself");
+    throw command_error(wrong_usage,
+                        "cluster init requires either --without SEED... or --discard RECORD; it is not needed when all "
+                        "seeds are reachable");
   if (!o.discard.empty()) {
     const auto record = cluster_id::parse(o.discard);
     if (!record)
-      throw command_error(wrong_usage,
-                          fmt::format("--discard {}: a record has 32 digits, as coterie status shows it", o.discard));
+      throw command_error(
+          wrong_usage,
+          fmt::format("--discard {}: expected a record id of 32 digits, as coterie status shows it", o.discard));
     c.connect().ask(wire::discard_record{*record}, c.patience(), true);
     complain(
-        fmt::format("the record {} is erased on this node. By this you say that no node ever formed a cluster by "
-                    "it; if one did, there will be two clusters",
+        fmt::format("the formation record {} is erased on this node. This is safe only if no node has formed a cluster "
+                    "from it; otherwise there will be two clusters",
                     o.discard));
     if (c.as_json) print(json{{"discarded", o.discard}});
     return ok;
@@ -433,9 +435,9 @@ int cluster_init(const common& c, const cluster_init_options& o) {
   }
   c.connect().ask(request, c.patience(), true);
   complain(
-      fmt::format("{} will not be waited for. By this you say that no such node ever returns with its data, and "
-                  "that no other seed has lost its own; if that is wrong, there may be two clusters. It holds on "
-                  "this node, until that ends or is told otherwise",
+      fmt::format("{} will not be waited for. This is safe only if no such node ever returns with its data and no "
+                  "other seed has lost its data; otherwise there may be two clusters. The decision applies on this "
+                  "node until it stops or you change it",
                   names));
   if (c.as_json) print(json{{"without", left_out}});
   return ok;
@@ -457,7 +459,7 @@ int tag(const common& c, const tag_options& o) {
   }
   for (const auto& k : o.remove)
     if (request.set.contains(k))
-      throw command_error(wrong_usage, fmt::format("tag {} is both set and removed: leave out one", k));
+      throw command_error(wrong_usage, fmt::format("tag {} is both set and removed: specify only one of the two", k));
   auto node = c.connect();
   const bool changes = !o.set.empty() || !o.remove.empty();
   if (changes) node.ask(request, c.patience(), true);
@@ -476,7 +478,9 @@ int home(const common& c) {
   client answers(socket);
   const auto directory = home_of(socket);
   if (!directory)
-    throw command_error(failed, "this node keeps its control socket elsewhere: its home is what --data said");
+    throw command_error(failed,
+                        "cannot determine the data directory, because this node's control socket is outside it: see "
+                        "the node's --data option");
   std::optional<std::string> shared;
   try {
     shared = c.connect().ask<wire::plugins_info>(wire::get_plugins{}, c.patience()).shared_home;
@@ -484,7 +488,7 @@ int home(const common& c) {
     if (e.exit_status() == no_node)
       shared.emplace();  // an earlier version has none
     else
-      complain(fmt::format("whether there is a shared home is not known: {}", e.what()));
+      complain(fmt::format("cannot determine whether the node has a shared directory: {}", e.what()));
   }
   if (c.as_json) {
     json j{{"local", directory->string()}};

@@ -171,8 +171,8 @@ class crontab_reader {
     line.remove_prefix(std::min(line.find_first_not_of(blanks), line.size()));
     if (line.empty() || line.starts_with('#')) return;
     try {
-      if (line.find('\0') != line.npos) refuse_line("there is a zero byte in it: is this a text?");
-      if (!is_utf8(line)) refuse_line("it is not UTF-8: save the file in that encoding");
+      if (line.find('\0') != line.npos) refuse_line("the line contains a zero byte: check that this is a text file");
+      if (!is_utf8(line)) refuse_line("the line is not UTF-8: save the file in that encoding");
       if (const auto s = setting_in(line))
         take_setting(*s);
       else
@@ -197,19 +197,17 @@ class crontab_reader {
   }
 
   void take_setting(const crontab_setting& s) {
-    if (!is_variable(s.name)) refuse_line(fmt::format("'{}' is no name of a variable that shells know", s.name));
+    if (!is_variable(s.name)) refuse_line(fmt::format("'{}' is not a valid name for a shell variable", s.name));
     if (s.name == "LOGNAME" || s.name == "USER") return;  // cron sets them itself
     if (s.name == "CRON_TZ") {
       zone_ = s.value;
       note_once(
-          "the times below CRON_TZ are taken for that zone, as cronie does it: Debian's cron takes them for the "
-          "machine's");
+          "schedules below CRON_TZ use that time zone, as in cronie; Debian's cron would use the machine's time zone");
       return;
     }
     if (s.name == "RANDOM_DELAY") take_delay(s.value);
     if (s.name == "MAILTO" && !s.value.empty())
-      note_once(
-          "nobody gets mail: what runs print is in the logs of their nodes, and the last line in the job's history");
+      note_once("no mail is sent: the output of a run goes to its node's log, and the last line to the job's history");
     settings_.insert_or_assign(std::string(s.name), s.value);
     if (s.name != "SHELL") return;
     end_shell();
@@ -220,10 +218,10 @@ class crontab_reader {
     unsigned n = 0;
     const auto* end = minutes.data() + minutes.size();
     if (std::from_chars(minutes.data(), end, n).ptr != end || n > longest_delay)
-      refuse_line(fmt::format("RANDOM_DELAY is in minutes, {} at most", longest_delay));
+      refuse_line(fmt::format("RANDOM_DELAY must be a number of minutes, {} at most", longest_delay));
     delay_ = std::chrono::minutes(n);
     note_once(
-        "the jobs below RANDOM_DELAY begin up to so many minutes late, as cronie does it: Debian's cron starts them on "
+        "jobs below RANDOM_DELAY start up to that many minutes late, as in cronie; Debian's cron would start them on "
         "time");
   }
 
@@ -232,10 +230,10 @@ class crontab_reader {
     while (line.size() > 1 && line[0] == '-') {
       const auto option = take_word(line);
       if (option.find_first_not_of("nqs", 1) != option.npos)
-        refuse_line(fmt::format("'{}' is neither a command nor an option that cron knows", option));
+        refuse_line(fmt::format("'{}' is neither a command nor a cron option", option));
       note_once(
-          "options before a command, as -n, are for cronie's mail and log, and are left out: Debian's cron takes them "
-          "for the command");
+          "options before a command, such as -n, control cronie's mail and log and are ignored; Debian's cron would "
+          "treat them as the command");
     }
   }
 
@@ -243,8 +241,8 @@ class crontab_reader {
   void end_shell() {
     if (foreign_shell_ != 0)
       found_.problems.push_back(
-          {foreign_shell_, fmt::format("this is no Bourne shell, so jobs below it, {} in all, are left out: put the "
-                                       "commands into scripts that name it in their first line",
+          {foreign_shell_, fmt::format("SHELL is not a Bourne shell, so the jobs below it, {} in all, are skipped: "
+                                       "move their commands into scripts with a #! line",
                                        left_out_)});
     foreign_shell_ = left_out_ = 0;
   }
@@ -256,16 +254,18 @@ class crontab_reader {
         {"@annually", "0 0 0 1 JAN ?"}};
     if (line.starts_with('@')) {
       const auto name = take_word(line);
-      if (name == "@reboot") refuse_line("jobs have no @reboot: let the machine start it, as with a systemd unit");
+      if (name == "@reboot") refuse_line("@reboot is not supported: start the command with a systemd unit instead");
       const auto known = names.find(name);
-      if (known == names.end()) refuse_line(fmt::format("{} is not known: write five fields", name));
+      if (known == names.end())
+        refuse_line(fmt::format("the schedule {} is not known: write five fields instead", name));
       return known->second;
     }
     if (line.find_first_of("0123456789*~") != 0)
-      refuse_line("this is neither a setting, NAME=value, nor a job, which begins with its times");
+      refuse_line("this line is neither a setting (NAME=value) nor a job (a schedule and a command)");
     std::array<std::string_view, 5> fields;
     for (auto& f : fields) f = take_word(line);
-    if (fields.back().empty()) refuse_line("this is no job: five fields say when, and then comes a command");
+    if (fields.back().empty())
+      refuse_line("this job is incomplete: expected five fields for the schedule, followed by a command");
     return job_times_of(fields);
   }
 
@@ -279,17 +279,18 @@ class crontab_reader {
     if (of_system_) {
       job.user = take_word(line);
       if (job.user.find_first_of("*/=$;&|<>()'\"") != job.user.npos)
-        refuse_line(fmt::format("'{}' is no user: in a system's crontab one stands before the command", job.user));
+        refuse_line(
+            fmt::format("'{}' is not a valid user name: a system crontab has a user before each command", job.user));
     }
     if (line.starts_with('*')) refuse_line("there are more than five fields before the command");
     leave_out_options(line);
     const auto what = split_at_percent(line);
-    if (what.command.empty()) refuse_line("there is no command");
+    if (what.command.empty()) refuse_line("there is no command after the schedule");
     if (!of_system_ && what.command.starts_with("root "))
-      note_once("the command begins with a user: is this a system's crontab? Then say --system");
+      note_once("the command begins with a user name: if this is a system crontab, add --system");
     job.command = shell_text(what);
     if (job.command.size() > longest_command)
-      refuse_line(fmt::format("with the settings above it the command has {} bytes, and {} are the most: use a script",
+      refuse_line(fmt::format("with the settings above it, the command has {} bytes, but the limit is {}: use a script",
                               job.command.size(), longest_command));
     const auto said = fmt::format("{}\n{}\n{}", job.schedule, job.user, without_blanks(line));
     job.id = fmt::format("cron.{}.{:08x}", program_in(what.command), hash64(said) >> 32);
@@ -322,7 +323,7 @@ class crontab_reader {
       if (known.command != job.command || known.zone != job.zone || known.schedule != job.schedule ||
           known.delay != job.delay)
         continue;
-      found_.notes.push_back({line_, fmt::format("this is line {} again: they are one job", known.line)});
+      found_.notes.push_back({line_, fmt::format("this line duplicates line {}: they become one job", known.line)});
       return;
     }
     full_ = found_.jobs.size() == most_crontab_jobs;

@@ -57,7 +57,7 @@ int value_in(const time_field& f, std::string_view text) {
 /// A part of a field's list: `*`, `a` or `a-b`, the first and the last also with a step.
 void add_values(const time_field& f, std::string_view part, time_values& to) {
   if (part.find('~') != part.npos)
-    refuse_times(fmt::format("cron draws the {} from {} by lot, and a job has certain times: write one", f.name, part));
+    refuse_times(fmt::format("choosing a random {} from {} is not supported: specify a fixed value", f.name, part));
   const auto slash = part.find('/');
   const auto range = part.substr(0, slash);
   const auto dash = range.find('-');
@@ -73,7 +73,7 @@ void add_values(const time_field& f, std::string_view part, time_values& to) {
   if (slash != part.npos) {
     const auto said = part.substr(slash);
     if (!read_number(said.substr(1), step) || step < 1)
-      refuse_times(fmt::format("{} {} has a step that is no number from 1 on", f.name, part));
+      refuse_times(fmt::format("{} {} has a step that is not a positive number", f.name, part));
     if (!all && dash == range.npos)
       refuse_times(fmt::format("{} {} has a step without a range: write {}-{}{}", f.name, part, low, f.max, said));
   }
@@ -122,16 +122,16 @@ std::pair<std::string, std::string> days_of(const time_values& dates, const time
   const auto names = weekdays_in_words(of_week);
   if (any_date) return {"?", names};
   if (!both)
-    refuse_times(
-        fmt::format("cron runs it on days {} of the month and on each {}, and a job has one of them: write two "
-                    "lines, each with * for the other; a day that is both then has two runs",
-                    dates.text, names));
+    refuse_times(fmt::format(
+        "cron runs this line on days {} of the month and on each {}, but a job supports only one of these fields: "
+        "write two lines, each with * for the other field; a day that matches both then has two runs",
+        dates.text, names));
   for (int week = 1; week <= 5; ++week)  // */32,1-7 with a weekday is known as "the first Monday"
     if (dates.bits == (std::uint64_t{0xfe} << 7 * (week - 1) & each_date))
       return {"?", weekdays_in_words(of_week, fmt::format("#{}", week))};
   refuse_times(
-      fmt::format("cron runs it on days {} of the month that are {}, and a job has one of them: write * for one, "
-                  "and let the command test the other, as in [ \"$(date +\\%u)\" = 1 ] && ...",
+      fmt::format("cron runs this line on days {} of the month that are {}, but a job supports only one of these "
+                  "fields: write * for one, and let the command test it, e.g. [ \"$(date +\\%u)\" = 1 ] && ...",
                   dates.text, names));
 }
 
@@ -144,7 +144,7 @@ std::string job_times_of(const std::array<std::string_view, 5>& fields) {
   const auto [date, weekday] = days_of(dates, weekdays);
   auto text = fmt::format("0 {} {} {} {} {}", minutes.text, hours.text, date, months.text, weekday);
   if (text.size() > longest_expression)
-    refuse_times(fmt::format("its times have more than {} characters: write ranges", longest_expression));
+    refuse_times(fmt::format("the schedule has more than {} characters: use ranges to shorten it", longest_expression));
   return text;
 }
 

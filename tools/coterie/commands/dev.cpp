@@ -72,7 +72,7 @@ class show_case {
       if (opt_.once && clock::now() >= until)
         throw command_error(failed, fmt::format("within 60 s these were not observed on another node: {}", missing()));
       if (std::ranges::all_of(cluster_.nodes(), &local_node::gone))
-        throw command_error(failed, "all nodes have ended" + cluster_.last_log(cluster_.nodes().front()));
+        throw command_error(failed, "all nodes have exited" + cluster_.last_log(cluster_.nodes().front()));
     }
     return opt_.once ? failed : ok;
   }
@@ -96,7 +96,7 @@ class show_case {
     while (const int s = signals_.next()) asked_to_end_ |= s != SIGCHLD;
     for (const auto* ended : cluster_.reap()) {
       std::ranges::find(nodes_, ended, &dev_node::process)->talk.reset();
-      line(fmt::format("node {} (pid {}) has ended", ended->name, ended->pid));
+      line(fmt::format("node {} (pid {}) has exited", ended->name, ended->pid));
     }
   }
 

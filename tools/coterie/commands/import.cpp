@@ -33,7 +33,7 @@ std::string text_of_crontab(const std::string& file) {
   const auto path = expand_home(file);
   std::error_code ec;
   if (!is_input && fs::is_directory(path, ec))
-    throw command_error(wrong_usage, fmt::format("{} is a directory: name its files one by one", file));
+    throw command_error(wrong_usage, fmt::format("{} is a directory: import its files one by one", file));
   const int fd = is_input ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0)
     throw command_error(wrong_usage,
@@ -73,8 +73,8 @@ usual_zone zone_for(const std::string& said) {
   std::ifstream file("/etc/timezone");
   if (std::string name; file >> name) return {named(name), "/etc/timezone"};
   if (fs::exists("/etc/localtime", ec))
-    throw command_error(wrong_usage, "the name of this machine's time zone is not known: give it by --zone");
-  return {"UTC", "this machine names no zone"};
+    throw command_error(wrong_usage, "cannot determine this machine's time zone: specify it with --zone");
+  return {"UTC", "this machine has no time zone set"};
 }
 
 // ---- what becomes of it --------------------------------------------------------------------------------------------
@@ -161,7 +161,7 @@ void add_jobs(client node, std::vector<imported_job>& all, bool replace, ms pati
     ask_each(node, jobs, patience, request, take);
   } catch (const command_error&) {
     const auto done = std::count_if(all.begin(), all.end(), [](const auto& job) { return !job.result.empty(); });
-    complain(fmt::format("{} of {} jobs are known to be there: import the file again, which changes nothing of those",
+    complain(fmt::format("{} of {} jobs are known to be imported: import the file again, which leaves those unchanged",
                          done, all.size()));
     throw;
   }
@@ -183,7 +183,7 @@ void say(const std::string& file, const std::vector<crontab_remark>& remarks) {
   for (std::size_t i = 0; i < std::min(remarks.size(), most_remarks); ++i)
     complain(fmt::format("{}: line {}: {}", file, remarks[i].line, remarks[i].text));
   if (remarks.size() > most_remarks)
-    complain(fmt::format("{}: and {} lines more, which --json shows", file, remarks.size() - most_remarks));
+    complain(fmt::format("{}: and {} more lines, which --json shows", file, remarks.size() - most_remarks));
 }
 
 /// The runners of these, for the TOML file of a node.
@@ -191,9 +191,8 @@ std::string settings_for(const std::vector<imported_job>& jobs) {
   std::map<std::string, std::string> runners;  // with their users
   for (const auto& job : jobs) runners.emplace(job.config.runner, job.user);
   std::string text =
-      "# For the TOML file of each node that is to run these jobs. Whoever may add jobs to the cluster can then run "
-      "any\n"
-      "# command there, with the rights of `user`, or else of the node.\n";
+      "# Add this to the TOML file of each node that should run these jobs. Anyone who can add jobs to the cluster can "
+      "then\n# run any command there, with the permissions of `user`, or of the node if that is not set.\n";
   for (const auto& [name, user] : runners) {
     const bool plain =
         name.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-") == name.npos;
@@ -256,7 +255,8 @@ int job_import(const common& c, const job_import_options& o) {
   auto zone = zone_for(o.zone);
   const auto known = zones::load_zone(zones::system_folder(), zone.name);
   if (!known)
-    throw command_error(wrong_usage, fmt::format("{} ({}; --zone names another)", known.error().message, zone.from),
+    throw command_error(wrong_usage,
+                        fmt::format("{} ({}; use --zone to choose another)", known.error().message, zone.from),
                         known.error().code);
   zone.name = known->name;
   auto tab = parse_crontab(text_of_crontab(o.file), o.of_system || (o.file != "-" && is_of_system(o.file)));

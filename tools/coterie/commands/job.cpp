@@ -74,15 +74,17 @@ std::optional<wall_time> bound_of(const char* option, const std::string& s, cons
         std::chrono::local_seconds(std::chrono::floor<std::chrono::seconds>(midnight->time_since_epoch()));
     return zone.to_utc(local).first;
   }
-  throw command_error(wrong_usage,
-                      fmt::format("{} {}: a date as 2026-12-31, or a time as 2026-12-31T18:00:00Z", option, s));
+  throw command_error(
+      wrong_usage,
+      fmt::format("{} {}: expected a date such as 2026-12-31, or a time such as 2026-12-31T18:00:00Z", option, s));
 }
 
 calendar::day_off day_of(const std::string& s) {
   const auto year = s.size() == 5 ? std::string("2024-") : std::string();  // one with all days
   const auto t = parse_rfc3339(year + s + "T00:00:00Z");
   if (!t || (year.empty() && s.size() != 10))
-    throw command_error(wrong_usage, fmt::format("--except {}: a date as 2026-12-24, or 12-24 for each year", s));
+    throw command_error(wrong_usage,
+                        fmt::format("--except {}: expected a date such as 2026-12-24, or 12-24 for every year", s));
   const std::chrono::year_month_day d(std::chrono::floor<std::chrono::days>(*t));
   if (year.empty()) return d;
   return d.month() / d.day();
@@ -91,7 +93,7 @@ calendar::day_off day_of(const std::string& s) {
 ms duration_of(const char* option, const std::string& s, ms usual) {
   if (s.empty()) return usual;
   const auto d = parse_duration(s);
-  if (!d) throw command_error(wrong_usage, fmt::format("{} {}: a duration, as 30s or 5m", option, s));
+  if (!d) throw command_error(wrong_usage, fmt::format("{} {}: expected a duration such as 30s or 5m", option, s));
   return *d;
 }
 
@@ -110,12 +112,13 @@ machine::job_config config_of(const job_add_options& o) {
   c.on_failure = o.on_failure;
   if (const auto times = !o.cron.expression.empty() + !o.every.empty() + !o.at.empty();
       times > 1 || (times == 0 && o.after.empty()))
-    throw command_error(wrong_usage, "a job needs one of --cron, --every and --at, or --after");
+    throw command_error(wrong_usage, "a job needs a schedule: specify one of --cron, --every and --at, or --after");
   if (o.cron.expression.empty() && o.cron.zone != "UTC")
-    throw command_error(wrong_usage, "--zone belongs to --cron: intervals and single times know no zone");
+    throw command_error(wrong_usage,
+                        "--zone requires --cron, because intervals and single times do not depend on a time zone");
   if (const cron_options usual;
       o.cron.expression.empty() && (o.cron.gap != usual.gap || o.cron.overlap != usual.overlap))
-    throw command_error(wrong_usage, "--dst-gap and --dst-overlap belong to --cron");
+    throw command_error(wrong_usage, "--dst-gap and --dst-overlap require --cron");
   if (!o.cron.expression.empty()) {
     next_time({.expression = o.cron.expression}, wall_now());
     auto& when = c.when.emplace<0>();
@@ -128,17 +131,19 @@ machine::job_config config_of(const job_add_options& o) {
   } else if (!o.every.empty()) {
     const auto d = parse_duration(o.every);
     if (!d || d->count() < 100)
-      throw command_error(wrong_usage, fmt::format("--every {}: a duration of at least 100 ms, as 5s or 10m", o.every));
+      throw command_error(
+          wrong_usage, fmt::format("--every {}: expected a duration of at least 100 ms, such as 5s or 10m", o.every));
     c.when.emplace<1>();
     std::get<1>(c.when).every = *d;
     auto& when = std::get<1>(c.when);
     when.within = bounds_of(o, "UTC");
     when.first = std::exchange(when.within.begin, std::nullopt);
   } else if (!o.begin.empty() || !o.end.empty() || !o.except.empty()) {
-    throw command_error(wrong_usage, "--begin, --end and --except belong to --cron and --every");
+    throw command_error(wrong_usage, "--begin, --end and --except require --cron or --every");
   } else if (!o.at.empty()) {
     const auto t = parse_rfc3339(o.at);
-    if (!t) throw command_error(wrong_usage, fmt::format("--at {}: a time as 2026-11-21T02:30:00Z", o.at));
+    if (!t)
+      throw command_error(wrong_usage, fmt::format("--at {}: expected a time such as 2026-11-21T02:30:00Z", o.at));
     c.when.emplace<2>();
     std::get<2>(c.when).at = *t;
   }
@@ -217,9 +222,10 @@ int job_add(const common& c, const job_add_options& o) {
   // Earlier versions pass over what they do not know.
   if (const auto& made = info.job.config;
       added.changed && info.job.version == added.version && (made.after != o.after || made.on_failure != o.on_failure))
-    throw command_error(failed, fmt::format("{} was made without --after and --on-failure, which this node's version "
-                                            "does not know: upgrade it, then add the job with --replace",
-                                            added.id));
+    throw command_error(failed,
+                        fmt::format("{} was created without --after and --on-failure, which this node's version does "
+                                    "not support: upgrade the node, then add the job with --replace",
+                                    added.id));
   zone_times zones;
   if (c.as_json) {
     auto j = described(info, zones);

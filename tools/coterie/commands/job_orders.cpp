@@ -27,7 +27,7 @@ int say(const common& c, const std::string& id, const char* key, const json& val
 
 int job_pause(const common& c, const std::string& id, bool pause) {
   const bool changed = ask(c, id, pause ? machine::job_order::pause : machine::job_order::resume) != 0;
-  const auto text = std::string(pause ? "is paused" : "goes on") + (changed ? "" : " already");
+  const auto text = std::string(pause ? "is paused" : "is resumed") + (changed ? "" : " already");
   return say(c, id, "paused", pause, text);
 }
 
@@ -35,7 +35,7 @@ int job_run_now(const common& c, const std::string& id) {
   const bool runs = ask(c, id, machine::job_order::run) != 0;
   return say(c, id, "runs", runs,
              runs ? fmt::format("runs now: see coterie job history {}", id)
-                  : "is skipped, for its run before is not finished");
+                  : "is skipped, because its previous run has not finished");
 }
 
 int job_cancel(const common& c, const std::string& id) {
@@ -51,9 +51,9 @@ int job_log(const common& c, const std::string& id, const std::string& time) {
   const auto runs = node.ask<wire::run_list>(wire::job_history{id, 1'000}, c.patience()).runs;
   const auto wanted = time.empty() ? std::nullopt : parse_rfc3339(time);
   if (!time.empty() && !wanted)
-    throw command_error(wrong_usage, fmt::format("--run {}: a time as 2026-11-21T02:30:00Z, as job history --json has "
-                                                 "it",
-                                                 time));
+    throw command_error(
+        wrong_usage,
+        fmt::format("--run {}: expected a time such as 2026-11-21T02:30:00Z, as job history --json shows it", time));
   const auto run = std::ranges::find_if(runs, [&](const wire::run_out& r) {
     return wanted ? r.run.scheduled == *wanted && r.run.fence != 0 : r.run.what.has_value() && r.run.fence != 0;
   });
@@ -65,7 +65,7 @@ int job_log(const common& c, const std::string& id, const std::string& time) {
     return ok;
   }
   if (text.empty())
-    complain(run->run.output > 0 ? "the output of that run is not kept any more" : "that run printed nothing");
+    complain(run->run.output > 0 ? "the output of that run is no longer retained" : "that run printed nothing");
   print_data(text);
   if (!text.empty() && text.back() != '\n') print_text("\n");
   return ok;

@@ -31,9 +31,9 @@ std::vector<std::uint64_t> append(client& node, const common& c, wire::append_jo
 
 /// An older node would not see whose cursor is meant.
 client connect_for(const common& c, const std::string& what_is_new) {
-  return what_is_new.empty()
-             ? c.connect()
-             : c.connect_since(level_with::journal_consumers, "this node's version does not know that: upgrade it");
+  return what_is_new.empty() ? c.connect()
+                             : c.connect_since(level_with::journal_consumers,
+                                               "this node's version does not support this request: upgrade it");
 }
 
 }  // namespace
@@ -53,7 +53,10 @@ int journal_append(const common& c, const std::string& name, const std::string& 
       print_text(fmt::format("{}\n", ids.front()));
     return ok;
   }
-  if (!key.empty()) throw command_error(wrong_usage, "--key names one append: not with - (one entry per line)");
+  if (!key.empty())
+    throw command_error(
+        wrong_usage,
+        "--idempotency-key (--key) identifies a single append, so it cannot be combined with - (one entry per line)");
   const auto add = [&](const std::vector<std::string>& lines) {
     wire::append_journal batch{name, "", {}, guard};
     for (const auto& line : lines) batch.items.push_back({type, line});
@@ -151,8 +154,8 @@ class reader {
  private:
   void show(const wire::entries& e) {
     if (e.gap)
-      complain(fmt::format("entries after {} are gone: going on {}", next_.after,
-                           e.list.empty() ? "with what comes" : fmt::format("at {}", e.list.front().id)));
+      complain(fmt::format("entries after {} are no longer retained: continuing {}", next_.after,
+                           e.list.empty() ? "with new entries" : fmt::format("at {}", e.list.front().id)));
     for (const auto& x : e.list) {
       if (common_.as_json)
         print_line(to_json(next_.journal, x));
@@ -268,9 +271,10 @@ class processing {
       return std::find_if(list.begin(), list.end(), [&](const auto& e) { return e.id == id; });
     };
     const auto foreign = [&](std::uint64_t id) {
-      return std::pair(std::uint64_t{0},
-                       fmt::format("{} named {}, which is not an id of this batch ({} to {}): nothing moved",
-                                   opt_.command.front(), id, list.front().id, list.back().id));
+      return std::pair(
+          std::uint64_t{0},
+          fmt::format("{} reported {}, which is not an id of this batch ({} to {}): the cursor did not move",
+                      opt_.command.front(), id, list.front().id, list.back().id));
     };
     if (v.failed) {
       const auto i = at(*v.failed);
@@ -284,7 +288,7 @@ class processing {
   batch_verdict hand_over(const std::vector<machine::journal_entry>& list) {
     std::array<int, 2> in{}, out{};
     if (::pipe2(in.data(), O_CLOEXEC) != 0 || ::pipe2(out.data(), O_CLOEXEC) != 0)
-      throw command_error(failed, "cannot make a pipe: check the limit on files");
+      throw command_error(failed, "cannot create a pipe: check the limit on open files");
     spawn_options s;
     s.command = opt_.command;
     s.environment = {{"COTERIE_JOURNAL", opt_.name}};
@@ -387,7 +391,7 @@ int journal_process(const common& c, const journal_process_options& o) {
   const signal_queue signals({SIGINT, SIGTERM, SIGHUP, SIGCHLD});
   const auto connect = [&] { return connect_for(c, o.consumer); };
   const auto process = [&](client& node) { return processing(c, o, children, signals, node).run(); };
-  if (o.follow) return through_restarts(connect, {"the last batch may come again", &signals, true}, process);
+  if (o.follow) return through_restarts(connect, {"the last batch may be delivered again", &signals, true}, process);
   auto node = connect();
   catch_up_if_possible(c, node);
   return process(node);

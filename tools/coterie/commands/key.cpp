@@ -77,15 +77,16 @@ int change_all(const common& c, const wire::change_keys& what, const char* so) {
 int key_generate(const common&, const std::string& file) {
   if (const auto able = secure::check_algorithms(); !able)
     throw command_error(failed, able.error().message, able.error().code);
-  const auto text =
-      fmt::format("# A key of a coterie cluster, made on {}. Every node needs it, and nobody else may have it.\n{}\n",
-                  utc_day(wall_now()), secure::new_key());
+  const auto text = fmt::format("# A coterie cluster key, generated on {}. Every node needs it. Keep it secret.\n{}\n",
+                                utc_day(wall_now()), secure::new_key());
   if (!file.empty()) {
     const auto path = expand_home(file);
     const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
-      throw command_error(failed, errno == EEXIST ? fmt::format("{} exists: a key is never written over", path)
-                                                  : fmt::format("{}: {}", path, reason(errno)));
+      throw command_error(
+          failed, errno == EEXIST
+                      ? fmt::format("{} exists, and a key file is never overwritten: choose another file name", path)
+                      : fmt::format("{}: {}", path, reason(errno)));
     write_all(fd, text, path);
     if (::fsync(fd) != 0 && errno != EINVAL) throw command_error(failed, fmt::format("{}: {}", path, reason(errno)));
     ::close(fd);
@@ -95,7 +96,7 @@ int key_generate(const common&, const std::string& file) {
   // As in `coterie key generate > cluster.key`, where the shell made a file that all may read.
   struct stat about {};
   if (::fstat(STDOUT_FILENO, &about) == 0 && S_ISREG(about.st_mode) && ::fchmod(STDOUT_FILENO, 0600) != 0)
-    throw command_error(failed, fmt::format("the file can't be kept from others: {}", reason(errno)));
+    throw command_error(failed, fmt::format("cannot restrict the file's permissions: {}", reason(errno)));
   write_all(STDOUT_FILENO, text, "standard output");
   return ok;
 }

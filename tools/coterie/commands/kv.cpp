@@ -29,9 +29,11 @@ std::string standard_input() {
     if (n == 0) return all;
     all.append(part.data(), static_cast<std::size_t>(n));
     if (all.size() > most)
-      throw command_error(failed, fmt::format("the value is longer than {} bytes: keep it elsewhere, and put a "
-                                              "reference here",
-                                              most));
+      throw command_error(
+          failed,
+          fmt::format(
+              "the value is longer than {} bytes: store the data elsewhere, and put a reference to it in the key",
+              most));
   }
 }
 
@@ -44,13 +46,13 @@ ms ttl_of(const kv_change& o) {
   if (o.ttl.empty() || o.ttl == "never") return ms(0);
   const auto d = parse_duration(o.ttl);
   if (!d || *d <= ms(0))
-    throw command_error(wrong_usage, fmt::format("--ttl {}: a duration, as 10s or 30m, or never", o.ttl));
+    throw command_error(wrong_usage, fmt::format("--ttl {}: expected a duration such as 10s or 30m, or never", o.ttl));
   return *d;
 }
 
 [[noreturn]] void has_other_revision(const std::string& key, std::uint64_t has, std::uint64_t wanted) {
   throw command_error(held, has == 0
-                                ? fmt::format("{} is not there: nothing was changed", key)
+                                ? fmt::format("{} does not exist: nothing was changed", key)
                                 : fmt::format("{} has revision {}, not {}: nothing was changed", key, has, wanted));
 }
 
@@ -134,7 +136,7 @@ int kv_take_step(const common& c, const kv_step_options& parts, const kv_change&
   for (const auto& [key, value] : parts.values) step.ops.push_back({kv_action::put, key, value, 0, lasts});
   for (const auto& [key, amount] : parts.amounts) step.ops.push_back({kv_action::add, key, {}, amount, lasts});
   if (step.ops.empty())
-    throw command_error(wrong_usage, "a step needs a change: --put, --add, --remove or --remove-prefix");
+    throw command_error(wrong_usage, "a transaction needs a change: specify --put, --add, --remove or --remove-prefix");
   const auto revision = take_step(c, step).revision;
   if (c.as_json)
     print(json{{"revision", revision}});
@@ -195,7 +197,7 @@ int kv_list(const common& c, const std::string& prefix, bool values, const wire:
     t.add(row);
   }
   print_text(t.text() + (l.as_of ? words(*l.as_of) + "\n" : ""));
-  if (more) complain(fmt::format("there are more: go on with --after '{}'", l.values.back().key));
+  if (more) complain(fmt::format("there are more keys: continue with --after '{}'", l.values.back().key));
   return ok;
 }
 
@@ -220,7 +222,9 @@ std::uint64_t begin_watch(const common& c, client& node, wire::watch_kv w, bool 
   }
   const auto last = *std::exchange(w.after, std::nullopt);
   const auto now = begin_watch(c, node, w, false);
-  complain(fmt::format("changes after revision {} may be missed: read the values again; going on after {}", last, now));
+  complain(fmt::format(
+      "changes after revision {} may have been missed, so read the keys again; the watch continues after revision {}",
+      last, now));
   show_change(c, "missed", {w.key, std::nullopt, now});
   return now;
 }

@@ -67,7 +67,8 @@ int lock_break(const common& c, const std::string& name, std::uint64_t fence) {
   if (c.as_json)
     print({{"name", name}, {"fence", fmt::format("{}", fence)}});
   else
-    print_text(fmt::format("{} is taken from fence {}: what that owner still does is its own affair\n", name, fence));
+    print_text(fmt::format("{} is taken from fence {}: the former holder may keep running until it is notified\n", name,
+                           fence));
   return ok;
 }
 
@@ -158,10 +159,10 @@ class exec {
     std::string text = f.message;
     try {
       for (const auto& l : node_.ask<wire::lock_list>(wire::list_locks{opt_.name}, 2s).locks)
-        text =
-            fmt::format("{} is held by {} (fence {}) for {}, {} waiting: {}", l.name, l.owner, l.fence,
-                        human(wall_now() - l.acquired), l.waiters,
-                        opt_.wait->count() == 0 ? "drop --wait 0 to queue" : "wait longer with --wait, or without it");
+        text = fmt::format("{} is held by {} (fence {}) for {}, {} waiting: {}", l.name, l.owner, l.fence,
+                           human(wall_now() - l.acquired), l.waiters,
+                           opt_.wait->count() == 0 ? "omit --wait 0 to wait for the lock"
+                                                   : "increase --wait, or omit it to wait indefinitely");
     } catch (const command_error&) {  // the node's own words, then
     }
     throw command_error(held, text);
@@ -203,7 +204,7 @@ class exec {
     if (connected_) hear();
     const auto now_left = until_.left();
     if (now_left <= 0ns) {
-      lose("its validity ended");
+      lose("its lease expired");
       ::kill(-child_, SIGKILL);
     } else if (now_left <= grace && !told_to_end_) {
       lose("it could not be renewed in time");
@@ -240,7 +241,7 @@ class exec {
     } catch (const command_error&) {
       connected_ = false;
       if (!lost_.empty()) return;
-      complain(fmt::format("the node went away: {} may go on for {}, as long as {} is known to be held",
+      complain(fmt::format("the connection to the node was lost: {} may continue for {}, until the lease of {} expires",
                            opt_.command.front(), human(std::chrono::duration_cast<ms>(until_.left())), opt_.name));
     }
   }
@@ -323,12 +324,14 @@ int lead_at(const common& c, const lock_exec_options& o, surroundings& all, clie
     exec term(c, o, all.children, all.signals, node);
     try {
       const int status = term.run();
-      if (term.last_signal() == 0) complain(fmt::format("{} ended with {}: standing again", o.command.front(), status));
+      if (term.last_signal() == 0)
+        complain(fmt::format("{} exited with {}: campaigning again", o.command.front(), status));
       told = {};
     } catch (const command_error& e) {
       const bool was_lost = e.code() == errc::lock_lost;
       if (!was_lost && e.code() != errc::passive && !will_pass(e)) throw;
-      if (std::exchange(told, e.code()) != e.code() || was_lost) complain(fmt::format("{}; standing again", e.what()));
+      if (std::exchange(told, e.code()) != e.code() || was_lost)
+        complain(fmt::format("{}; campaigning again", e.what()));
     }
     if (const int s = term.last_signal() != 0 ? term.last_signal() : pause_for(1s, &all.signals); s != 0)
       return 128 + s;
@@ -339,7 +342,8 @@ int lead_at(const common& c, const lock_exec_options& o, surroundings& all, clie
 
 int lock_exec(const common& c, const lock_exec_options& o) {
   if (is_remote())  // how long a hold lasts is told by the clocks of the node's machine
-    throw command_error(own_error + wrong_usage, "lock exec needs a node on this machine: run it there");
+    throw command_error(own_error + wrong_usage,
+                        "lock exec needs a node on this machine: run the command on the node's machine");
   try {
     surroundings all;
     auto node = c.connect();
@@ -353,7 +357,8 @@ int lock_exec(const common& c, const lock_exec_options& o) {
 // ---- elections -----------------------------------------------------------------------------------------------------
 
 int lead(const common& c, const std::string& name, const std::string& label, const std::vector<std::string>& command) {
-  if (is_remote()) throw command_error(wrong_usage, "lead needs a node on this machine: run it there");
+  if (is_remote())
+    throw command_error(wrong_usage, "lead needs a node on this machine: run the command on the node's machine");
   // An election is a semaphore with one permit, here as for hosts.
   const lock_exec_options o{.name = name,
                             .wait = {},
@@ -365,7 +370,8 @@ int lead(const common& c, const std::string& name, const std::string& label, con
   surroundings all;
   all.signals.ignore_reloads(true);  // A waiting candidate has nothing to reload.
   const auto connect = [&] {
-    return c.connect_since(level_with::shared_locks, "this node's version knows no elections: upgrade it");
+    return c.connect_since(level_with::shared_locks,
+                           "this node's version does not support leader election: upgrade it");
   };
   return through_restarts(connect, {{}, &all.signals, true}, [&](client& node) { return lead_at(c, o, all, node); });
 }

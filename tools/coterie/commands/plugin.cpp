@@ -26,7 +26,7 @@ wire::plugins_info plugins_of(const common& c) {
     return node.ask<wire::plugins_info>(wire::get_plugins{}, c.patience());
   } catch (const command_error& e) {
     if (e.exit_status() != no_node) throw;
-    throw command_error(failed, "the node does not say which plugins it has: it is of an earlier version, or ended");
+    throw command_error(failed, "the node did not report its plugins: it runs an earlier version, or it has stopped");
   }
 }
 
@@ -37,8 +37,8 @@ void look_at_manifests(const manifests& all, std::vector<plugin_finding>& found)
   for (const auto& w : all.wrong) found.push_back({"manifest", w});
   for (const auto& [name, m] : all.plugins)
     if (!m.cluster_compatible)
-      found.push_back({name, fmt::format("{} does not say cluster_compatible = true: ask its author whether it works "
-                                         "on several nodes at once",
+      found.push_back({name, fmt::format("{} does not declare cluster_compatible = true: ask its author whether it "
+                                         "works on several nodes at once",
                                          m.file)});
 }
 
@@ -55,7 +55,7 @@ void look_at_nodes(const wire::plugins_info& s, const manifests& all, std::vecto
   for (const auto& set : s.sets)
     for (const auto& [name, version] : set.plugins) versions[name];
   for (const auto& set : s.sets) {
-    if (!set.known) found.push_back({joined(set.nodes), "other plugins, not known yet which"});
+    if (!set.known) found.push_back({joined(set.nodes), "different plugins, not yet reported"});
     for (auto& [name, all_of_it] : versions) {
       const auto v = set.plugins.find(name);
       auto& nodes = all_of_it[v == set.plugins.end() ? "" : v->second];
@@ -96,8 +96,8 @@ int plugin_list(const common& c) {
   table t({"PLUGIN", "VERSION", "NODES"});
   for (const auto& [plugin, nodes] : all) t.add({plugin.first, plugin.second, joined(nodes)});
   print_text(t.text());
-  if (!unknown.empty()) print_text(fmt::format("others, not known yet which: {}\n", joined(unknown)));
-  if (!all.empty() && !s.silent.empty()) print_text(fmt::format("nothing is said by: {}\n", joined(s.silent)));
+  if (!unknown.empty()) print_text(fmt::format("different plugins, not yet reported: {}\n", joined(unknown)));
+  if (!all.empty() && !s.silent.empty()) print_text(fmt::format("no plugins are reported by: {}\n", joined(s.silent)));
   return ok;
 }
 
@@ -107,7 +107,9 @@ int plugin_check(const common& c, const std::string& shared_home) {
   const std::string home = nodes ? nodes->shared_home : expand_home(shared_home);
   const auto all = home.empty() ? manifests() : read_manifests(home, c.patience());
   if (!shared_home.empty() && !all.found)
-    throw command_error(failed, fmt::format("{} has no folder `plugins`: name a shared home", home));
+    throw command_error(
+        failed,
+        fmt::format("{} has no folder `plugins`: specify the shared directory (--shared-home of the nodes)", home));
   std::vector<plugin_finding> found;
   look_at_manifests(all, found);
   if (nodes) look_at_nodes(*nodes, all, found);
@@ -119,7 +121,7 @@ int plugin_check(const common& c, const std::string& shared_home) {
     for (const auto& f : found)
       print_text(fmt::format("{} {}: {}\n", paint(colour::yellow, "warning:"), visible(f.about), visible(f.what)));
     if (found.empty())
-      print_text(fmt::format("{} manifests{}: nothing to say\n", all.plugins.size(),
+      print_text(fmt::format("{} manifests{}: no problems found\n", all.plugins.size(),
                              nodes ? fmt::format(", {} plugins in use", nodes->sets.front().plugins.size()) : ""));
   }
   return found.empty() ? ok : failed;

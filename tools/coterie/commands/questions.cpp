@@ -24,8 +24,9 @@ namespace coterie::command {
 namespace {
 
 client node_that_knows_questions(const common& c) {
-  return c.connect_since(level_with::questions,
-                         "this node's version knows no questions: upgrade it, or name another one");
+  return c.connect_since(
+      level_with::questions,
+      "this node's version does not support request/reply: upgrade it, or choose another node with --node");
 }
 
 std::vector<wire::node_answer> answers_to(client node, const wire::ask_nodes& q, ms patience) {
@@ -71,7 +72,7 @@ class answering {
     std::array<int, 2> fd{-1, -1};
     pipe_ends() {
       if (::pipe2(fd.data(), O_CLOEXEC) != 0)
-        throw command_error(failed, "cannot make a pipe: check the limit on files");
+        throw command_error(failed, "cannot create a pipe: check the limit on open files");
     }
     ~pipe_ends() {
       close(0);
@@ -126,9 +127,11 @@ class answering {
       const bool open = read(out.fd[0], said);
       if (const auto s = reap(pid, watcher_, false)) {
         read(out.fd[0], said);
-        if (said.size() > longest) return {q.question, true, fmt::format("{} said too much", command_.front())};
+        if (said.size() > longest)
+          return {q.question, true,
+                  fmt::format("the output of {} exceeds the size limit of a reply", command_.front())};
         if (const int status = exit_status(*s); status != 0)
-          return {q.question, true, fmt::format("{} ended with {}", command_.front(), status)};
+          return {q.question, true, fmt::format("{} exited with {}", command_.front(), status)};
         if (said.ends_with('\n')) said.pop_back();
         return {q.question, false, std::move(said)};
       }
@@ -200,7 +203,7 @@ int answer_questions(const common& c, const std::string& channel, const std::vec
   const watcher children;
   const signal_queue signals({SIGINT, SIGTERM, SIGHUP, SIGCHLD});
   return through_restarts([&] { return node_that_knows_questions(c); },
-                          {"questions of that time got no answer", &signals},
+                          {"requests that were sent in the meantime got no reply", &signals},
                           [&](client& node) { return answering(channel, command, children, signals, node).run(); });
 }
 

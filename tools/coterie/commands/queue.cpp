@@ -88,13 +88,15 @@ void show_queue_as_json(const common& c, client& node, const wire::queue_info& q
 }  // namespace
 
 client connect_for_queues(const common& c) {
-  return c.connect_since(level_with::queues, "this node's version knows no queues: upgrade it");
+  return c.connect_since(level_with::queues, "this node's version does not support queues: upgrade it");
 }
 
 int queue_add(const common& c, const std::string& name, const machine::queue_item& item) {
   const bool by_lines = item.message == "-";
   if (by_lines && !item.key.empty())
-    throw command_error(wrong_usage, "--key names one entry: not with - (one entry per line)");
+    throw command_error(
+        wrong_usage,
+        "--idempotency-key (--key) identifies a single entry, so it cannot be combined with - (one entry per line)");
   auto node = connect_for_queues(c);
   std::ptrdiff_t empty_lines = 0;
   const auto add = [&](const std::vector<std::string>& messages) {
@@ -191,8 +193,9 @@ int queue_order(const common& c, const std::string& name, machine::entry_order w
                                     retries ? " aside" : "", name),
                         errc::not_found);
   if (!taken.empty())
-    throw command_error(
-        held, fmt::format("a worker has entry {}: wait for its end, or stop the worker", fmt::join(taken, ", ")));
+    throw command_error(held,
+                        fmt::format("a worker is processing entry {}: wait until it completes, or stop the worker",
+                                    fmt::join(taken, ", ")));
   return ok;
 }
 

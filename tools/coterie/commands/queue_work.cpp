@@ -67,7 +67,7 @@ class shift {
     }
     ahead_ = *ahead;
     if (!s.ready)
-      say("the node is not ready, and gets no entries until it is: see coterie status");
+      say("the node is not ready, so this worker receives no entries yet: see coterie status");
     else if (s.level.now < level_with::queues)
       say(fmt::format("queues need feature level {}: waiting for it, see coterie cluster level", level_with::queues));
     for (auto left = opt_.at_a_time; left > 0;) {
@@ -213,7 +213,7 @@ class shift {
     } else if (const auto* f = std::get_if<failure>(&a.what)) {
       lose(w, error_of(*f));
     } else if (a.last) {
-      lose(w, command_error(no_node, "the node has ended the work"));
+      lose(w, command_error(no_node, "the node has stopped this worker"));
     }
   }
 
@@ -238,7 +238,7 @@ class shift {
 
   void report(work_call& w, const machine::entry_end& end) {
     if (!end.error.empty())
-      say(fmt::format("entry {} {}: {}", end.id, end.what == machine::work_outcome::refused ? "is refused" : "failed",
+      say(fmt::format("entry {} {}: {}", end.id, end.what == machine::work_outcome::refused ? "is rejected" : "failed",
                       visible(end.error)));
     const auto call = send(w, wire::end_entry{opt_.name, end});
     if (end.what != machine::work_outcome::handed_back && call == 0) say_too_late(end.id);
@@ -252,7 +252,9 @@ class shift {
     if (!end.empty() && std::holds_alternative<failure>(a.what)) say_too_late(end.mapped());
   }
 
-  void say_too_late(std::uint64_t id) { say(fmt::format("entry {} ended too late to count: it may come again", id)); }
+  void say_too_late(std::uint64_t id) {
+    say(fmt::format("the result of entry {} came too late to be recorded: the entry may be delivered again", id));
+  }
   void say(const std::string& text) { at_.output.errors.add(complaint(text)); }
 
   void ask_if_drained() {
@@ -298,12 +300,12 @@ int finish_output(const workplace& at) {
 
 int queue_work(const common& c, const queue_work_options& o) {
   if (is_remote())  // deadlines are told by the clocks of the node's machine
-    throw command_error(wrong_usage, "queue work needs a node on this machine: run it there");
+    throw command_error(wrong_usage, "queue work needs a node on this machine: run the command on the node's machine");
   ::signal(SIGTSTP, SIG_IGN);  // the commands would go on, and nobody would end them with their lease
   raise_descriptor_limit();
   workplace at;
   const int status = through_restarts([&] { return connect_for_queues(c); },
-                                      {"entries that were under way come again", &at.signals, true},
+                                      {"entries that were active will be delivered again", &at.signals, true},
                                       [&](client& node) { return shift(c, o, at).run(node); });
   const int s = status == ok ? finish_output(at) : 0;
   return s != 0 ? 128 + s : status;

@@ -42,7 +42,7 @@ int cache_invalidate(const common& c, const std::string& name, const std::option
     print(
         json{{"cache", name}, {"key", key ? json(*key) : json(nullptr)}, {"mark", or_null(mark)}, {"confirmed", true}});
   else if (!mark.empty())
-    print_text(fmt::format("what {} had with the mark {} is gone on every live node\n", name, mark));
+    print_text(fmt::format("the entries of {} with the tag {} are invalidated on every live node\n", name, mark));
   else
     print_text(key ? fmt::format("{} of {} is gone on every live node\n", visible(*key), name)
                    : fmt::format("{} is empty on every live node\n", name));
@@ -66,7 +66,7 @@ int listen_to(const common& c, const std::string& channel) {
         print_text(fmt::format("{}  {}\n", m.sender, visible(m.body)));
     }
   };
-  return through_restarts([&] { return c.connect(); }, {"what was sent meanwhile is missed"}, listen);
+  return through_restarts([&] { return c.connect(); }, {"messages that were sent in the meantime were missed"}, listen);
 }
 
 }  // namespace coterie::command

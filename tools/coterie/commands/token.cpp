@@ -15,7 +15,9 @@ namespace coterie::command {
 namespace {
 
 client node_that_knows_tokens(const common& c) {
-  return c.connect_since(level_with::tokens, "this node's version knows no tokens: upgrade it, or name another one");
+  return c.connect_since(
+      level_with::tokens,
+      "this node's version does not support API tokens: upgrade it, or choose another node with --node");
 }
 
 /// Editors put a mark before it, and the end of a line behind it.
@@ -29,8 +31,8 @@ std::string token_in_file(const token_options& o) {
   text.remove_prefix(std::min(text.find_first_not_of(space), text.size()));
   text = text.substr(0, text.find_last_not_of(space) + 1);
   if (secure::id_in_token(text) != o.id)
-    throw command_error(wrong_usage, fmt::format("{} has no token of that name: write cot_{}_ and 32 to 256 random "
-                                                 "letters and digits",
+    throw command_error(wrong_usage, fmt::format("{} does not contain a token for that name: expected cot_{}_ followed "
+                                                 "by 32 to 256 random letters and digits",
                                                  o.from, o.id));
   return std::string(text);
 }

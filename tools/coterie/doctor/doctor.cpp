@@ -32,7 +32,8 @@ void check_file(const run_options& o, findings& all) {
   const bool secrets =
       std::any_of(o.runners.begin(), o.runners.end(), [](const auto& r) { return !r.second.environment.empty(); });
   if (o.config.empty() || !secrets || ::stat(expand_home(o.config).c_str(), &s) != 0) return;
-  const auto value = fmt::format("{} has mode {:04o} and sets variables of runners", o.config, s.st_mode & 07777);
+  const auto value =
+      fmt::format("{} has mode {:04o} and contains environment variables of runners", o.config, s.st_mode & 07777);
   if ((s.st_mode & 007) != 0)
     all.push_back({"settings file", verdict::warning, value, "if those are secrets: chmod o= " + o.config});
   else
@@ -50,8 +51,8 @@ finding about(const wire::status_info& s, const wire::other_cluster& o) {
   return {"clusters", verdict::wrong,
           fmt::format("{} is in cluster {}, {} at {} in {}, and both are called '{}'", s.node, s.id.short_str(), o.node,
                       o.at.str(), o.id.short_str(), s.cluster),
-          fmt::format("keep one: start each node of the other with seeds of that, and --rejoin=ID, the id to give up "
-                      "({} or {})",
+          fmt::format("keep one cluster: restart each node of the other with the seeds of the one you keep and "
+                      "--rejoin=ID, where ID is the cluster to abandon ({} or {})",
                       s.id.short_str(), o.id.short_str())};
 }
 
@@ -66,7 +67,7 @@ finding check_node(const looked_at& l, ms patience, findings& all) {
             "see coterie status"};
   } catch (const command_error& e) {
     return {"node", verdict::wrong, fmt::format("{} (pid {}) hangs: {}", l.node, l.pid, e.what()),
-            "keep what there is to see with coterie debug, then restart it"};
+            "collect diagnostics with coterie debug, then restart the node"};
   }
 }
 
@@ -74,7 +75,7 @@ findings check_settings(const looked_at& l) {
   findings all;
   try {
     if (l.node.empty()) refuse_what_cannot_run(l.options);
-    all.push_back({"settings", verdict::ok, l.node.empty() ? "a node can run with them" : l.node + " runs", ""});
+    all.push_back({"settings", verdict::ok, l.node.empty() ? "the settings are valid" : l.node + " runs", ""});
   } catch (const command_error& e) {
     all.push_back(refused(e.what()));
   }
@@ -91,7 +92,7 @@ findings examine(const looked_at& l, ms patience) {
     std::future<findings> found;
   };
   std::array<group, 4> groups{
-      group{"settings", "look at the name server, or bind to a number", begin([l, patience] {
+      group{"settings", "check the DNS server, or bind to an IP address", begin([l, patience] {
               auto all = check_settings(l);
               if (!l.node.empty()) {
                 auto node = check_node(l, std::min(patience, ms(3'000)), all);
@@ -100,8 +101,9 @@ findings examine(const looked_at& l, ms patience) {
               return all;
             })},
       group{"disk speed", "the disk hangs: see the kernel's log", begin([l] { return check_disk(l); })},
-      group{"clock", "the machine hangs: see what else runs there", begin([l] { return check_machine(l); })},
-      group{"port", "look at the name server, or bind to a number",
+      group{"clock", "the machine is unresponsive: check what else runs on it",
+            begin([l] { return check_machine(l); })},
+      group{"port", "check the DNS server, or bind to an IP address",
             begin([l, patience] { return check_network(l, patience); })}};
   const auto until = in(ms(8'000));
   findings all;

@@ -76,7 +76,7 @@ finding directory(const looked_at& l, const fs::path& data) {
     const auto parent = existing(data);
     if (errno != ENOENT && errno != ENOTDIR)
       return {name, verdict::wrong, fmt::format("{} can't be reached ({})", data.string(), reason(errno)),
-              "give its parents to this user, or choose another --data"};
+              "give this user access to its parent directories, or choose another --data"};
     std::error_code ec;
     if (!fs::is_directory(parent, ec))
       return {name, verdict::wrong, parent.string() + " is not a directory", "choose another --data"};
@@ -99,12 +99,12 @@ finding directory(const looked_at& l, const fs::path& data) {
   if (::access(data.c_str(), R_OK | W_OK | X_OK) != 0)
     return {name, verdict::wrong,
             fmt::format("{}: {} can't write there ({})", about, user_name(::geteuid()), reason(errno)),
-            "give it to this user, or choose another --data"};
+            "make this user its owner, or choose another --data"};
   if (s.st_uid != ::geteuid())
-    return {name, verdict::warning, fmt::format("{}, and this is {}", about, user_name(::geteuid())),
-            fmt::format("run the node, and this, as {}", user_name(s.st_uid))};
+    return {name, verdict::warning, fmt::format("{}, but this command runs as {}", about, user_name(::geteuid())),
+            fmt::format("run the node and this command as {}", user_name(s.st_uid))};
   if ((s.st_mode & 077) != 0)
-    return {name, verdict::warning, about + ": others can look into it", "chmod 700 " + data.string()};
+    return {name, verdict::warning, about + ": other users can read it", "chmod 700 " + data.string()};
   return {name, verdict::ok, about, ""};
 }
 
@@ -117,8 +117,8 @@ std::optional<finding> contents(const looked_at& l, const fs::path& data) {
     std::string what;
     std::getline(note, what);
     return finding{name, verdict::wrong, "damage was found: " + what,
-                   "start it with --rejoin, and it gets everything from the others; see "
-                   "docs/how-to/backup-and-disaster-recovery.md if there are none"};
+                   "start the node with --rejoin to copy the data from its peers; if there are none, see "
+                   "docs/how-to/backup-and-disaster-recovery.md"};
   }
   const auto wal = data / "db" / "wal";
   if (!fs::exists(data / "db", ec)) {
@@ -127,9 +127,9 @@ std::optional<finding> contents(const looked_at& l, const fs::path& data) {
       return f != "lock" && f != "lost+found";
     });
     if (ec) return std::nullopt;
-    if (empty) return finding{name, verdict::ok, "none yet: a node that starts here is a new one", ""};
-    return finding{name, verdict::warning, "there are files, and none of a node",
-                   "name an empty directory with --data"};
+    if (empty) return finding{name, verdict::ok, "none yet: a node that starts here gets a new identity", ""};
+    return finding{name, verdict::warning, "the directory contains files, but no node data",
+                   "specify an empty directory with --data"};
   }
   for (auto it = fs::directory_iterator(wal, ec); !ec && it != fs::directory_iterator(); it.increment(ec)) {
     if (it->path().extension() != ".log") continue;
@@ -138,13 +138,13 @@ std::optional<finding> contents(const looked_at& l, const fs::path& data) {
     in.read(magic.data(), magic.size());
     const std::string_view text(magic.data(), magic.size());
     if (in && text != "cotwal01" && text != std::string_view("\0\0\0\0\0\0\0\0", 8))
-      return finding{name, verdict::wrong, it->path().string() + " has a form that this version does not know",
-                     "run the version that wrote it, or look whether the disk is sound"};
+      return finding{name, verdict::wrong, it->path().string() + " has a format that this version does not support",
+                     "run the version that wrote it, or check the disk for errors"};
   }
   if (ec && l.pid == 0)
     return finding{name, verdict::wrong, fmt::format("{} can't be read ({})", wal.string(), ec.message()),
-                   "give it to this user"};
-  return finding{name, verdict::ok, "a node's, in a form that this version knows", ""};
+                   "make this user its owner"};
+  return finding{name, verdict::ok, "node data in a format that this version supports", ""};
 }
 
 // ---- the file system -----------------------------------------------------------------------------------------------
@@ -177,22 +177,22 @@ finding file_system(const fs::path& at) {
   struct statfs s {};
   struct stat file {};
   if (::statfs(at.c_str(), &s) != 0 || ::stat(at.c_str(), &file) != 0)
-    return {name, verdict::wrong, fmt::format("{}: {}", at.string(), reason(errno)), "look whether the disk is sound"};
+    return {name, verdict::wrong, fmt::format("{}: {}", at.string(), reason(errno)), "check the disk for errors"};
   const auto m = mount_of(file.st_dev);
   const auto kind = m.kind.empty() ? fmt::format("type {:#x}", static_cast<unsigned long>(s.f_type)) : m.kind;
   const auto is = [&](std::initializer_list<const char*> some) {
     return std::any_of(some.begin(), some.end(), [&](const std::string_view x) { return kind.starts_with(x); });
   };
   if ((static_cast<unsigned long>(s.f_flags) & ST_RDONLY) != 0)
-    return {name, verdict::wrong, kind + " that can only be read", "mount it for writing, or choose another --data"};
+    return {name, verdict::wrong, kind + ", mounted read-only", "mount it for writing, or choose another --data"};
   if (is({"tmpfs", "ramfs"}))
     return {name, verdict::warning, kind + ": a restart of the machine loses everything",
-            "choose --data on a disk, but for a trial"};
+            "choose --data on a persistent disk, unless this is a trial"};
   if (is({"nfs", "cifs", "smb", "9p", "ceph", "afs", "fuse", "gluster", "lustre", "ocfs2", "gfs2"}))
-    return {name, verdict::warning, kind + ": the network may delay writes, and break locks",
+    return {name, verdict::warning, kind + ": a network file system may delay writes and break file locks",
             "choose --data on a disk of this machine"};
   if (m.options.find(",nobarrier,") != m.options.npos || m.options.find(",barrier=0,") != m.options.npos)
-    return {name, verdict::wrong, kind + " without barriers: a power loss loses what was promised",
+    return {name, verdict::wrong, kind + " without barriers: a power loss can lose acknowledged writes",
             "mount it without nobarrier"};
   return {name, verdict::ok, kind, ""};
 }
@@ -200,11 +200,12 @@ finding file_system(const fs::path& at) {
 finding free_space(const fs::path& at) {
   const std::string name = "disk space";
   struct statvfs s {};
-  if (::statvfs(at.c_str(), &s) != 0) return {name, verdict::warning, reason(errno), "look whether the disk is sound"};
+  if (::statvfs(at.c_str(), &s) != 0) return {name, verdict::warning, reason(errno), "check the disk for errors"};
   const auto free = std::uint64_t{s.f_bavail} * s.f_frsize, all = std::uint64_t{s.f_blocks} * s.f_frsize;
   const auto least = std::min<std::uint64_t>(all / 10, 1u << 30);  // as store_options has it
   const auto value = fmt::format("{} free of {}", mib(free), mib(all));
-  if (s.f_files > 0 && s.f_favail == 0) return {name, verdict::wrong, value + ", but no inode", "remove files there"};
+  if (s.f_files > 0 && s.f_favail == 0)
+    return {name, verdict::wrong, value + ", but no inode is free", "remove files there"};
   if (free < least)
     return {name, verdict::wrong, value + ": data is refused", fmt::format("free {}", mib(least - free))};
   if (free < 2 * least)
@@ -242,7 +243,7 @@ findings speed(const fs::path& at) {
   constexpr std::size_t most = 100, size = 4'096;
   const int fd = nameless_file(at);
   if (fd < 0)
-    return {{"disk speed", verdict::wrong, "can't write: " + reason(errno), "give the directory to this user"}};
+    return {{"disk speed", verdict::wrong, "can't write: " + reason(errno), "make this user the directory's owner"}};
   const std::vector<char> block(size, 'c');
   struct stat file {};
   ::fstat(fd, &file);
@@ -271,15 +272,16 @@ findings speed(const fs::path& at) {
     return fmt::format("{:.2f} ms", static_cast<double>(t.count()) / 1e3);
   };
   finding f{"disk speed", verdict::ok,
-            fmt::format("{} for a synced write, {} at most, of {}", text(middle), text(longest), took.size()), ""};
+            fmt::format("{} for a synced write, {} at most, in {} samples", text(middle), text(longest), took.size()),
+            ""};
   if (middle > 20ms || longest > 500ms) {
     f.result = middle > 500ms ? verdict::wrong : verdict::warning;
-    f.remedy = "each change waits so long: use a faster disk, or find out what else uses this one";
+    f.remedy = "every write to the cluster waits this long: use a faster disk, or find out what else uses this one";
   }
   finding real{"disk sync", verdict::ok, "syncs reach the disk", ""};
   if (before && after && *after - *before < took.size() / 2) {
     real.result = verdict::wrong;
-    real.value = fmt::format("{} synced writes made {} writes of the disk", took.size(), *after - *before);
+    real.value = fmt::format("{} synced writes caused {} device writes", took.size(), *after - *before);
     real.remedy = "a power loss will lose data: look for eatmydata, or a mount or container that ignores fsync";
   } else if (middle < 5us) {
     real.result = verdict::warning;
@@ -287,7 +289,7 @@ findings speed(const fs::path& at) {
     real.remedy = f.remedy = "look for eatmydata, or a file system in memory";
     f.remedy.clear();
   } else if (!before) {
-    real.value = "takes its time, so it is probably real";
+    real.value = "syncs take long enough to be real";
   }
   return {std::move(f), std::move(real)};
 }

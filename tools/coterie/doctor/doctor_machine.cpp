@@ -25,11 +25,13 @@ namespace {
 finding clock_is_set() {
   timex t{};
   const int state = ::adjtimex(&t);
-  if (state < 0) return {"clock", verdict::warning, "the kernel doesn't say whether it is right", "see that NTP runs"};
+  if (state < 0)
+    return {"clock", verdict::warning, "the kernel does not report whether the clock is synchronised",
+            "make sure that an NTP client runs"};
   if (state == TIME_ERROR || (t.status & STA_UNSYNC) != 0)
-    return {"clock", verdict::warning, "nothing keeps it right",
-            "start an NTP client, such as chrony; one that is off by much gets the node no runs"};
-  return {"clock", verdict::ok, fmt::format("synchronised, right to {:.0f} ms", static_cast<double>(t.maxerror) / 1e3),
+    return {"clock", verdict::warning, "the clock is not synchronised",
+            "start an NTP client, such as chrony; a node whose clock is far off is assigned no job runs"};
+  return {"clock", verdict::ok, fmt::format("synchronised to within {:.0f} ms", static_cast<double>(t.maxerror) / 1e3),
           ""};
 }
 
@@ -40,7 +42,7 @@ std::optional<finding> clock_steps(const looked_at& l) {
   return finding{"clock steps", verdict::warning,
                  fmt::format("it was set {} by {} since the node started", step.count() > 0 ? "ahead" : "back",
                              human(std::chrono::abs(step))),
-                 "let NTP slew it, and look who sets it"};
+                 "let NTP slew the clock, and find out which program steps it"};
 }
 
 /// "Max open files" of /proc/PID/limits: the hard limit, which the node takes; nothing = unlimited.

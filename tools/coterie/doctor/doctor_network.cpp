@@ -89,18 +89,18 @@ int try_port(const address& at, bool udp) {
 
 finding port(const looked_at& l, const std::string& check, const std::string& option, const address& at, bool udp) {
   const auto what = fmt::format("{} {}", at.str(), udp ? "UDP" : "TCP");
-  if (at.port == 0) return {check, verdict::ok, what + ": any free one", ""};
+  if (at.port == 0) return {check, verdict::ok, what + ": the system chooses a free port", ""};
   const int error = try_port(at, udp);
   if (error == 0 && l.pid == 0) return {check, verdict::ok, what + " is free", ""};
   if (error == 0)
-    return {check, verdict::warning, fmt::format("{} is free, though {} runs", what, l.node),
-            fmt::format("it listens elsewhere: restart it, or see its {}", option)};
+    return {check, verdict::warning, fmt::format("{} is free, although {} is running", what, l.node),
+            fmt::format("the node listens on another address: restart it, or check its {}", option)};
   if (error == EADDRNOTAVAIL)
     return {check, verdict::wrong, fmt::format("{}: no interface of this machine has that address", what),
-            fmt::format("name one that it has with {}", option)};
+            fmt::format("specify an address of this machine with {}", option)};
   if (error == EACCES)
-    return {check, verdict::wrong, fmt::format("{}: ports below 1024 are for root", what),
-            fmt::format("choose a larger one with {}", option)};
+    return {check, verdict::wrong, fmt::format("{}: ports below 1024 require root", what),
+            fmt::format("choose a higher port with {}", option)};
   if (error != EADDRINUSE) return {check, verdict::wrong, fmt::format("{}: {}", what, reason(error)), "see " + option};
   const auto who = owner_of(sockets_at(at.port, udp));
   if (l.pid != 0 && (who.pid == l.pid || who.pid == 0))
@@ -108,7 +108,7 @@ finding port(const looked_at& l, const std::string& check, const std::string& op
   return {check, verdict::wrong,
           fmt::format("{} is taken by {}", what,
                       who.pid != 0 ? fmt::format("{} (pid {})", who.name, who.pid) : "another user's process"),
-          fmt::format("stop that, or choose another port with {}", option)};
+          fmt::format("stop that process, or choose another port with {}", option)};
 }
 
 // ---- addresses -----------------------------------------------------------------------------------------------------
@@ -118,14 +118,14 @@ bool is_every_address(const address& a) { return a.host == "0.0.0.0" || a.host =
 finding advertised(const address& at, const std::vector<address>& seeds) {
   const std::string check = "advertised address";
   if (is_every_address(at))
-    return {check, verdict::wrong, at.str() + " is every address of a machine: nobody can dial it",
-            "name the one that others reach with --advertise"};
+    return {check, verdict::wrong, at.str() + " is a wildcard address, to which other nodes cannot connect",
+            "specify the address at which other nodes reach this one with --advertise"};
   const auto elsewhere = std::find_if(seeds.begin(), seeds.end(), [](const auto& s) { return !s.is_loopback(); });
   if (at.is_loopback() && elsewhere != seeds.end())
     return {check, verdict::wrong,
-            fmt::format("{} leads others to themselves, and {} is elsewhere", at.str(), elsewhere->str()),
-            "listen where others reach this node, with --bind"};
-  return {check, verdict::ok, at.str() + (at.is_loopback() ? ": for this machine alone" : ""), ""};
+            fmt::format("{} is a loopback address, but the seed {} is on another machine", at.str(), elsewhere->str()),
+            "use --bind to listen on an address that the other nodes can reach"};
+  return {check, verdict::ok, at.str() + (at.is_loopback() ? ": reachable from this machine only" : ""), ""};
 }
 
 finding certificate(const result<std::shared_ptr<const secure::certificates>>& own, const run_options& o) {
@@ -135,25 +135,27 @@ finding certificate(const result<std::shared_ptr<const secure::certificates>>& o
     return {
         "certificate", verdict::wrong,
         fmt::format("for {}, and valid only from {} on", fmt::join((*own)->names(), ", "), rfc3339((*own)->begins())),
-        fmt::format("wait until then, put another one into {}, or set the clock of this machine",
+        fmt::format("wait until then, put another certificate into {}, or correct the clock of this machine",
                     o.certificate_file.string())};
   const auto left = std::chrono::floor<std::chrono::days>((*own)->ends() - now);
-  const auto about = fmt::format("for {}, {}", fmt::join((*own)->names(), ", "),
-                                 left.count() < 0 ? "and it has ended" : fmt::format("for {} more days", left.count()));
+  const auto about =
+      fmt::format("for {}, {}", fmt::join((*own)->names(), ", "),
+                  left.count() < 0 ? "and it has expired" : fmt::format("for {} more days", left.count()));
   return {"certificate",
           left.count() < 0    ? verdict::wrong
           : left.count() < 30 ? verdict::warning
                               : verdict::ok,
-          about, left.count() < 30 ? "put a new one into " + o.certificate_file.string() : ""};
+          about, left.count() < 30 ? "put a new certificate into " + o.certificate_file.string() : ""};
 }
 
 finding encryption(const address& bind, const run_options& o) {
   if (!o.key_file.empty())
     return {"encryption", o.accept_unencrypted ? verdict::warning : verdict::ok,
-            fmt::format("with the keys in {}{}", o.key_file.string(), o.accept_unencrypted ? ", and without" : ""),
-            o.accept_unencrypted ? "leave --accept-unencrypted out when all nodes have the key" : ""};
+            fmt::format("with the keys in {}{}", o.key_file.string(),
+                        o.accept_unencrypted ? ", but unencrypted traffic is accepted too" : ""),
+            o.accept_unencrypted ? "remove --accept-unencrypted once all nodes have the key" : ""};
   if (bind.is_loopback()) return {"encryption", verdict::ok, "none, and only this machine can connect", ""};
-  return {"encryption", verdict::warning, fmt::format("none: whoever reaches port {} gets in", bind.port),
+  return {"encryption", verdict::warning, fmt::format("none: anyone who can reach port {} has full access", bind.port),
           "give all nodes a key, see docs/how-to/tls-and-authentication.md"};
 }
 
@@ -176,14 +178,16 @@ finding seed(const neighbourhood& n, const seed_answer& a) {
     return finding{"seed", v, fmt::format("{} {}", at, what), remedy};
   };
   if (!a.resolved)
-    return says(verdict::wrong, fmt::format("has no address ({})", a.why),
-                "correct the name, or look at the name server");
+    return says(verdict::wrong, fmt::format("cannot be resolved ({})", a.why),
+                "correct the name, or check the DNS server");
   const bool self = n.is_self(a);
   if (self && !a.connected && n.node.pid == 0) return says(verdict::ok, "is this node", "");
   if (!a.connected)
     return says(verdict::warning, fmt::format("does not answer ({})", a.why),
                 fmt::format("start it, or open port {} for TCP and UDP", a.at.port));
-  if (!a.hello) return says(verdict::wrong, "is reached, but " + a.why, "look what listens there, or correct the seed");
+  if (!a.hello)
+    return says(verdict::wrong, "is reachable, but " + a.why,
+                "check what listens at that address, or correct the seed");
   const auto& h = *a.hello;
   const auto& o = n.node.options;
   if (h.cluster != o.cluster)
@@ -191,10 +195,10 @@ finding seed(const neighbourhood& n, const seed_answer& a) {
                 "correct --seeds or --cluster");
   if (self) return says(verdict::ok, "is this node", "");
   if (h.name == o.name)
-    return says(verdict::wrong, fmt::format("is called {} like this node", h.name), "give each its own --name");
+    return says(verdict::wrong, fmt::format("is called {} like this node", h.name), "give each node its own --name");
   if (!h.cluster_known && !h.seeds.empty() && h.seeds != n.seeds)
     return says(verdict::warning, fmt::format("is {}, with another list of seeds", h.name),
-                "give all founders one list");
+                "give all founding nodes the same --seeds");
   return says(verdict::ok, fmt::format("is {}, version {}, {} ms away", h.name, h.version, a.took.count()), "");
 }
 
@@ -207,14 +211,15 @@ finding list_of_seeds(const neighbourhood& n, const std::vector<seed_answer>& al
     if (a.hello && a.hello->cluster == n.node.options.cluster && a.hello->cluster_known)
       clusters.insert(a.hello->cluster_known);
   if (clusters.size() > 1)
-    return {check, verdict::wrong, fmt::format("they belong to {} clusters of one name", clusters.size()),
-            "see docs/how-to/run-a-cluster.md, Warnings"};
+    return {check, verdict::wrong,
+            fmt::format("the seeds belong to {} different clusters with the same name", clusters.size()),
+            "see docs/how-to/troubleshooting.md"};
   if (std::any_of(all.begin(), all.end(), [&](const auto& a) { return n.is_self(a); }))
-    return {check, verdict::ok, count + ", and this node is one", ""};
+    return {check, verdict::ok, count + ", and this node is one of them", ""};
   if (!clusters.empty()) return {check, verdict::ok, count + ": this node joins their cluster", ""};
   return {check, verdict::warning,
-          fmt::format("{}, this node ({}) is none, and no cluster answers", count, n.self.str()),
-          "a founder stands in its own list as others reach it; start the founders first"};
+          fmt::format("{}, this node ({}) is not one of them, and no cluster answers", count, n.self.str()),
+          "a founding node must list its own advertised address in --seeds; start the founding nodes first"};
 }
 
 }  // namespace

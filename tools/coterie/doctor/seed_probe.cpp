@@ -77,12 +77,12 @@ void listen_to_it(int fd, seed_answer& a, const secure::tls_setup* keys, deadlin
   bytes header(wire::header_size);
   if (!node.read_exactly(header)) {
     a.why = !node.refusal().empty() ? node.refusal()
-            : !node.silent()        ? "something answers that is no node"
-            : keys == nullptr       ? "it says nothing: it hangs, wants a key, or is no node"
-                                    : "it says nothing: it hangs, has no key, or is no node";
+            : !node.silent()        ? "the program that answers is not a coterie node"
+            : keys == nullptr       ? "it does not respond: it hangs, requires a key, or is not a coterie node"
+                                    : "it does not respond: it hangs, has no key, or is not a coterie node";
     return;
   }
-  a.why = "something answers that is no node";
+  a.why = "the program that answers is not a coterie node";
   const auto h = wire::parse_header(header);
   if (!h || h->kind != wire::frame_kind::peer || h->body_size() > longest) return;
   bytes body(h->body_size());

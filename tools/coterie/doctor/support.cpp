@@ -40,8 +40,7 @@ class folder {
     auto place = (fs::temp_directory_path(ec) / "coterie-debug-XXXXXX").string();
     if (ec || ::mkdtemp(place.data()) == nullptr)
       throw command_error(failed,
-                          fmt::format("cannot make a directory for temporary files ({}): set TMPDIR to one that "
-                                      "can be written",
+                          fmt::format("cannot create a temporary directory ({}): set TMPDIR to a writable directory",
                                       reason(ec ? ec.value() : errno)));
     place_ = place;
     fs::create_directory(place_ / name_);
@@ -148,7 +147,7 @@ void ask_node(const fs::path& socket, folder& f, ms patience) {
     q.list<wire::cache_list>("caches", wire::list_caches{}, &wire::cache_list::caches);
     q.events();
   } catch (const command_error& e) {
-    f.missing("what the node says", e.what());
+    f.missing("the node's reports", e.what());
   }
 }
 
@@ -211,16 +210,14 @@ json without_arguments(json settings) {
 
 std::string readme(const folder& f, const looked_at& l) {
   return fmt::format(
-      "What `coterie debug` packed on {} for {}.\n\n"
-      "status, members, why, events    what the node knows of itself and its cluster\n"
-      "locks, jobs, caches             at most {} each, as this node has them\n"
-      "settings, doctor                how it is set up, and what `coterie doctor` finds\n"
-      "machine, threads, files         versions, limits, the kernel; where threads wait; names and sizes of its data\n"
-      "log                             its last lines\n\n"
-      "Left out, because it may be secret: keys, jobs' parameters and what their runs say, runners' arguments and\n"
-      "environment, entries of journals and queues and their errors, messages, keys and values of caches. Names of\n"
-      "nodes, locks, jobs, queues and caches, addresses and tags are in it: look through it before you pass it on.\n\n"
-      "Missing:\n{}",
+      "`coterie debug` collected these files on {} for {}.\n\nstatus, members, why, events    the node's view of "
+      "itself and its cluster\nlocks, jobs, caches             at most {} of each, from this node's local "
+      "state\nsettings, doctor                its configuration, and the findings of `coterie doctor`\nmachine, "
+      "threads, files         versions, limits and kernel; thread states; names and sizes of data files\nlog           "
+      "                  the most recent log lines\n\nThe archive omits data that may be secret: cluster keys, job "
+      "parameters and output, runners' arguments and\nenvironment, journal and queue entries and their errors, "
+      "messages, and cache keys and values. It does contain\nthe names of nodes, locks, jobs, queues and caches, "
+      "addresses and tags. Review it before you share it.\n\nMissing:\n{}",
       rfc3339(wall_now()), l.options.name, most_rows, f.all_missing().empty() ? "  nothing\n" : f.all_missing());
 }
 
@@ -236,9 +233,9 @@ std::string plain(std::string name) {
 void pack(const folder& f, const std::string& file, const watcher& w) {
   const int out = ::open(file.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (out < 0)
-    throw command_error(failed, errno == EEXIST
-                                    ? fmt::format("{} is there already: name another file", file)
-                                    : fmt::format("{} can't be written ({}): name another file", file, reason(errno)));
+    throw command_error(failed, errno == EEXIST ? fmt::format("{} already exists: choose another file name", file)
+                                                : fmt::format("{} can't be written ({}): choose another file name",
+                                                              file, reason(errno)));
   int status = -1;
   std::string why = "tar failed";
   try {
@@ -251,7 +248,7 @@ void pack(const folder& f, const std::string& file, const watcher& w) {
   ::close(out);
   if (whole) return;
   ::unlink(file.c_str());
-  throw command_error(failed, why + ": see that tar and gzip are installed, and that there is space");
+  throw command_error(failed, why + ": check that tar and gzip are installed, and that the disk has free space");
 }
 
 }  // namespace
@@ -272,7 +269,7 @@ int pack_for_support(const common& c, const run_options& said, const std::string
   const auto name = fmt::format("coterie-{}-{}", plain(l.options.name), now);
   const auto file = given.empty() ? name + ".tar.gz" : expand_home(given);
   if (::access(file.c_str(), F_OK) == 0)
-    throw command_error(failed, fmt::format("{} is there already: name another file", file));
+    throw command_error(failed, fmt::format("{} already exists: choose another file name", file));
 
   folder f(name);
   if (!unknown.empty()) f.missing("the node and its settings", unknown);
@@ -283,17 +280,19 @@ int pack_for_support(const common& c, const run_options& said, const std::string
   if (!l.home.empty()) {
     add_files(f, l.home);
     const auto log = run_notes{l.home}.log();
-    if (log.empty()) f.missing("log", "nothing is kept here: ask the service manager (journalctl), or the host's log");
+    if (log.empty())
+      f.missing("log", "this node keeps no log file: see the service manager (journalctl) or the application's log");
     f.add("log.txt", log);
   } else {
-    f.missing("log, files", "the node has no directory, or it is not known: name it with --data");
+    f.missing("log, files", "the node's data directory is not known, or it has none: specify it with --data");
   }
   f.add("README.txt", readme(f, l));
   pack(f, file, w);
   if (c.as_json)
     print(json{{"file", file}, {"missing", !f.all_missing().empty()}});
   else
-    print_text(fmt::format("{}\n{}", file, f.all_missing().empty() ? "" : "missing in it:\n" + f.all_missing()));
+    print_text(
+        fmt::format("{}\n{}", file, f.all_missing().empty() ? "" : "missing from the archive:\n" + f.all_missing()));
   return ok;
 }
 

@@ -94,7 +94,9 @@ fs::path find_node(const std::string& given, ms patience) {
   const char* environment = std::getenv("COTERIE_NODE");
   const std::string said = !given.empty() ? given : environment != nullptr ? environment : "";
   if (is_remote()) {
-    if (said.empty()) throw command_error(wrong_usage, "--cluster-key goes with --node HOST:PORT, a node's --control");
+    if (said.empty())
+      throw command_error(wrong_usage,
+                          "--cluster-key requires --node HOST:PORT, the address of a node's --control listener");
     return said;
   }
   std::error_code ec;
@@ -104,11 +106,11 @@ fs::path find_node(const std::string& given, ms patience) {
   if (said.empty()) {
     if (nodes.empty())
       throw command_error(no_node, fmt::format("no node of this user is running (looked in {}): start one with "
-                                               "`coterie run`, or name its socket with --node",
+                                               "`coterie run`, or specify its socket with --node",
                                                net::control_directory().string()));
     if (nodes.size() > 1)
       throw command_error(wrong_usage,
-                          fmt::format("{} nodes of this user are running: name one with --node or COTERIE_NODE:{}",
+                          fmt::format("{} nodes of this user are running: choose one with --node or COTERIE_NODE:{}",
                                       nodes.size(), list(nodes)));
     return nodes.front().socket;
   }
@@ -121,11 +123,13 @@ fs::path find_node(const std::string& given, ms patience) {
   if (said.find(':') != std::string::npos)
     if (auto p = by_address(nodes, said, patience)) return *p;
   if (said.find(':') != std::string::npos)
-    throw command_error(no_node,
-                        fmt::format("no node {} is running here; for one elsewhere say --cluster-key FILE, too", said));
-  throw command_error(no_node, nodes.empty()
-                                   ? fmt::format("no node '{}' is running here: start it with `coterie run`", said)
-                                   : fmt::format("no node '{}' is running here: there are{}", said, list(nodes)));
+    throw command_error(
+        no_node,
+        fmt::format("no node {} is running here; to reach a node on another machine, add --cluster-key FILE", said));
+  throw command_error(no_node,
+                      nodes.empty()
+                          ? fmt::format("no node '{}' is running here: start it with `coterie run`", said)
+                          : fmt::format("no node '{}' is running here; the running nodes are:{}", said, list(nodes)));
 }
 
 std::optional<fs::path> home_of(const fs::path& socket) {
@@ -201,7 +205,8 @@ void client::write(byte_view b, deadline until) {
       if (!wait_for(fd_, POLLOUT, until)) throw command_error(timed_out, "the node does not read its control socket");
     } else if (errno != EINTR) {
       throw command_error(no_node,
-                          "the connection to the node ended: it has stopped or crashed, or cut off who did not read");
+                          "the connection to the node ended: the node stopped or crashed, or this client read its "
+                          "responses too slowly");
     }
   }
 }
@@ -214,8 +219,9 @@ bool client::read_more(deadline until) {
   in_.erase(in_.begin(), in_.begin() + static_cast<std::ptrdiff_t>(std::exchange(taken_, 0)));
   in_.insert(in_.end(), room.begin(), room.begin() + std::max<ssize_t>(n, 0));
   if (n == 0 || (n < 0 && why != EAGAIN && why != EINTR))
-    throw command_error(no_node,
-                        "the connection to the node ended: it has stopped or crashed, or cut off who did not read");
+    throw command_error(
+        no_node,
+        "the connection to the node ended: the node stopped or crashed, or this client read its responses too slowly");
   return true;
 }
 
@@ -223,7 +229,8 @@ std::optional<client::answer> client::take_frame() {
   const auto all = byte_view(in_).subspan(taken_);
   if (all.size() < wire::header_size) return std::nullopt;
   const auto strange = [] {
-    return command_error(failed, "the node's answer does not decode: are both of the same version?");
+    return command_error(failed,
+                         "cannot decode the node's response: check that the CLI and the node have the same version");
   };
   const auto header = all.first(wire::header_size);
   const auto h = wire::parse_header(header);
@@ -256,13 +263,16 @@ wire::response client::ask(const wire::request& r, ms patience, bool changes) {
     }
   } catch (const command_error& e) {
     if (!changes || e.exit_status() != no_node) throw;
-    throw command_error(unknown_outcome, fmt::format("{}; the outcome is unknown: look before repeating it", e.what()),
-                        errc::closed);
+    throw command_error(
+        unknown_outcome,
+        fmt::format("{}; the outcome is unknown: check whether the change was made before you retry", e.what()),
+        errc::closed);
   }
   if (changes)
-    throw command_error(unknown_outcome, fmt::format("no answer within {} ms, so the outcome is unknown: look before "
-                                                     "repeating it, or wait longer with --timeout",
-                                                     patience.count()));
+    throw command_error(unknown_outcome,
+                        fmt::format("no answer within {} ms, so the outcome is unknown: check whether the change was "
+                                    "made before you retry, or wait longer with --timeout",
+                                    patience.count()));
   throw command_error(
       timed_out,
       fmt::format("no answer within {} ms: see coterie status, or wait longer with --timeout", patience.count()));

@@ -95,7 +95,8 @@ class client {
   T ask(const wire::request& r, ms patience, bool changes = false) {
     auto a = ask(r, patience, changes);
     if (auto* x = std::get_if<T>(&a)) return std::move(*x);
-    throw command_error(failed, "the node gave an answer of another kind: are both of the same version?");
+    throw command_error(
+        failed, "the node sent an unexpected type of response: check that the CLI and the node have the same version");
   }
   /// A whole list, in parts.
   template <class List, class Request>

@@ -58,8 +58,9 @@ owned_socket connect_by_tcp(const address& at) {
   wanted.ai_socktype = SOCK_STREAM;
   const int error = ::getaddrinfo(at.host.c_str(), fmt::format("{}", at.port).c_str(), &wanted, &found);
   if (error != 0)
-    throw command_error(no_node, fmt::format("{}: {}: with --cluster-key, --node is HOST:PORT, a node's --control",
-                                             at.host, ::gai_strerror(error)));
+    throw command_error(
+        no_node, fmt::format("{}: {}: with --cluster-key, --node must be the HOST:PORT of a node's --control listener",
+                             at.host, ::gai_strerror(error)));
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> all(found, &::freeaddrinfo);
   int why = EHOSTUNREACH;
   for (const auto* i = found; i != nullptr; i = i->ai_next) {
@@ -72,7 +73,8 @@ owned_socket connect_by_tcp(const address& at) {
     return std::move(s);
   }
   throw command_error(no_node,
-                      fmt::format("no node answers at {} ({}): has it --control there?", at.str(), reason(why)));
+                      fmt::format("no node answers at {} ({}): check that the node runs with --control on that address",
+                                  at.str(), reason(why)));
 }
 
 /// Between a client and a node elsewhere.
@@ -86,9 +88,10 @@ class line {
     const auto until = in(remote_patience);
     while (tls_.now() == secure::tls_end::state::shaking_hands) {
       if (!send_out()) return "the connection ended";
-      if (!wait_for(node_.fd, POLLIN, until)) return "it does not answer: is that its --control?";
+      if (!wait_for(node_.fd, POLLIN, until))
+        return "it does not answer: check that this is the node's --control address";
       if (!from_node() && tls_.now() == secure::tls_end::state::shaking_hands)
-        return "it ends the connection: is that its --control?";
+        return "it closed the connection: check that this is the node's --control address";
     }
     return tls_.reason();
   }
@@ -159,8 +162,11 @@ int connect_remotely(const std::string& where) {
   owned_socket ours(ends[0]);
   const auto l = std::make_shared<line>(std::move(node), owned_socket(ends[1]));
   if (const auto wrong = l->open(); !wrong.empty())
-    throw command_error(no_node, fmt::format("{}: {}; nodes have other ports than their --control", at->str(), wrong),
-                        errc::bad_argument);
+    throw command_error(
+        no_node,
+        fmt::format("{}: {}; check that this is the node's --control port and not one of its other ports", at->str(),
+                    wrong),
+        errc::bad_argument);
   std::thread([l] { l->run(); }).detach();  // it ends with either side
   return std::exchange(ours.fd, -1);
 }

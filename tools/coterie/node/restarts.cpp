@@ -41,9 +41,9 @@ int through_restarts(const std::function<client()>& connect, const restart_optio
       const auto s = node.next_of<wire::status_info>();
       const std::pair now(s.self, s.boot);
       if (gone && (s.state == wire::node_phase::stopping || s.state == wire::node_phase::leaving))
-        throw command_error(no_node, "it has not ended yet");
+        throw command_error(no_node, "the node is still stopping");
       if (gone && start == now && !o.after_hang_up) break;
-      if (gone) complain(fmt::format("the node is back: going on{}{}", o.missed.empty() ? "" : "; ", o.missed));
+      if (gone) complain(fmt::format("the node is back: continuing{}{}", o.missed.empty() ? "" : "; ", o.missed));
       gone.reset();
       start = now;
       return work(node);
@@ -52,7 +52,7 @@ int through_restarts(const std::function<client()>& connect, const restart_optio
       refusals = e.code() == errc::bad_argument ? refusals + 1 : 0;
       if (!start || refusals > most_refusals || !(has_gone || (has_restarted && will_pass(e)))) throw;
       if (has_gone && !gone) {
-        complain("the node has gone: waiting for it");
+        complain("the connection to the node was lost: waiting for it to return");
         gone = e;
         has_restarted = true;
       }

@@ -58,7 +58,8 @@ spawn_options run_node(const local_node& n, const std::vector<std::string>& seed
 
 fs::path temporary_directory(const std::string& name) {
   auto path = (fs::temp_directory_path() / fmt::format("coterie-{}-XXXXXX", name)).string();
-  if (::mkdtemp(path.data()) == nullptr) throw command_error(failed, "cannot make a temporary directory: set TMPDIR");
+  if (::mkdtemp(path.data()) == nullptr)
+    throw command_error(failed, "cannot create a temporary directory: set TMPDIR to a writable directory");
   return path;
 }
 

@@ -94,7 +94,7 @@ node_log::node_log(bool as_json, std::string node)
       node_(std::move(node)),
       out_(STDERR_FILENO, {.gap = [as_json, name = node_](std::uint64_t count) {
              const auto what =
-                 fmt::format("nobody read the log: {} line{} left out here", count, count == 1 ? "" : "s");
+                 fmt::format("the log was not read fast enough: {} line{} left out here", count, count == 1 ? "" : "s");
              return line_of(as_json, name, log_level::warn, what, {});
            }}) {}
 

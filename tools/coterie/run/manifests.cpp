@@ -51,14 +51,14 @@ std::string text_of(const toml::table& t, std::string_view key) {
   if (v == nullptr) throw unusable{fmt::format("it has no {0}: add {0} = \"...\"", key)};
   const auto text = v->value_exact<std::string>();
   const auto line = v->source().begin.line;
-  if (!text) throw unusable{fmt::format("line {}: {} must be a text, in quotes", line, key)};
+  if (!text) throw unusable{fmt::format("line {}: {} must be a string in quotes", line, key)};
   if (text->empty() || text->size() > max_text || !is_printable(*text))
     throw unusable{fmt::format("line {}: {} must have 1 to {} printable bytes", line, key, max_text)};
   return *text;
 }
 
 std::pair<std::string, manifest> read_manifest(const fs::path& p) {
-  if (!fs::is_regular_file(p)) throw unusable{"it is no file"};
+  if (!fs::is_regular_file(p)) throw unusable{"it is not a regular file"};
   if (fs::file_size(p) > max_size) throw unusable{fmt::format("it has more than {} KiB", max_size >> 10)};
   const auto text = read_text(p.string());
   if (std::ranges::all_of(text, [](unsigned char c) { return std::isspace(c) != 0; })) throw unusable{"it is empty"};
@@ -95,8 +95,9 @@ manifests read_all(const fs::path& folder) {
       const auto [known, is_new] = all.plugins.try_emplace(std::move(name), m);
       if (is_new) continue;
       const auto& first = known->second;
-      wrong(fmt::format("{} is the plugin {} as well{}: remove one of the two", first.file, known->first,
-                        first.version == m.version ? "" : fmt::format(", version {}, which counts", first.version)));
+      wrong(fmt::format(
+          "{} also declares the plugin {}{}: remove one of the two manifests", first.file, known->first,
+          first.version == m.version ? "" : fmt::format(", with version {}, which takes precedence", first.version)));
     } catch (const unusable& e) {
       wrong(e.why);
     } catch (const toml::parse_error& e) {
@@ -118,7 +119,8 @@ manifests read_manifests(const fs::path& shared_home, ms patience) {
   auto done = read->get_future();
   std::thread([read] { (*read)(); }).detach();
   if (done.wait_for(patience) != std::future_status::ready)
-    throw command_error(timed_out, fmt::format("the shared home {} does not answer", shared_home.string()));
+    throw command_error(timed_out,
+                        fmt::format("the shared directory {} does not answer: check its mount", shared_home.string()));
   return done.get();
 }
 

@@ -69,14 +69,16 @@ void add_manifests(node_options& n, node_log& log) {
   if (n.shared_home.empty()) return;
   const auto trouble = [&](const std::string& what) {
     if (n.refuse_on_plugin_mismatch)
-      throw command_error(failed, what + ": with --refuse-on-plugin-mismatch no node starts without its plugins");
+      throw command_error(
+          failed,
+          what + ": with --refuse-on-plugin-mismatch, a node does not start unless it can read all plugin manifests");
     log.say(log_level::warn, what);
   };
   manifests all;
   try {
     all = read_manifests(n.shared_home, manifest_patience);
   } catch (const command_error& e) {
-    return trouble(fmt::format("{}; its manifests are not known", e.what()));
+    return trouble(fmt::format("{}; its plugin manifests were not read", e.what()));
   }
   for (const auto& w : all.wrong) trouble(w);
   if (!all.found && n.plugins.empty() && n.refuse_on_plugin_mismatch)
@@ -244,11 +246,12 @@ class foreground {
       offer(now.runners);
       const auto rest = changed(opt_, now);
       if (rest.empty())
-        log_.say(log_level::info, "log level and runners were read again");
+        log_.say(log_level::info, "reloaded the log level and the runners");
       else
-        log_.say(log_level::warn, fmt::format("log level and runners were read again; for {} restart the node", rest));
+        log_.say(log_level::warn,
+                 fmt::format("reloaded the log level and the runners; to change {}, restart the node", rest));
     } catch (const std::exception& e) {
-      log_.say(log_level::error, fmt::format("nothing has changed: {}", e.what()));
+      log_.say(log_level::error, fmt::format("the reload failed, so nothing has changed: {}", e.what()));
     }
     notify("READY=1");
   }
@@ -291,7 +294,7 @@ class foreground {
   /// A second signal does not wait.
   int stop() {
     notify("STOPPING=1");
-    log_.say(log_level::info, "stopping: asked by a signal, a second one ends it at once");
+    log_.say(log_level::info, "stopping: received a signal; a second one exits immediately");
     std::atomic<bool> done = false;
     std::thread t([&] {
       std::error_code ec;

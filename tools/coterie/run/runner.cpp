@@ -51,7 +51,7 @@ class command_run {
 
   job_result go() {
     std::array<int, 2> out{};
-    if (::pipe2(out.data(), O_CLOEXEC) != 0) return job_result::unavailable("cannot make a pipe");
+    if (::pipe2(out.data(), O_CLOEXEC) != 0) return job_result::unavailable("cannot create a pipe");
     ::fcntl(out[0], F_SETFL, O_NONBLOCK);
     const int nothing = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
     pid_t pid = -1;
@@ -129,7 +129,7 @@ class command_run {
 
   job_result judge(int status, bool told, bool late) const {
     const auto message = cut(rest_.empty() ? last_ : rest_, longest_message);
-    if (late) return job_result::failed(fmt::format("stopped after its time-out of {}", human(*opt_.timeout)));
+    if (late) return job_result::failed(fmt::format("stopped after its timeout of {}", human(*opt_.timeout)));
     if (told) return job_result::aborted(message.empty() ? "stopped" : message);
     if (status == 0) return job_result::success(message);
     return job_result::failed(message.empty() ? fmt::format("exit status {}", status) : message);

@@ -19,13 +19,15 @@ account account_to_run_as(const std::string& name) {
   while ((why = ::getpwnam_r(name.c_str(), &entry, room.data(), room.size(), &found)) == ERANGE)
     room.resize(room.size() * 2);
   if (found == nullptr)
-    throw command_error(failed, why == 0 ? fmt::format("this machine has no user {}: make it, or name another", name)
-                                         : fmt::format("cannot look up the user {} ({})", name, reason(why)));
+    throw command_error(failed,
+                        why == 0 ? fmt::format("this machine has no user {}: create the user, or specify another", name)
+                                 : fmt::format("cannot look up the user {} ({})", name, reason(why)));
   account a{entry.pw_name, entry.pw_dir, entry.pw_uid, entry.pw_gid, {}};
   if (::geteuid() != 0 && ::geteuid() != a.user)
     throw command_error(
         wrong_usage,
-        fmt::format("only root can start commands as {}: start the node as root, or leave this out", name));
+        fmt::format("only root can start commands as {}: start the node as root, or remove the runner's `user` setting",
+                    name));
   int n = 32;
   do a.groups.resize(static_cast<std::size_t>(n));
   while (::getgrouplist(entry.pw_name, entry.pw_gid, a.groups.data(), &n) < 0);

@@ -124,7 +124,7 @@ void print_list(const char* name, json list, const std::optional<wire::as_of>& a
 
 std::string words(const wire::as_of& x) {
   return fmt::format("as of entry {}, {}", x.index,
-                     x.age ? fmt::format("at most {} ms old", x.age->count()) : "nobody knows how old");
+                     x.age ? fmt::format("at most {} ms old", x.age->count()) : "of unknown age");
 }
 
 void print_line(const json& j) { print_text(json_text(j)); }

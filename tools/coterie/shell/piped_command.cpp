@@ -26,7 +26,7 @@ line_writer::options without_gaps() { return {.most = std::numeric_limits<std::s
 
 [[noreturn]] void lack(const char* what) {
   throw command_error(failed,
-                      fmt::format("cannot make {} ({}): check the limits on files and memory", what, reason(errno)));
+                      fmt::format("cannot create {} ({}): check the limits on files and memory", what, reason(errno)));
 }
 
 }  // namespace

@@ -83,7 +83,7 @@ watcher::watcher(const std::string& directory) : directory_(directory) { start()
 
 void watcher::start() const {
   std::array<int, 2> ends{};
-  if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0) give_up("cannot make a socket");
+  if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0) give_up("cannot create a socket");
   const pid_t pid = ::fork();
   if (pid < 0) {
     const int why = errno;
@@ -201,7 +201,7 @@ bool change_to(const account& a) {
 
 [[noreturn]] void raise_trouble(const child_trouble& t, const spawn_options& o) {
   if (t.at == child_trouble::step::user)
-    throw command_error(126, fmt::format("cannot start a command as {} ({}): check the rights of this process",
+    throw command_error(126, fmt::format("cannot start a command as {} ({}): check the privileges of this process",
                                          o.user->name, reason(t.error)));
   if (t.at == child_trouble::step::directory)
     throw command_error(126, fmt::format("cannot start a command in {} ({}): check the directory and its permissions",
@@ -240,7 +240,7 @@ pid_t spawn(const spawn_options& o, const watcher& w) {
   const auto arguments = pointers(command);
   const auto variables = pointers(environment);
   std::array<int, 2> report{};
-  if (::pipe2(report.data(), O_CLOEXEC) != 0) give_up("cannot make a pipe");
+  if (::pipe2(report.data(), O_CLOEXEC) != 0) give_up("cannot create a pipe");
   // Who is not root has no other rights than ours.
   const auto* user = o.user && ::geteuid() == 0 ? &*o.user : nullptr;
   const child_plan plan{
@@ -349,7 +349,7 @@ signal_queue::signal_queue(std::initializer_list<int> signals) : had_terminal_(h
   for (const int s : signals) ::sigaddset(&set, s);
   ::pthread_sigmask(SIG_BLOCK, &set, nullptr);
   fd_ = ::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-  if (fd_ < 0) give_up("cannot make a signal descriptor");
+  if (fd_ < 0) give_up("cannot create a signal descriptor");
 }
 
 signal_queue::~signal_queue() { ::close(fd_); }

@@ -20,10 +20,9 @@ void sync_name(const std::string& file) {
   const int error = errno;
   if (folder >= 0) ::close(folder);
   if (!synced)
-    throw command_error(failed,
-                        fmt::format("{} is written, but its folder can't be synced ({}): it may be gone after a "
-                                    "loss of power, so write another one elsewhere",
-                                    file, reason(error)));
+    throw command_error(failed, fmt::format("{} was written, but its directory can't be synced ({}): a power loss may "
+                                            "remove it, so write another copy elsewhere",
+                                            file, reason(error)));
 }
 
 }  // namespace coterie::command

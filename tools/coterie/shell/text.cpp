@@ -121,9 +121,8 @@ std::string read_text(const std::string& file) {
   if (text.find('\n') == text.npos) std::ranges::replace(text, '\r', '\n');
   if (const auto zero = text.find('\0'); zero != text.npos)
     throw command_error(
-        wrong_usage,
-        fmt::format("{}: line {} has a zero byte: this is no text file, or an encoding other than UTF-8 and UTF-16",
-                    file, std::count(text.begin(), text.begin() + static_cast<std::ptrdiff_t>(zero), '\n') + 1));
+        wrong_usage, fmt::format("{}: line {} has a zero byte: the file must be text in UTF-8 or UTF-16", file,
+                                 std::count(text.begin(), text.begin() + static_cast<std::ptrdiff_t>(zero), '\n') + 1));
   return text;
 }
 
@@ -148,7 +147,7 @@ bool line_source::read(bool wait) {
   if (line_end_ == 0 && (ended_ || text_.size() > most_before_first_lf)) line_end_ = '\r';
   if (line_end_ == '\r') std::ranges::replace(text_, '\r', '\n');
   if (text_.size() > longest_line && text_.find('\n') == text_.npos)
-    throw command_error(wrong_usage, "a line has more than 16 MiB: give shorter ones");
+    throw command_error(wrong_usage, "a line has more than 16 MiB: split the input into shorter lines");
   return true;
 }
 
