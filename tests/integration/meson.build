@@ -28,7 +28,6 @@ scripts = [
   'key_commands.py',
   'keys.py',
   'kv.py',
-  'libraries.py',
   'non_voters.py',
   'observers.py',
   'operating.py',

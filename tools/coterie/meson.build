@@ -69,7 +69,6 @@ sources = files(
   'shell/account.cpp',
   'shell/line_writer.cpp',
   'shell/errors.cpp',
-  'shell/libraries.cpp',
   'shell/local_times.cpp',
   'shell/output.cpp',
   'shell/piped_command.cpp',
@@ -83,31 +82,12 @@ if jemalloc_dep.found()
   sources += files('allocator.cpp')
 endif
 if sources.length() > 0 and have_libcoterie
-  # Most commands only speak to a node, and these libraries take long to load. The linker leaves out each of which all that
-  # is used has a stand-in: docs/internals/decisions/0024-the-command-loads-on-demand.md.
-  on_demand = []
-  foreach name, found : {'rocksdb': rocksdb_dep, 'ssl': openssl_dep, 'crypto': openssl_dep, 'prometheus-cpp-core': prometheus_cpp_core_dep}
-    file = found.get_variable(pkgconfig: 'libdir', default_value: '') / 'lib@0@.so'.format(name)
-    if host_machine.cpu_family() in ['x86_64', 'aarch64'] and fs.exists(file)
-      on_demand += file
-    endif
-  endforeach
-  stand_ins = static_library('stand_ins',
-    custom_target('stand_ins',
-      input: layer_libraries,
-      output: 'stand_ins.cpp',
-      command: [find_program('python3'), files('../libraries/loaded_on_demand.py'), '@OUTPUT@', on_demand, '--', '@INPUT@'],
-      depend_files: ['../libraries/bound_later.py', on_demand],
-    ),
-    override_options: ['unity=off', 'b_lto=false'],
-  )
   # It has the layers in itself, not libcoterie: so it starts wherever it is installed.
   coterie_command = executable('coterie', sources,
     include_directories: include_directories('.'),
     cpp_args: get_option('optimization') in ['0', 'g'] ? ['-DCOTERIE_QUICK_BUILD'] : [],
     dependencies: [api_dep, settings_dep, http_dep, net_dep, secure_dep, wire_dep, zones_dep, base_dep, cli11_dep, tomlplusplus_dep, nlohmann_json_dep,
       jemalloc_dep, cpp.find_library('dl', required: false)],
-    link_whole: stand_ins,
     override_options: merged,
     install: true,
   )

@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include "bench/measure.hpp"
-#include "shell/libraries.hpp"
 
 namespace coterie::command {
 
@@ -27,7 +26,6 @@ subject::subject(const std::string& data, unsigned count, unsigned hosted, bool 
 }
 
 node subject::start_here(const local_node& here) const {
-  load_libraries();
   node_options o;
   for (const auto& n : cluster_.nodes()) o.seeds.push_back(n.address());
   o.name = here.name;

@@ -34,7 +34,6 @@
 #include "run/runner.hpp"
 #include "run/settings.hpp"
 #include "settings/check.hpp"
-#include "shell/libraries.hpp"
 #include "shell/process.hpp"
 
 namespace coterie::command {
@@ -138,13 +137,6 @@ std::string changed(const run_options& a, const run_options& b) {
   for (const auto& s : settings::table())
     if (s.name != "log" && value_of(s, a) != value_of(s, b)) all.append(all.empty() ? "" : ", ").append(s.name);
   return all;
-}
-
-/// They would take a third of the memory of an agent.
-std::vector<std::string_view> unused_libraries(const run_options& o) {
-  std::vector<std::string_view> unused;
-  if (o.gossip_only && o.local_home.empty()) unused.emplace_back("librocksdb.");
-  return unused;
 }
 
 class foreground {
@@ -341,7 +333,6 @@ int run(const common& c, const run_options& said) {
     const auto o = configured(said);
     log.emplace(o.log_format == "json", in_force(o).name);
     log->least(o.log_level);
-    load_libraries(unused_libraries(o));
     return foreground(said, o, w, *log).run();
   } catch (const std::exception& e) {
     if (!log) throw;
