@@ -48,14 +48,15 @@ class building {
     auto at = address::parse(o.advertise);
     if (!at) return tl::unexpected(at.error());
     if (o.name.empty() || o.local_home.empty())
-      return fail(errc::bad_argument, "the new cluster's first node needs a name and a directory");
+      return fail(errc::bad_argument, "the first node of the new cluster needs a name and a data directory");
     const runtime::signals_blocked deaf;  // the store starts threads
     auto s = store::open(o.local_home);
     if (!s) return tl::unexpected(s.error());
     const auto there = (*s)->load(engine::state_memory_begin(), engine::state_memory_end());
     if (!there) return tl::unexpected(there.error());
     if (!there->meta.empty() || !there->log.empty() || !there->state.empty())
-      return fail(errc::exists, fmt::format("{} holds a node already: name an empty directory", o.local_home.string()));
+      return fail(errc::exists,
+                  fmt::format("{} already contains a node's data: specify an empty directory", o.local_home.string()));
     if (auto ok = (*s)->install_begin(); !ok) return tl::unexpected(ok.error());
     return building(o, std::move(*at), std::move(*s));
   }
@@ -65,7 +66,8 @@ class building {
       if (key < engine::state_memory_begin() || key >= engine::state_memory_end()) continue;
       auto r = wire::decode_record(key, value);
       if (!r)
-        return fail(errc::bad_argument, "a record of the state does not decode: it is of a newer version, or damaged");
+        return fail(errc::bad_argument,
+                    "a record in the saved state cannot be decoded: it is damaged or was written by a newer version");
       if (std::holds_alternative<machine::global_record>(*r) || std::holds_alternative<machine::member_record>(*r) ||
           std::holds_alternative<machine::token_record>(*r))
         memory_.push_back(std::move(*r));
@@ -120,25 +122,29 @@ result<wire::snapshot_page> read_page(std::ifstream& in, const std::string& name
   const auto where = static_cast<std::int64_t>(in.tellg());
   const auto bad = [&](const std::string& why) {
     return fail(errc::bad_argument,
-                fmt::format("{} is no whole snapshot ({} at byte {}): take another copy", name, why, where));
+                fmt::format("{} is not a complete snapshot ({} at byte {}): use another copy", name, why, where));
   };
   std::array<std::byte, wire::header_size> head{};
-  if (!in.read(reinterpret_cast<char*>(head.data()), head.size())) return bad("it ends");
+  if (!in.read(reinterpret_cast<char*>(head.data()), head.size())) return bad("unexpected end of file");
   const auto h = wire::parse_header(head);
   if (!h) return bad(h.error().message);
   bytes body(h->body_size());
-  if (!in.read(reinterpret_cast<char*>(body.data()), static_cast<std::streamsize>(body.size()))) return bad("it ends");
-  if (h->kind != wire::frame_kind::response || !wire::verify(*h, head, body)) return bad("a checksum is wrong");
+  if (!in.read(reinterpret_cast<char*>(body.data()), static_cast<std::streamsize>(body.size())))
+    return bad("unexpected end of file");
+  if (h->kind != wire::frame_kind::response || !wire::verify(*h, head, body)) return bad("checksum mismatch");
   auto r = wire::decode_response(body);
   if (!r) return bad(r.error().message);
   auto* page = std::get_if<wire::snapshot_page>(&r->what);
-  if (page == nullptr) return bad("it holds something else");
+  if (page == nullptr) return bad("unexpected content");
   return std::move(*page);
 }
 
 result<restored> from_snapshot(const std::filesystem::path& file, const new_home& o) {
   std::ifstream in(file, std::ios::binary);
-  if (!in) return fail(errc::bad_argument, fmt::format("{} can't be read: is it there, and yours?", file.string()));
+  if (!in)
+    return fail(
+        errc::bad_argument,
+        fmt::format("{} cannot be read: check that it exists and that you have permission to read it", file.string()));
   auto page = read_page(in, file.string());
   if (!page) return tl::unexpected(page.error());
   const auto first = *page;
@@ -153,7 +159,7 @@ result<restored> from_snapshot(const std::filesystem::path& file, const new_home
     if (!page) return tl::unexpected(page.error());
   }
   if (in.peek() != std::ifstream::traits_type::eof())
-    return fail(errc::bad_argument, fmt::format("{} goes on behind its end", file.string()));
+    return fail(errc::bad_argument, fmt::format("{} has extra data after the end of the snapshot", file.string()));
   return home->commit({first.cluster, first.index, first.term, {}}, home->memory(), {});
 }
 
@@ -161,7 +167,7 @@ result<restored> from_snapshot(const std::filesystem::path& file, const new_home
 
 result<restored> from_home_once(const std::filesystem::path& old, const new_home& o) {
   if (!std::filesystem::is_directory(old / "db"))
-    return fail(errc::bad_argument, fmt::format("{} is no node's data directory", old.string()));
+    return fail(errc::bad_argument, fmt::format("{} is not a node's data directory", old.string()));
   auto loaded = runtime::load_store(old);
   if (!loaded) return tl::unexpected(loaded.error());
   auto& s = *loaded->disk;
@@ -169,12 +175,11 @@ result<restored> from_home_once(const std::filesystem::path& old, const new_home
   if (!found) return tl::unexpected(found.error());
   const auto& r = *found;
   if (r.damaged)
-    return fail(errc::unavailable,
-                fmt::format("the data in {} is damaged ({}): take another node's, or start this one, "
-                            "so that it is healed by its peers",
-                            old.string(), r.damaged->what));
+    return fail(errc::unavailable, fmt::format("the data in {} is damaged ({}): use another node's data directory, or "
+                                               "start this node so that its peers can repair it",
+                                               old.string(), r.damaged->what));
   if (!r.acceptor.committed)
-    return fail(errc::bad_argument, fmt::format("the node of {} was never in a cluster", old.string()));
+    return fail(errc::bad_argument, fmt::format("the node that used {} was never in a cluster", old.string()));
 
   auto home = building::begin(o);
   if (!home) return tl::unexpected(home.error());

@@ -69,8 +69,10 @@ local::read_lanes::barrier barrier_of_process() {
     while (::syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) != 0) {
       if (errno == ENOMEM) continue;  // for a moment
       // A reader may be where nobody sees him: to go on could free what he reads.
-      std::fputs("coterie: membarrier(2) is refused since caches are in use: filter system calls before, or allow it\n",
-                 stderr);
+      std::fputs(
+          "coterie: membarrier(2) was blocked after caches started using it: allow it, or install the system call "
+          "filter before creating a cache\n",
+          stderr);
       std::abort();
     }
   };
@@ -87,17 +89,18 @@ local::read_lanes::processor_place place_of_processor() {
 result<void> check(std::string_view name, const cache_types& t, const cache_settings& s) {
   for (const auto& span : {s.expire_after_access, s.expire_after_write, s.refresh_after_write})
     if (span.value_or(ms(0)) < ms(0))
-      return fail(errc::bad_argument, fmt::format("cache {}: its entries can't expire before they are there", name));
+      return fail(errc::bad_argument, fmt::format("cache {}: an expiry time must not be negative", name));
   if (!s.local && s.max_staleness < least_staleness)
-    return fail(errc::bad_argument,
-                fmt::format("cache {}: max_staleness is {} ms, and must be {} ms or more: nodes do not hear of each "
-                            "other more often",
-                            name, s.max_staleness.count(), least_staleness.count()));
+    return fail(errc::bad_argument, fmt::format("cache {}: max_staleness is {} ms, but must be at least {} ms because "
+                                                "nodes do not exchange updates more often",
+                                                name, s.max_staleness.count(), least_staleness.count()));
   if (s.max_weight && (s.max_entries || !t.weigh))
     return fail(errc::bad_argument,
-                fmt::format("cache {}: max_weight needs a weigher, and no max_entries beside it", name));
+                fmt::format("cache {}: max_weight requires a weigher and cannot be combined with max_entries", name));
   if (s.by_copy && !s.local && t.encode == nullptr)
-    return fail(errc::bad_argument, fmt::format("cache {}: its values have no serializer, so they can't travel", name));
+    return fail(
+        errc::bad_argument,
+        fmt::format("cache {}: its values cannot be copied to other nodes because their type has no serializer", name));
   return {};
 }
 
@@ -402,7 +405,7 @@ void cache_core::remove_all() {
 
 // A copy that is on its way may have the mark, and only a removal of everything is put in order with those.
 void cache_core::remove_marked(std::string_view mark) {
-  runtime::or_throw(machine::check_name("mark", mark));
+  runtime::or_throw(machine::check_name("tag", mark));
   auto& c = *impl_;
   if (c.copies) return remove_all();
   runtime::or_throw(c.usable({}));
@@ -426,7 +429,9 @@ errand<void> remove_everywhere(cache_core::impl& i, const std::string& key) {
 }
 
 result<void> may_be_guarded(const cache_core::impl& i) {
-  if (i.settings.local) return fail(errc::bad_argument, "a local cache has no other owners: guard shared ones");
+  if (i.settings.local)
+    return fail(errc::bad_argument,
+                "a lock guard cannot be used with a local cache: use a shared cache, or omit the guard");
   return {};
 }
 
@@ -535,9 +540,10 @@ struct cache_manager::impl {
     const std::scoped_lock lock(mutex);
     if (const auto it = caches.find(name); it != caches.end()) {
       if (it->second->types.type != types.type)
-        return fail(errc::exists, fmt::format("cache {} has other types in this process", name));
+        return fail(errc::exists,
+                    fmt::format("cache {} already exists in this process with different key or value types", name));
       if (it->second->settings != s || (terms && !it->second->terms_of))
-        return fail(errc::exists, fmt::format("cache {} has other settings in this process", name));
+        return fail(errc::exists, fmt::format("cache {} already exists in this process with different settings", name));
       return it->second;
     }
     std::optional<node_id> copies_as;

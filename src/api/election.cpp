@@ -54,7 +54,9 @@ class candidate final : public detail::subscription_state, public std::enable_sh
   result<void> begin() {
     if (node_.life.over()) return tl::unexpected(detail::node_closed(node_.calls.here()));
     if (node_.candidates().try_post([self = shared_from_this()] { self->run(); })) return {};
-    return fail(errc::limit, fmt::format("this node has {} candidates in elections: end some", node_.max_candidates));
+    return fail(errc::limit,
+                fmt::format("this node has reached its limit of {} election candidates: withdraw some first",
+                            node_.max_candidates));
   }
   void close() noexcept override {
     withdrawn_.request_stop();
@@ -68,7 +70,7 @@ class candidate final : public detail::subscription_state, public std::enable_sh
     const auto withdrawn = withdrawn_.get_token();
     for (ms pause(0); node_.life.wait_active(pause, withdrawn);) {
       pause = after_a_failed_term;
-      runtime::guarded(node_.host->error_log(), "the leader of an election", [&] { pause = stand(withdrawn); });
+      runtime::guarded(node_.host->error_log(), "an election's leader callback", [&] { pause = stand(withdrawn); });
     }
   }
 
@@ -79,8 +81,8 @@ class candidate final : public detail::subscription_state, public std::enable_sh
     const auto code = permit ? errc() : permit.error().code;
     const bool needs_people = code == errc::bad_argument || code == errc::limit || code == errc::unavailable;
     if (std::exchange(last_refusal_, code) != code && needs_people)
-      node_.host->report(log_level::warn,
-                         fmt::format("this node can't stand for '{}': {}", name_, permit.error().message));
+      node_.host->report(log_level::warn, fmt::format("this node cannot campaign in the election '{}': {}", name_,
+                                                      permit.error().message));
     return needs_people ? after_a_failed_term : between_terms;
   }
 
@@ -170,7 +172,7 @@ subscription election::watch(std::function<void(const std::optional<lock_info>&)
       [w = std::make_shared<leader_watch>(node->calls, name_, strand, std::move(f))](const wire::response& r, bool) {
         if (std::holds_alternative<wire::event_out>(r)) w->look();
       });
-  if (!id) runtime::raise({errc::limit, "the node has too much to do: watch again later"});
+  if (!id) runtime::raise({errc::limit, "the node is overloaded: start the watch again later"});
   return detail::made<subscription>(
       std::make_shared<runtime::strand_subscription>(strand, [node, id] { node->calls.cancel(id); }));
 }

@@ -36,7 +36,7 @@ failure trouble(const fs::path& file, std::string_view what, int error) {
   return {absent ? errc::not_found
           : full ? errc::limit
                  : errc::unavailable,
-          fmt::format("{} can't be {}: {}", file.string(), what, std::strerror(error)),
+          fmt::format("{} cannot be {}: {}", file.string(), what, std::strerror(error)),
           static_cast<std::uint64_t>(error), 0};
 }
 
@@ -97,10 +97,10 @@ result<void> write_whole(const fs::path& path, byte_view content) {
   if (auto done = write_part(part, path, content); !done) return done;
   const file_descriptor d(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (d && !sync(d.get()))
-    return fail(errc::indeterminate,
-                fmt::format("{} is written, but its directory can't be synced ({}): it may be gone "
-                            "after a power loss",
-                            path.string(), std::strerror(errno)));
+    return fail(
+        errc::indeterminate,
+        fmt::format("{} was written, but its directory cannot be synced ({}): the file may be lost in a power failure",
+                    path.string(), std::strerror(errno)));
   return {};
 }
 
@@ -112,7 +112,7 @@ result<bytes> read_once(const fs::path& path) {
       ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));  // of a pipe nobody waits for the writer
   struct stat s {};
   if (!f || ::fstat(f.get(), &s) != 0) return tl::unexpected(trouble(path, "read", errno));
-  if (!S_ISREG(s.st_mode)) return wrong("is no file");
+  if (!S_ISREG(s.st_mode)) return wrong("is not a regular file");
   bytes header(header_size);
   const auto begun = read_all(f.get(), header);
   if (begun < 0) return tl::unexpected(trouble(path, "read", errno));
@@ -120,12 +120,12 @@ result<bytes> read_once(const fs::path& path) {
   const auto size = from_big_endian(byte_view(header).subspan(magic.size(), 8)).value_or(0);
   const auto there = static_cast<std::uint64_t>(s.st_size);
   if (begun != std::ssize(header) || there < header_size || there - header_size != size)
-    return wrong("is damaged: it has another length than it was written with");
+    return wrong("is damaged: its length differs from the length that was written");
   bytes content(size);
   const auto n = read_all(f.get(), content);
   if (n < 0) return tl::unexpected(trouble(path, "read", errno));
   if (n != std::ssize(content) || header_of(content) != header)
-    return wrong("is damaged: its checksum does not fit its content");
+    return wrong("is damaged: its checksum does not match its content");
   return content;
 }
 

@@ -122,9 +122,10 @@ constexpr ms count_period{1'000};
 result<void> check_feed(const index_functions& f, const index_feed_options& o) {
   if (!f.position || !f.add || !f.rebuild)
     return fail(errc::bad_argument, "an index needs all three functions: position, add and rebuild");
-  if (o.batch < 1 || o.batch > 10'000) return fail(errc::bad_argument, "a batch has 1 to 10000 entries");
+  if (o.batch < 1 || o.batch > 10'000) return fail(errc::bad_argument, "the batch size must be 1 to 10000 entries");
   if (o.first_pause < ms(1) || o.longest_pause < o.first_pause)
-    return fail(errc::bad_argument, "pauses are at least 1 ms, and the longest is not shorter than the first");
+    return fail(errc::bad_argument,
+                "first_pause must be at least 1 ms, and longest_pause must not be shorter than first_pause");
   return {};
 }
 
@@ -146,7 +147,7 @@ void index_feed::impl::run() {
     } catch (const std::exception& e) {
       why = e.what();
     } catch (...) {
-      why = "something was thrown that is no std::exception";
+      why = "an object that is not a std::exception was thrown";
     }
     if (node->life.over()) return end("the node has stopped");
     pause_after(why);
@@ -298,7 +299,9 @@ void index_feed::impl::count_missing(std::uint64_t after) {
 }
 
 result<bool> index_feed::impl::wait_current(ms timeout) {
-  if (is_here()) return fail(errc::in_callback, "the index waits for itself, inside one of its own functions");
+  if (is_here())
+    return fail(errc::in_callback,
+                "an index feed cannot be waited for from one of its own callbacks, because that would deadlock");
   const auto until = std::chrono::steady_clock::now() + std::clamp(timeout, ms(0), ms(std::chrono::hours(24 * 365)));
   if (const auto seen = node->calls.ask<wire::done>(wire::wait_visible{}, timeout); !seen) {
     if (seen.error().code == errc::timeout || seen.error().code == errc::indeterminate) return false;
@@ -310,7 +313,7 @@ result<bool> index_feed::impl::wait_current(ms timeout) {
   const auto over = [&] { return shown.state == index_state::stopped; };
   if (!changed.wait_until(lock, until, [&] { return over() || has_all(now->next); })) return false;
   if (!over()) return true;
-  return fail(errc::closed, "the index is fed no more: the feed or its node has stopped");
+  return fail(errc::closed, "the index is no longer updated: the feed or its node has stopped");
 }
 
 void index_feed::impl::stop() noexcept {

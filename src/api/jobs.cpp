@@ -190,7 +190,7 @@ class runner_entry final : public subscription_state, public std::enable_shared_
     } catch (const std::exception& e) {
       return job_result::failed(e.what());
     } catch (...) {
-      return job_result::failed("threw something that is no std::exception");
+      return job_result::failed("threw an object that is not a std::exception");
     }
   }
 
@@ -238,7 +238,7 @@ errand<bool> add_named(job_core& c, std::string_view id, const job_config& confi
         if (added) return added->changed;
         // Hosts schedule their jobs at each start, also those that ran long ago and have left the table.
         if (!added.error().message.starts_with(machine::time_has_passed)) return tl::unexpected(added.error());
-        host->report(log_level::warn, fmt::format("job '{}' was not made: {}", id, added.error().message));
+        host->report(log_level::warn, fmt::format("job '{}' was not created: {}", id, added.error().message));
         return false;
       });
 }

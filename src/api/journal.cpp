@@ -75,9 +75,10 @@ result<std::uint64_t> cursor_after(const std::vector<journal_entry>& batch, cons
   if (p.how == processed::kind::all) return batch.back().id;
   const auto it = std::find_if(batch.begin(), batch.end(), [&](const auto& e) { return e.id == p.id; });
   if (it == batch.end())
-    return fail(errc::bad_argument,
-                fmt::format("the handler named id {}, which is not in its batch ({} to {}): nothing was moved", p.id,
-                            batch.front().id, batch.back().id));
+    return fail(
+        errc::bad_argument,
+        fmt::format("the handler returned id {}, which is not in its batch ({} to {}): the cursor was not moved", p.id,
+                    batch.front().id, batch.back().id));
   if (p.how == processed::kind::partial) return p.id;
   return it == batch.begin() ? 0 : std::prev(it)->id;
 }
@@ -87,7 +88,7 @@ std::size_t count_up_to(const std::vector<journal_entry>& batch, std::uint64_t c
 }
 
 result<std::uint32_t> batch_size(std::size_t max) {
-  if (max < 1 || max > 10'000) return fail(errc::limit, "a batch has 1 to 10000 entries");
+  if (max < 1 || max > 10'000) return fail(errc::limit, "the batch size must be 1 to 10000 entries");
   return static_cast<std::uint32_t>(max);
 }
 
@@ -97,7 +98,7 @@ result<std::size_t> process(node_core& n, const place& at, std::size_t max, cons
   const auto* mark = n.mark_of(at.consumer.empty() ? name : name + "/" + at.consumer);
   if (runtime::callback_scope::inside(mark))
     return fail(errc::in_callback,
-                fmt::format("{} is being processed by this thread already: it would wait for itself", name));
+                fmt::format("this thread is already processing {}: a nested call would deadlock", name));
   const auto size = batch_size(max);
   if (!size) return tl::unexpected(size.error());
   auto begun = n.calls.open(wire::begin_process{name, *size, at.consumer}, [](const wire::response&, bool) {});
@@ -218,7 +219,7 @@ class watch final : public asking_again, public std::enable_shared_from_this<wat
   result<void> begin() {
     const auto call = ask(what_, [self = shared_from_this()](const wire::response& r, bool) { self->on(r); });
     if (call && !*call && !node_->life.over())
-      return fail(errc::limit, "too many calls wait for this node: make fewer at a time");
+      return fail(errc::limit, "too many calls are pending on this node: make fewer concurrent calls");
     return {};
   }
 
@@ -344,7 +345,8 @@ journal_batch::journal_batch(std::shared_ptr<detail::node_core> c, std::shared_p
     : core_(std::move(c)), turn_(std::move(t)), entries_(std::move(e)) {}
 
 async_call<std::size_t> journal_batch::async_finish(processed how) {
-  if (!core_) runtime::raise({errc::bad_argument, "this batch is of no journal: take one with async_take"});
+  if (!core_)
+    runtime::raise({errc::bad_argument, "this batch does not belong to a journal: get a batch from async_take"});
   return not_waiting(core_, detail::effect::some, finish_batch(std::move(turn_), std::exchange(entries_, {}), how));
 }
 

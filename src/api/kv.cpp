@@ -92,7 +92,8 @@ wire::step_kv step_of(machine::kv_op op, const std::optional<held_lock>& only_wi
 }
 
 errand<std::uint64_t> put_with_end(std::string_view key, std::string_view value, ms lasts, const kv_options& o) {
-  if (lasts <= ms(0)) return fail(errc::bad_argument, fmt::format("a value can't last for {} ms", lasts.count()));
+  if (lasts <= ms(0))
+    return fail(errc::bad_argument, fmt::format("the TTL must be positive, not {} ms", lasts.count()));
   return asking<std::uint64_t, wire::kv_stepped>(
       step_of({machine::kv_action::put, std::string(key), std::string(value), 0, lasts, o.ends_with_node}, o.only_with),
       [](const wire::kv_stepped& s) { return s.revision; });

@@ -54,7 +54,7 @@ void lock_core::begin() {
     if (!self) return;
     self->release(g);
     self->node_->host->report(log_level::warn,
-                              fmt::format("a thread ended while holding lock {}: it was released", g.name));
+                              fmt::format("a thread exited while holding lock {}: the lock was released", g.name));
     self->events_.emit({lock_event::kind::released_at_exit_of_thread, g.name, g.fence});
   };
   holds_ = std::make_shared<local::lock_holds>(at_exit, [born = runtime::birthplace()] { return !born.here(); });
@@ -175,7 +175,7 @@ result<bool> lock_core::acquire(const std::string& name, const lock_options& o, 
   if (auto* h = holds_->find(name)) {
     if (h->grant->shared)
       return fail(errc::bad_argument,
-                  fmt::format("this thread shares {}: unlock that before it can have it alone", name));
+                  fmt::format("this thread holds {} in shared mode: unlock it before locking it exclusively", name));
     return again(*h);
   }
   if (stop != nullptr && stop->stop_requested()) return false;
@@ -252,7 +252,7 @@ result<std::shared_ptr<local::lock_grant>> lock_core::wait_for(const std::string
 
 failure lock_core::refusal_within(const std::string& name, failure f, std::optional<ms> limit) const {
   if (f.code != errc::held || !limit) return node_->calls.with_time(std::move(f), limit);
-  return {errc::timeout, fmt::format("{} is held by others: this call had {} ms", name, limit->count())};
+  return {errc::timeout, fmt::format("{} is held by another owner (the timeout was {} ms)", name, limit->count())};
 }
 
 result<void> lock_core::release_here(const std::string& name) {
@@ -264,7 +264,8 @@ result<void> lock_core::release_here(const std::string& name) {
     holds_->remove(*h);
     release(*grant);
   }
-  if (!was_valid) return fail(errc::lock_lost, fmt::format("the lease of {} ended before it was released", name));
+  if (!was_valid)
+    return fail(errc::lock_lost, fmt::format("the lease of {} expired before the lock was released", name));
   return {};
 }
 
@@ -574,7 +575,7 @@ cluster_mutex lock_service::get(std::string_view name, lock_options o) {
 }
 cluster_semaphore lock_service::semaphore(std::string_view name, std::uint32_t permits, lock_options o) {
   check(name, o, {true, permits});
-  if (permits == 0) or_throw(result<void>(fail(errc::bad_argument, "a semaphore has at least one permit")));
+  if (permits == 0) or_throw(result<void>(fail(errc::bad_argument, "a semaphore must have at least one permit")));
   return detail::made<cluster_semaphore>(core_, std::string(name), permits, std::move(o));
 }
 void lock_service::async_acquire_shared(std::string_view name, lock_options o, on_acquired f, std::optional<ms> wait,

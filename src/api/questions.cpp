@@ -79,7 +79,7 @@ result<std::string> only_answer(const detail::node_core& n, answers all) {
 }
 
 tl::unexpected<failure> names_no_node() {
-  return fail(errc::bad_argument, "a question needs the name of a node: ask_all asks all");
+  return fail(errc::bad_argument, "the request needs a node name: use ask_all to send it to every node");
 }
 
 result<std::string> ask_one(detail::node_core& n, std::string_view node, std::string_view channel,
@@ -135,7 +135,7 @@ wire::answer_question answer_to(const wire::question_out& q, const std::function
     a = {q.question, true, e.what()};
   } catch (...) {
     runtime::rethrow_thread_exit();
-    a = {q.question, true, "it threw something that is no std::exception"};
+    a = {q.question, true, "the handler threw an object that is not a std::exception"};
   }
   return a;
 }

@@ -24,7 +24,7 @@ work_result or_failed(const F& f) {
     return work_result::failed(e.what());
   } catch (...) {
     runtime::rethrow_thread_exit();
-    return work_result::failed("threw something that is no std::exception");
+    return work_result::failed("threw an object that is not a std::exception");
   }
 }
 
@@ -108,7 +108,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
 
   void on_failure(const failure& f) {
     if (f.code != errc::closed)
-      node_->host->report(log_level::error, fmt::format("a worker of the queue {} has ended: {}", name_, f.message));
+      node_->host->report(log_level::error, fmt::format("a worker of the queue {} has stopped: {}", name_, f.message));
     const std::scoped_lock lock(mutex_);
     hand_back_waiting();
     for (auto& [fence, r] : running_) stop(r);
@@ -148,7 +148,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
   void on_refused_turn(const std::string& why) {
     --posted_;
     if (waiting_.empty()) return;
-    end(waiting_.back().entry, work_result::failed("its handler could not be begun: " + why), !node_->life.gate());
+    end(waiting_.back().entry, work_result::failed("the handler could not be started: " + why), !node_->life.gate());
     waiting_.pop_back();
   }
 
@@ -268,7 +268,7 @@ result<subscription> start_worker(std::shared_ptr<node_core> n, std::string queu
   if (!f) return fail(errc::bad_argument, "a worker needs a handler");
   if (const auto most = machine::limits{}.queue_places; at_a_time < 1 || at_a_time > most)
     return fail(at_a_time < 1 ? errc::bad_argument : errc::limit,
-                fmt::format("a worker does 1 to {} entries at a time, not {}", most, at_a_time));
+                fmt::format("a worker's concurrency must be 1 to {}, not {}", most, at_a_time));
   if (auto ok = n->calls.may_wait(); !ok) return tl::unexpected(ok.error());
   auto w = std::make_shared<queue_worker>(std::move(n), std::move(queue_name), std::move(f), at_a_time, std::move(e));
   if (auto ok = w->open(); !ok) return tl::unexpected(ok.error());

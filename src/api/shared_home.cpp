@@ -83,18 +83,19 @@ engine::shared_home_seen home_marker::look() {
   const auto trouble = [](std::string what) { return engine::shared_home_seen{{}, std::move(what)}; };
   const auto p = home_ / marker_name;
   if (is_gone())
-    return trouble(
-        fmt::format("its mark {} is gone: mount it again, or, when it was emptied, restart the node", marker_name));
+    return trouble(fmt::format(
+        "its marker file {} is missing: mount the directory again, or restart the node if the directory was emptied",
+        marker_name));
   auto text = read_marker(p);
   if (!text && errno == ENOENT) {
     std::error_code ec;
     fs::create_directories(home_, ec);
-    if (ec) return trouble("it can't be made: " + ec.message());
+    if (ec) return trouble("it cannot be created: " + ec.message());
     if (!write_marker(p, O_EXCL) && errno != EEXIST)
-      return trouble(fmt::format("it can't be written: {}", std::strerror(errno)));
+      return trouble(fmt::format("it cannot be written: {}", std::strerror(errno)));
     text = read_marker(p);  // another node's, if that was first
   }
-  if (!text) return trouble(fmt::format("it can't be read: {}", std::strerror(errno)));
+  if (!text) return trouble(fmt::format("it cannot be read: {}", std::strerror(errno)));
   if (const auto mark = mark_in(*text)) {
     torn_ = 0;
     known_ = *mark;
@@ -102,7 +103,8 @@ engine::shared_home_seen home_marker::look() {
   }
   if (++torn_ < torn_looks) return {};
   if (!write_marker(p, O_TRUNC))
-    return trouble(fmt::format("its mark {} is damaged, and can't be written: {}", marker_name, std::strerror(errno)));
+    return trouble(
+        fmt::format("its marker file {} is damaged and cannot be rewritten: {}", marker_name, std::strerror(errno)));
   return {};  // of several nodes that did so the last one's holds
 }
 
@@ -160,7 +162,7 @@ result<fs::path> shared_home::folder(shared_folder f, milliseconds patience) {
   const auto* name = name_of(f);
   if (name == nullptr) return fail(errc::bad_argument, "there is no such folder in a shared home");
   const auto p = path_ / name;
-  const auto late = fail(errc::timeout, fmt::format("the shared home {} does not answer", path_.string()));
+  const auto late = fail(errc::timeout, fmt::format("the shared home {} is not responding", path_.string()));
   const auto closed = fail(errc::closed, "the node has stopped");
   auto made = std::make_shared<std::promise<result<void>>>();
   auto outcome = made->get_future();

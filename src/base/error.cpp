@@ -66,41 +66,41 @@ const char* describe(errc e) noexcept {
     case errc::no_quorum:
       return "no contact with a majority of the voters";
     case errc::timeout:
-      return "no answer in time";
+      return "the operation timed out";
     case errc::lock_lost:
-      return "the lease ended before the lock was released";
+      return "the lease expired before the lock was released";
     case errc::not_owner:
       return "the lock is not held by the caller";
     case errc::limit:
-      return "a limit is reached";
+      return "a limit was reached";
     case errc::bad_name:
       return "the name is not allowed";
     case errc::bad_cron:
-      return "the cron expression does not parse";
+      return "the cron expression is invalid";
     case errc::no_runner:
       return "no such runner is registered";
     case errc::passive:
-      return "the node takes no such work in its present state";
+      return "the node is not active and does not accept this work";
     case errc::retention_gap:
-      return "entries after the cursor were removed by age";
+      return "the requested entries are no longer retained";
     case errc::closed:
       return "the node has stopped";
     case errc::indeterminate:
       return "the outcome is unknown";
     case errc::in_callback:
-      return "a blocking call inside a callback of the same node";
+      return "a blocking call was made inside a callback of the same node";
     case errc::exists:
-      return "it exists already";
+      return "the item already exists";
     case errc::no_shared_home:
       return "no shared home is configured";
     case errc::not_found:
-      return "there is nothing of that name";
+      return "the item was not found";
     case errc::held:
       return "the lock is held by another owner";
     case errc::bad_argument:
-      return "an argument is not usable";
+      return "an argument is invalid";
     case errc::unavailable:
-      return "the node can't serve this in its present state";
+      return "the node cannot serve this request in its current state";
   }
   return "unknown error";
 }

@@ -32,11 +32,11 @@ result<void> validate(const bounds& b) {
     return fail(errc::bad_argument, "the schedule ends before it begins: give a later end");
   if (b.except.size() > bounds::most_days)
     return fail_too_large(
-        fmt::format("{} days are left out, at most {} are allowed", b.except.size(), bounds::most_days));
+        fmt::format("{} days are excluded, at most {} are allowed", b.except.size(), bounds::most_days));
   for (const auto& d : b.except)
     if (const auto* one = std::get_if<date>(&d);
         !std::visit([](const auto& x) { return x.ok(); }, d) || (one != nullptr && *one < date(earliest)))
-      return fail(errc::bad_argument, "a day to leave out does not exist: give a date as 2026-12-24 or 12-24");
+      return fail(errc::bad_argument, "an excluded day is not a valid date: use a date such as 2026-12-24 or 12-24");
   return {};
 }
 

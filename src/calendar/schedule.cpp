@@ -93,7 +93,7 @@ result<void> validate(const schedule& s) {
   if (const auto* cron = std::get_if<cron_schedule>(&s)) {
     if (auto parsed = expression::parse(cron->expression); !parsed) return tl::unexpected(parsed.error());
   } else if (const auto* interval = std::get_if<interval_schedule>(&s); interval && interval->every < min_interval) {
-    return fail(errc::bad_argument, fmt::format("an interval of {} ms is too short: the least is {} ms",
+    return fail(errc::bad_argument, fmt::format("an interval of {} ms is too short: the minimum is {} ms",
                                                 interval->every.count(), min_interval.count()));
   }
   return validate(bounds_of(s));
@@ -103,8 +103,9 @@ failure unknown_zone(const zone_set& zones, std::string_view name) {
   if (zones.rules.empty())
     return {
         errc::bad_argument,
-        fmt::format("time zone '{}' is not known, for there is no time zone database here: install tzdata, or use UTC",
-                    name)};
+        fmt::format(
+            "time zone '{}' is not known because this machine has no time zone database: install tzdata, or use UTC",
+            name)};
   return {errc::bad_argument, fmt::format("time zone '{}' is not known: use a name like Europe/Berlin or UTC", name)};
 }
 

@@ -8,7 +8,7 @@ namespace coterie::local {
 
 namespace {
 failure waits_for_itself() {
-  return {errc::in_callback, "the loader of a key asks for that key again: it would wait for itself"};
+  return {errc::in_callback, "a cache loader requested the key that it is loading, which would deadlock"};
 }
 
 bool has_any(const std::vector<std::string>& marks, const std::vector<std::string>& of) {

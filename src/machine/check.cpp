@@ -62,12 +62,12 @@ result<void> check_span(std::string_view what, milliseconds span, const limits& 
 result<void> check_options(const queue_options& o, const limits& max) {
   if (o.attempts == 0 || o.attempts > max.queue_attempts)
     return fail(errc::bad_argument,
-                fmt::format("an entry has 1 to {} attempts, not {}", max.queue_attempts, o.attempts));
+                fmt::format("the number of attempts must be 1 to {}, not {}", max.queue_attempts, o.attempts));
   if (o.most_entries == 0 || o.most_bytes == 0)
     return fail(errc::bad_argument, "the queue would have no room: allow at least one entry and one byte");
   for (const auto& [what, span] :
-       {std::pair("the pause", o.pause), std::pair("the longest pause", o.longest_pause),
-        std::pair("the time for which keys are remembered", o.key_window), std::pair("the age to warn at", o.warn_age)})
+       {std::pair("the backoff", o.pause), std::pair("the maximum backoff", o.longest_pause),
+        std::pair("the deduplication window", o.key_window), std::pair("the warning age", o.warn_age)})
     if (const auto r = check_span(what, span, max); !r) return r;
   return {};
 }
@@ -85,7 +85,7 @@ result<void> check_item(const queue_item& item, const limits& max) {
   if (item.priority >= priorities)
     return fail(errc::bad_argument, fmt::format("priorities are 0 to {}, not {}", priorities - 1, item.priority));
   if (const auto r = check_span("the delay", item.delay, max); !r) return r;
-  if (const auto r = check_span("the time until it expires", item.expires, max); !r) return r;
+  if (const auto r = check_span("the entry's TTL", item.expires, max); !r) return r;
   if (item.expires > milliseconds(0) && item.expires <= item.delay)
     return fail(errc::bad_argument,
                 "the entry would expire before its delay is over: both count from when it is added");
@@ -96,12 +96,15 @@ result<void> check_token(const token_record& t, const limits& max) {
   constexpr std::size_t longest_id = 64, hash_digits = 64;
   if (t.id.empty() || t.id.size() > longest_id ||
       t.id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-") != t.id.npos)
-    return fail(errc::bad_name, "the name of a token has 1 to 64 of a-z, 0-9, . and -");
-  if (t.hash.size() != hash_digits || t.may > role::operate) return fail(errc::bad_argument, "there is no such token");
+    return fail(errc::bad_name, "a token name must have 1 to 64 characters from a-z, 0-9, '.' and '-'");
+  if (t.hash.size() != hash_digits || t.may > role::operate)
+    return fail(errc::bad_argument, "the token has an invalid hash or role");
   if (t.may == role::operate && !t.names.empty())
-    return fail(errc::bad_argument, "who operates can make other tokens, so names would not limit it: give none");
+    return fail(errc::bad_argument,
+                "a token with the operate role cannot be limited to prefixes, because that role can create "
+                "unrestricted tokens: remove the prefixes, or use the write role");
   if (t.names.size() > max.names_per_token)
-    return fail_too_large(fmt::format("a token has at most {} names", max.names_per_token));
+    return fail_too_large(fmt::format("a token may have at most {} prefixes", max.names_per_token));
   for (const auto& name : t.names)
     if (const auto r = check_name("prefix", name); !r) return r;
   return {};
@@ -122,8 +125,9 @@ result<void> check_tags(const std::map<std::string, std::string>& tags, const li
     total += key.size() + value.size();
   }
   if (tags.size() > max.tags_per_job || total > max.tag_bytes)
-    return fail_too_large(fmt::format("a job asks for {} tags of {} bytes, at most {} of {} are allowed", tags.size(),
-                                      total, max.tags_per_job, max.tag_bytes));
+    return fail_too_large(
+        fmt::format("the job requires {} tags totalling {} bytes, at most {} tags and {} bytes are allowed",
+                    tags.size(), total, max.tags_per_job, max.tag_bytes));
   return {};
 }
 
@@ -143,10 +147,10 @@ result<void> check_config(const job_config& c, const limits& max) {
     return fail_too_large(fmt::format("{} retries, at most {} are allowed", c.retries, max.attempts - 1));
   if (c.retry_pause < milliseconds(0) || c.retry_pause > max.retry_pause_max)
     return fail(errc::bad_argument,
-                fmt::format("the pause before a retry is not between 0 and {} ms", max.retry_pause_max.count()));
+                fmt::format("the retry backoff is not between 0 and {} ms", max.retry_pause_max.count()));
   if (c.keep < milliseconds(0) || c.keep > max.keep_max)
     return fail(errc::bad_argument,
-                fmt::format("a job that is done is kept between 0 and {} ms", max.keep_max.count()));
+                fmt::format("the retention of a finished job must be between 0 and {} ms", max.keep_max.count()));
   if (const auto r = check_tags(c.tags, max); !r) return r;
   return check_params(c.params, max);
 }
@@ -157,13 +161,14 @@ result<void> check_value(const std::string& value, const limits& max) {
 }
 
 result<void> check_op(const kv_op& op, const limits& max) {
-  if (op.what > kv_action::touch) return fail(errc::bad_argument, "there is no such change");
+  if (op.what > kv_action::touch) return fail(errc::bad_argument, "the transaction contains an unknown operation");
   const bool by_prefix = op.what == kv_action::remove_all || op.what == kv_action::remove_some;
   if (by_prefix && op.key.empty())
-    return fail(errc::bad_argument, "the prefix is empty, and would remove all keys: give one");
+    return fail(errc::bad_argument, "an empty prefix would remove all keys: specify a prefix");
   if (const auto r = check_name(by_prefix ? "prefix" : "key", op.key); !r) return r;
   if (op.lasts < milliseconds(0) || op.lasts > max.kv_lasts_max)
-    return fail(errc::bad_argument, fmt::format("a value lasts for up to ten years, not for {} ms", op.lasts.count()));
+    return fail(errc::bad_argument,
+                fmt::format("the TTL must be between 0 and ten years, not {} ms", op.lasts.count()));
   return check_value(op.value, max);
 }
 
@@ -211,7 +216,8 @@ struct checker {
   result<void> operator()(const unregister_runner& c) const { return check_name("runner", c.runner); }
   result<void> operator()(const set_places& c) const {
     if (c.places == 0 || c.places > max.places)
-      return fail(errc::bad_argument, fmt::format("a node has 1 to {} places for runs, not {}", max.places, c.places));
+      return fail(errc::bad_argument,
+                  fmt::format("a node's job concurrency must be 1 to {}, not {}", max.places, c.places));
     if (c.apart.size() > max.runners_per_session || !std::is_sorted(c.apart.begin(), c.apart.end()))
       return fail(errc::bad_argument, "too many runners, or not in order");
     for (const auto& runner : c.apart)
@@ -222,7 +228,7 @@ struct checker {
 
   result<void> operator()(const lock_acquire& c) const {
     if (const auto r = check_name("lock", c.name); !r) return r;
-    if (c.permits != 0 && !c.shared) return fail(errc::bad_argument, "nobody can have a whole semaphore");
+    if (c.permits != 0 && !c.shared) return fail(errc::bad_argument, "a semaphore cannot be acquired exclusively");
     if (c.permits > max.sharers_per_lock)
       return fail_too_large(fmt::format("{} permits, at most {} are allowed", c.permits, max.sharers_per_lock));
     if (c.delay < milliseconds(0) || c.delay > max.lock_delay_max)
@@ -280,14 +286,14 @@ struct checker {
     if (const auto r = check_name("key", c.key); !r) return r;
     if (c.guard)
       if (const auto r = check_name("lock", c.guard->lock); !r) return r;
-    if (c.ends && !c.value) return fail(errc::bad_argument, "what is removed can't end later");
+    if (c.ends && !c.value) return fail(errc::bad_argument, "a removal cannot be ephemeral");
     return c.value ? check_value(*c.value, max) : result<void>();
   }
   result<void> operator()(const step_kv& c) const {
-    if (c.ops.empty()) return fail(errc::bad_argument, "the step changes nothing: give at least one change");
+    if (c.ops.empty()) return fail(errc::bad_argument, "the transaction changes nothing: add at least one operation");
     if (const auto parts = c.conditions.size() + c.ops.size(); parts > max.kv_step_parts)
-      return fail_too_large(
-          fmt::format("a step with {} conditions and changes, at most {} are allowed", parts, max.kv_step_parts));
+      return fail_too_large(fmt::format("the transaction has {} conditions and operations, at most {} are allowed",
+                                        parts, max.kv_step_parts));
     if (c.guard)
       if (const auto r = check_name("lock", c.guard->lock); !r) return r;
     for (const auto& condition : c.conditions)
@@ -295,7 +301,8 @@ struct checker {
     for (const auto& op : c.ops)
       if (const auto r = check_op(op, max); !r) return r;
     if (const auto size = bytes_of(c); size > max.kv_step_bytes)
-      return fail_too_large(fmt::format("a step with {} bytes, at most {} are allowed", size, max.kv_step_bytes));
+      return fail_too_large(
+          fmt::format("the transaction has {} bytes, at most {} are allowed", size, max.kv_step_bytes));
     return {};
   }
   result<void> operator()(const end_kv&) const { return {}; }
@@ -310,7 +317,7 @@ struct checker {
   }
   result<void> operator()(const journal_message_limit& c) const {
     if (c.points < max.journal_message_points || c.points > max.journal_message_most)
-      return fail(errc::bad_argument, fmt::format("a message may have {} to {} characters, not {}",
+      return fail(errc::bad_argument, fmt::format("a journal's message size limit must be {} to {} characters, not {}",
                                                   max.journal_message_points, max.journal_message_most, c.points));
     return check_journal(c.journal);
   }
@@ -332,8 +339,8 @@ struct checker {
   }
   result<void> operator()(const queue_work& c) const {
     if (c.places > max.queue_places)
-      return fail_too_large(
-          fmt::format("a node does at most {} entries of a queue at a time, not {}", max.queue_places, c.places));
+      return fail_too_large(fmt::format("a node's total concurrency for one queue may be at most {}, not {}",
+                                        max.queue_places, c.places));
     return check_journal(c.queue, "queue");
   }
   result<void> operator()(const queue_end& c) const {

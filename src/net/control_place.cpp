@@ -94,12 +94,12 @@ std::vector<fs::path> control_directories() {
 result<void> secure_directory(const fs::path& d) {
   if (::mkdir(d.c_str(), 0700) != 0 && errno != EEXIST)
     return fail(errc::bad_argument,
-                fmt::format("cannot create {} ({}): make it, or set XDG_RUNTIME_DIR to a directory of yours",
+                fmt::format("cannot create {} ({}): create it, or set XDG_RUNTIME_DIR to a directory that you own",
                             d.string(), std::generic_category().message(errno)));
   if (!is_ours_alone(d))
-    return fail(errc::bad_argument,
-                fmt::format("{} is not a directory that this user alone may use: remove it, or set XDG_RUNTIME_DIR",
-                            d.string()));
+    return fail(
+        errc::bad_argument,
+        fmt::format("{} is not a directory private to this user: remove it, or set XDG_RUNTIME_DIR", d.string()));
   return {};
 }
 

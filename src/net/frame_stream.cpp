@@ -17,7 +17,8 @@ constexpr std::size_t body_step = 256u << 10;  // memory taken ahead of what has
 constexpr int reads_a_turn = 4;                // of one stream, so that the others get theirs
 constexpr int frames_a_turn = 512;             // then it reads no more
 
-constexpr const char* no_key = "it talks without encryption: give it the cluster's key, or see --accept-unencrypted";
+constexpr const char* no_key =
+    "it communicates without encryption: give it the cluster's key, or see --accept-unencrypted";
 /// An alert, "handshake failure", as long as a frame's header: who talks without encryption learns from it why it ends.
 constexpr std::array<std::uint8_t, 16> wants_tls{21, 3, 3, 0, 2, 2, 40};
 
@@ -184,14 +185,15 @@ bool frame_stream::take_header(byte_view& in) {
   header_have_ = 0;
   const auto h = wire::parse_header(header_bytes_);
   if (!h && !tls_ && is_tls(header_bytes_[0]))
-    return fail(stream_end::cause::unencrypted, "it encrypts: start this node with --key and the cluster's key file");
+    return fail(stream_end::cause::unencrypted,
+                "it uses encryption: start this node with --key and the cluster's key file");
   if (!h) return fail(stream_end::cause::bad_frame, h.error().message);
   if (std::find(opt_.kinds.begin(), opt_.kinds.end(), h->kind) == opt_.kinds.end()) {
-    fail(stream_end::cause::bad_frame, "a kind of frame that has no business here");
+    fail(stream_end::cause::bad_frame, "received an unexpected kind of frame");
     return false;
   }
   if (h->body_size() > wire::max_frame_body(h->kind)) {
-    fail(stream_end::cause::bad_frame, "a frame that is too long");
+    fail(stream_end::cause::bad_frame, "received a frame that is too long");
     return false;
   }
   header_ = *h;
@@ -202,7 +204,7 @@ bool frame_stream::finish_frame(bytes body) {
   const auto header = *std::exchange(header_, std::nullopt);
   ++frames_;
   if (!wire::verify(header, header_bytes_, body)) {
-    fail(stream_end::cause::bad_frame, "a frame with a wrong checksum");
+    fail(stream_end::cause::bad_frame, "received a frame with a wrong checksum");
     return false;
   }
   on_.frame(header.kind, std::move(body));
@@ -220,7 +222,7 @@ bool frame_stream::send(bytes frame, bool bulk) {
     return true;
   }
   if (queued_ + frame.size() > opt_.max_queued) {
-    fail(stream_end::cause::overflow, "the other side does not read what it is sent");
+    fail(stream_end::cause::overflow, "the send buffer is full because the other side is not reading");
     return true;
   }
   enqueue(std::move(frame));

@@ -36,7 +36,7 @@ void sealed_port::came(const asio::ip::udp::endpoint& from, byte_view data) {
       return on_.datagram(who, found.data);
     case verdict::accepted_plain:
       stats_.add("secure.plain");
-      on_.stranger(who.host, "talks without encryption: give it the cluster's key");
+      on_.stranger(who.host, "communicates without encryption: give it the cluster's key");
       return on_.datagram(who, found.data);
     case verdict::greeting:
       return;
@@ -46,7 +46,8 @@ void sealed_port::came(const asio::ip::udp::endpoint& from, byte_view data) {
       return stats_.add("secure.replayed");
     case verdict::changed:
       stats_.add("secure.changed");
-      return on_.stranger(who.host, "is refused: its datagrams are changed on the way, or of another cluster's name");
+      return on_.stranger(who.host,
+                          "is refused: its datagrams were modified in transit, or it uses a different cluster name");
     case verdict::unknown_key:
       stats_.add("secure.unknown_key");
       return on_.stranger(
@@ -54,7 +55,8 @@ void sealed_port::came(const asio::ip::udp::endpoint& from, byte_view data) {
     case verdict::plain:
       stats_.add("secure.plain");
       return on_.stranger(
-          who.host, "is refused: it talks without encryption: give it the cluster's key, or see --accept-unencrypted");
+          who.host,
+          "is refused: it communicates without encryption: give it the cluster's key, or see --accept-unencrypted");
   }
 }
 

@@ -87,7 +87,7 @@ const char* counter_of(stream_end::cause why) {
   return "net.error";
 }
 
-constexpr const char* out_of_use = "its key or authority is out of use";
+constexpr const char* out_of_use = "its key or CA is no longer trusted";
 
 std::shared_ptr<const secure::tls_setup> setup_of(std::shared_ptr<const secure::keyring> keys, secure::certified by) {
   return std::make_shared<const secure::tls_setup>(std::move(keys), secure::tls_setup::purpose::peers, std::move(by));
@@ -340,7 +340,7 @@ void transport::impl::on_end(std::uint64_t id, const stream_end& end) {
   remove(it);
   const bool stranger = end.why == stream_end::cause::not_trusted || end.why == stream_end::cause::unencrypted;
   if (stranger)
-    note_stranger(from ? from.host : to.str(), (from ? "is refused: " : "can't be talked to: ") + end.reason);
+    note_stranger(from ? from.host : to.str(), (from ? "is refused: " : "failed the handshake: ") + end.reason);
   if (known) on_.down(id, end.why == stream_end::cause::reset, end.reason);
 }
 
@@ -432,7 +432,7 @@ void transport::impl::handshake_failed(const std::shared_ptr<attempt>& a, const 
     --a->next;
   } else if (end.why == stream_end::cause::not_trusted || end.why == stream_end::cause::unencrypted) {
     stats_.add(counter_of(end.why));
-    note_stranger(a->to.str(), "can't be talked to: " + end.reason);
+    note_stranger(a->to.str(), "failed the handshake: " + end.reason);
   }
   try_next(a);
 }
@@ -527,7 +527,7 @@ void transport::impl::end_silent(std::uint64_t id) {
   stats_.add("net.silent");
   const bool known = it->second.known;
   remove(it);
-  if (known) on_.down(id, false, "said nothing");
+  if (known) on_.down(id, false, "the peer sent no data in time");
 }
 
 void transport::impl::end_oldest_silent() {

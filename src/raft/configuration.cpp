@@ -39,7 +39,7 @@ result<log_index> core::propose_configuration(std::vector<node_id> voters, std::
     return fail(errc::bad_argument, "every member needs an id and is a voter or a learner, not both");
   }
   configuration next{std::move(voters), {}, std::move(learners), log_.conf().read_lease};
-  if (next == log_.conf()) return fail(errc::bad_argument, "the configuration is already like this");
+  if (next == log_.conf()) return fail(errc::bad_argument, "the configuration is unchanged");
   if (next.voters != log_.conf().voters) next.outgoing = log_.conf().voters;
   append_configuration(std::move(next));
   return log_.conf_index();
@@ -48,9 +48,9 @@ result<log_index> core::propose_configuration(std::vector<node_id> voters, std::
 result<log_index> core::propose_read_lease(std::chrono::milliseconds lease, instant now) {
   observe(now);
   if (auto ok = may_change_configuration(); !ok) return tl::unexpected(std::move(ok.error()));
-  if (lease < lease.zero()) return fail(errc::bad_argument, "a read lease has a positive length, or zero for none");
+  if (lease < lease.zero()) return fail(errc::bad_argument, "a read lease must be positive, or zero to disable it");
   auto next = log_.conf();
-  if (next.read_lease == lease) return fail(errc::bad_argument, "the read lease is already like this");
+  if (next.read_lease == lease) return fail(errc::bad_argument, "the read lease is unchanged");
   next.read_lease = lease;
   append_configuration(std::move(next));
   return log_.conf_index();

@@ -151,7 +151,7 @@ result<log_index> core::propose(std::vector<shared_bytes> commands, instant now,
   for (const auto& c : commands) bytes += cost(c.size());
   if (bytes > options_.max_uncommitted_bytes) {
     stats_.add("raft_proposals_refused");
-    return fail(errc::limit, "too many bytes wait for commitment (max_uncommitted_bytes): try again later");
+    return fail(errc::limit, "too many bytes are waiting to be committed (max_uncommitted_bytes): try again later");
   }
   const auto first = log_.last().next();
   for (auto& c : commands) append_own(kind, std::move(c), {});

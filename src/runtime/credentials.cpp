@@ -47,7 +47,7 @@ std::vector<std::string> names_of(const secure::keyring& keys) {
 
 std::string in_words(const credentials& c) {
   const auto names = names_of(*c.keys);
-  auto text = fmt::format("encrypts with the key {}{}{}", names.front(), names.size() > 1 ? "; knows also " : "",
+  auto text = fmt::format("encrypts with the key {}{}{}", names.front(), names.size() > 1 ? "; also accepts " : "",
                           fmt::join(names.begin() + 1, names.end(), ", "));
   if (const auto& own = c.certificates.own)
     text += fmt::format("; has a certificate for {} until {}", fmt::join(own->names(), ", "), utc_day(own->ends()));
@@ -59,7 +59,7 @@ std::string why_kept(const secure::certified& present, const secure::certified& 
   if (!present.own || !found.own || !present.own->valid_at(now) || found.own->valid_at(now)) return "";
   const bool over = found.own->ends() <= now;
   return fmt::format("the certificate in {} {} {}", secure::full(o.certificates.certificate),
-                     over ? "ended on" : "is not valid before",
+                     over ? "expired on" : "is not valid before",
                      over ? utc_day(found.own->ends()) : utc_minute(found.own->begins()));
 }
 
@@ -67,20 +67,20 @@ std::vector<std::string> warnings_of(const credentials& c, const driver_options&
   std::vector<std::string> out;
   const auto& own = c.certificates.own;
   if (own && own->begins() > now)
-    out.push_back(fmt::format(
-        "the certificate of this node is not valid before {}, so others refuse it: put another one into {}, "
-        "or set the clock of this machine",
-        utc_minute(own->begins()), secure::full(o.certificates.certificate)));
+    out.push_back(
+        fmt::format("the certificate of this node is not valid before {}, so other nodes refuse it: put a valid one "
+                    "into {}, or correct the clock of this machine",
+                    utc_minute(own->begins()), secure::full(o.certificates.certificate)));
   if (own && own->ends() <= now + warned_before) {
     const bool over = own->ends() <= now;
-    out.push_back(fmt::format("the certificate of this node {} on {}{}: put a new one into {}", over ? "ended" : "ends",
-                              utc_day(own->ends()), over ? ", so others refuse it" : "",
-                              secure::full(o.certificates.certificate)));
+    out.push_back(fmt::format("the certificate of this node {} on {}{}: put a new one into {}",
+                              over ? "expired" : "expires", utc_day(own->ends()),
+                              over ? ", so other nodes refuse it" : "", secure::full(o.certificates.certificate)));
   }
   if (c.certificates.keys_too)
     out.emplace_back(
-        "nodes without a certificate still get in by their key: when all have one, restart this node "
-        "without --accept-uncertified");
+        "nodes without a certificate can still connect with the cluster key alone: once all nodes have certificates, "
+        "restart this node without --accept-uncertified");
   return out;
 }
 

@@ -148,8 +148,8 @@ inbox::added inbox::add(wire::request&& what, on_answer& answer, options o) {
                                        " messages a second (--messages-per-second): this one was not sent"};
   if (!refused)
     refused = failure{errc::limit, message ? "messages are published faster than this node can send them: this one was "
-                                             "not sent, publish less at a time"
-                                           : "too many calls wait for this node: make fewer at a time"};
+                                             "not sent; reduce the publishing rate"
+                                           : "too many calls are pending on this node: make fewer concurrent calls"};
   return {.id = {}, .refused = std::move(refused)};
 }
 

@@ -44,7 +44,8 @@ void log_thread::run() {
     for (const auto& line : due_) bytes_ += line.size();
     if (left_out_ == 0) continue;
     const auto n = std::exchange(left_out_, 0);
-    due_.push_back(fmt::format("warn  the log was not taken in time: {} line{} left out here", n, n == 1 ? "" : "s"));
+    due_.push_back(
+        fmt::format("warn  the log output was not read fast enough: {} line{} dropped here", n, n == 1 ? "" : "s"));
   }
 }
 

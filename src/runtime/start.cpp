@@ -27,12 +27,12 @@ result<void> check_bind(const driver_options& o) {
   if (!o.insecure && o.key_file.empty() && std::any_of(hosts->begin(), hosts->end(), open_to_others))
     return fail(errc::bad_argument,
                 fmt::format("refusing to listen on {} without encryption: give all nodes a key with --key (coterie key "
-                            "generate makes one), or pass --insecure to go without",
+                            "generate creates one), or pass --insecure to run unencrypted",
                             o.bind.host));
   if (!o.engine.advertise && hosts->front().is_unspecified())
     return fail(errc::bad_argument,
-                fmt::format("{} is every address of this machine, other nodes can't dial that: say with --advertise "
-                            "which one they should use, or bind to one",
+                fmt::format("{} is a wildcard address, which other nodes cannot connect to: set --advertise to the "
+                            "address that they should use, or bind to a specific address",
                             o.bind.host));
   return {};
 }
@@ -40,24 +40,24 @@ result<void> check_bind(const driver_options& o) {
 result<void> check_api(const driver_options& o) {
   const auto& api = o.api;
   if (api.certificate.empty() && !api.key.empty())
-    return fail(errc::bad_argument, "--api-certificate-key belongs to a certificate: name it with --api-certificate");
+    return fail(errc::bad_argument, "--api-certificate-key requires a certificate: set --api-certificate");
   if (!api.port && (!api.certificate.empty() || !api.names.empty()))
-    return fail(errc::bad_argument, "--api-certificate and --api-names are for the API's port: name it with --api");
+    return fail(errc::bad_argument, "--api-certificate and --api-names require an API port: set --api");
   if (!api.port) return {};
-  if (o.engine.gossip_only) return fail(errc::bad_argument, "--api needs tokens, which --gossip-only does not have");
+  if (o.engine.gossip_only)
+    return fail(errc::bad_argument, "--api requires API tokens, which are not available with --gossip-only");
   const auto hosts = net::resolve_now(api.port.host);
   if (!hosts) return tl::unexpected(hosts.error());
   const auto is_here = [](const auto& a) { return net::unmapped(a).is_loopback(); };
   if (o.insecure || !api.certificate.empty() || std::ranges::all_of(*hosts, is_here)) return {};
-  return fail(errc::bad_argument,
-              fmt::format("refusing to take tokens at {} without encryption: give --api-certificate, "
-                          "or pass --insecure to go without",
-                          api.port.host));
+  return fail(errc::bad_argument, fmt::format("refusing to accept API tokens at {} without encryption: set "
+                                              "--api-certificate, or pass --insecure to run unencrypted",
+                                              api.port.host));
 }
 
 result<void> check_text(const char* what, const std::string& s) {
   if (std::any_of(s.begin(), s.end(), [](unsigned char c) { return c < ' ' || c == 0x7f; }))
-    return fail(errc::bad_name, fmt::format("{} has a control character: leave that out", what));
+    return fail(errc::bad_name, fmt::format("{} contains a control character: remove it", what));
   return {};
 }
 
@@ -100,10 +100,9 @@ result<void> set_aside(const std::filesystem::path& home, cluster_id id) {
   for (const auto* name : {"synced", "damaged", "suspect", "db"})
     if (!ec && fs::exists(home / name, ec)) fs::rename(home / name, to / name, ec);
   if (!ec && sync_directory(to) && sync_directory(to.parent_path()) && sync_directory(home)) return {};
-  return fail(errc::unavailable,
-              fmt::format("the data of the cluster that this node gave up can't be moved to {} ({}): "
-                          "see to that folder, and start the node again",
-                          to.string(), ec ? ec.message() : "it can't be synced"));
+  return fail(errc::unavailable, fmt::format("the data of the abandoned cluster cannot be moved to {} ({}): check that "
+                                             "directory, and start the node again",
+                                             to.string(), ec ? ec.message() : "it cannot be synced"));
 }
 
 result<engine::prepared> prepare(const disk::image& image, bool rejoin, bool seeds_name_others = false) {
@@ -148,7 +147,7 @@ result<void> check(driver_options& o) {
   make_absolute(o);
   if (o.home.empty() && !o.engine.gossip_only)
     return fail(errc::bad_argument,
-                "a node needs a directory for its data: name one with --data, or run it with --gossip-only");
+                "a node needs a data directory: set one with --data, or run the node with --gossip-only");
   if (o.engine.name.empty()) o.engine.name = host_name();
   if (o.bind.host.empty()) o.bind.host = "127.0.0.1";
   if (auto ok = check_text("a node's name", o.engine.name); !ok) return ok;
@@ -158,19 +157,20 @@ result<void> check(driver_options& o) {
   std::error_code unknown;
   if (auto ok = check_founding(o.engine, std::filesystem::exists(o.home / "db", unknown)); !ok) return ok;
   if (o.accept_unencrypted && o.key_file.empty())
-    return fail(errc::bad_argument, "--accept-unencrypted is for nodes with a key: name its file with --key");
+    return fail(errc::bad_argument, "--accept-unencrypted requires a cluster key: set the key file with --key");
   const auto& c = o.certificates;
   if (c.authorities.empty() != c.certificate.empty() || (c.certificate.empty() && !c.key.empty()))
     return fail(errc::bad_argument,
-                "a certificate and the authority that vouches for it come together: --certificate, "
-                "--authority, and --certificate-key when its key is in a file of its own");
+                "a certificate and its CA must be configured together: set --certificate and --ca, and also "
+                "--certificate-key if the private key is in a separate file");
   if (!c.certificate.empty() && o.key_file.empty())
     return fail(errc::bad_argument,
-                "certificates are for streams, and datagrams need a key as well: name its file with --key");
+                "certificates protect only TCP connections, so UDP datagrams still need a cluster key: set the key "
+                "file with --key");
   if (o.accept_uncertified && c.certificate.empty())
-    return fail(errc::bad_argument, "--accept-uncertified is for nodes with a certificate: name it with --certificate");
+    return fail(errc::bad_argument, "--accept-uncertified requires a certificate: set --certificate");
   if (o.control && o.key_file.empty())
-    return fail(errc::bad_argument, "--control is for nodes with a key: name its file with --key");
+    return fail(errc::bad_argument, "--control requires a cluster key: set the key file with --key");
   if (auto ok = check_api(o); !ok) return ok;
   return check_bind(o);
 }
@@ -225,12 +225,11 @@ result<opened_home> open_home(const driver_options& o) {
   if (!p && !lost) return tl::unexpected(p.error());
   if (!lost && o.rejoin && p->state.damaged) lost = p->state.damaged->what;
   if (lost && !o.rejoin)
-    return fail(
-        errc::unavailable,
-        fmt::format("the data in {} has lost writes ({}): start it with --rejoin, so that it comes back as a new "
-                    "node and gets the state from the others; if there are none, `coterie cluster recover "
-                    "--from {}` makes a new cluster of what is left",
-                    o.home.string(), *lost, o.home.string()));
+    return fail(errc::unavailable,
+                fmt::format("the data in {} has lost writes ({}): start the node with --rejoin to join as a new node "
+                            "and copy the state from the other nodes; if there are none, `coterie cluster recover "
+                            "--from {}` creates a new cluster from the remaining data",
+                            o.home.string(), *lost, o.home.string()));
   if (lost) {
     p = prepare({}, false);
     if (!p) return tl::unexpected(p.error());
@@ -243,7 +242,7 @@ result<opened_home> open_home(const driver_options& o) {
   }
   const bool harmless = !lost && !p->state.damaged && !image.log_damage.empty();
   if (harmless)
-    home.warning = image.log_damage + ", of which nothing was needed any more: look whether the disk is sound";
+    home.warning = image.log_damage + "; the damaged part was no longer needed, but check the disk for faults";
   if (p && p->leaves) {
     home.disk.reset();
     if (auto done = set_aside(o.home, *p->leaves); !done) return tl::unexpected(done.error());

@@ -28,13 +28,13 @@ result<void> check_algorithms() {
   ERR_clear_error();
   if (missing.empty()) return {};
   const bool fips = EVP_default_properties_is_fips_enabled(nullptr) == 1;
-  return fail(errc::bad_argument,
-              fmt::format("the OpenSSL of this machine does not give {}: {}", missing,
-                          fips ? "its settings (openssl.cnf) want FIPS algorithms alone, and no module that has these "
-                                 "is active. Install and activate one, or start this program with an OPENSSL_CONF of "
-                                 "its own, without fips=yes"
-                               : "its settings (openssl.cnf) leave that out. Start this program with an OPENSSL_CONF "
-                                 "of its own that does not"));
+  return fail(
+      errc::bad_argument,
+      fmt::format("OpenSSL on this machine does not provide {}: {}", missing,
+                  fips ? "its configuration (openssl.cnf) allows only FIPS algorithms, but no FIPS provider is active. "
+                         "Install and activate one, or set OPENSSL_CONF to a configuration without fips=yes"
+                       : "its configuration (openssl.cnf) disables that algorithm. Set OPENSSL_CONF to a configuration "
+                         "that enables it"));
 }
 
 }  // namespace coterie::secure

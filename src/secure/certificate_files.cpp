@@ -34,10 +34,11 @@ result<std::shared_ptr<const certificates>> load_certificates(const certificate_
              secret = read(key, third, read_secrets);
   if (authorities && own && f.key.empty() && own->all.find(" CERTIFICATE-----") != own->all.npos &&
       own->all.find("PRIVATE KEY-----") == own->all.npos)
-    return fail(errc::bad_argument,
-                fmt::format("{} has the certificate without its private key: name the file of that, too "
-                            "(--certificate-key)",
-                            full(f.certificate)));
+    return fail(
+        errc::bad_argument,
+        fmt::format(
+            "{} contains the certificate without its private key: set the private key file with --certificate-key",
+            full(f.certificate)));
   for (const auto* r : {&authorities, &own, &secret})
     if (!*r) return tl::unexpected(r->error());
   return certificates::parse({*authorities, *own, *secret});

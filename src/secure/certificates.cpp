@@ -56,7 +56,8 @@ std::string text_of(const ASN1_STRING* s) {
 }  // namespace
 
 result<std::vector<x509>> certificates_in(const certificates::text& t) {
-  if (is_binary(t.all)) return refuse(t, "it is in binary form: openssl x509 -inform der -in FILE writes it as text");
+  if (is_binary(t.all))
+    return refuse(t, "it is in binary (DER) format: convert it to PEM with openssl x509 -inform der -in FILE");
   std::vector<x509> found;
   const auto b = reader_of(t.all);
   ERR_clear_error();
@@ -69,14 +70,15 @@ result<std::vector<x509>> certificates_in(const certificates::text& t) {
 }
 
 result<private_key> key_in(const certificates::text& t) {
-  if (is_binary(t.all)) return refuse(t, "it is in binary form: openssl pkey -inform der -in FILE writes it as text");
+  if (is_binary(t.all))
+    return refuse(t, "it is in binary (DER) format: convert it to PEM with openssl pkey -inform der -in FILE");
   const auto b = reader_of(t.all);
   constexpr auto no_passphrase = [](char*, int, int, void*) { return -1; };
   private_key k(PEM_read_bio_PrivateKey(b.get(), nullptr, no_passphrase, nullptr));
   ERR_clear_error();
   if (k) return k;
   if (t.all.find("ENCRYPTED") != t.all.npos)
-    return refuse(t, "its key is locked by a passphrase: openssl pkey -in FILE writes it without");
+    return refuse(t, "its key is protected by a passphrase: remove the passphrase with openssl pkey -in FILE");
   return refuse(t, "there is no private key in it");
 }
 
@@ -171,25 +173,25 @@ result<std::shared_ptr<const certificates>> certificates::parse(const texts& t) 
   p.between = std::move(*chain);
 
   if (X509_check_private_key(p.own.get(), p.key.get()) != 1)
-    return refuse(t.key, fmt::format("its key is not that of the certificate in {}", t.certificate.name));
+    return refuse(t.key, fmt::format("its key does not match the certificate in {}", t.certificate.name));
   for (const int use : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT})
     if (X509_check_purpose(p.own.get(), use, 0) != 1)
       return refuse(t.certificate,
-                    "a node dials and is dialled: its certificate has to be for clients and for servers "
+                    "a node is both a TLS client and a TLS server: its certificate must allow both uses "
                     "(extendedKeyUsage = clientAuth, serverAuth)");
   const std::unique_ptr<STACK_OF(X509), freed_by<stack_free>> between(sk_X509_new_null());
   for (const auto& c : p.between) sk_X509_push(between.get(), c.get());
   const auto found = verify(p.believed.get(), p.own.get(), between.get());
   if (!found.doubt.empty())
     return refuse(t.certificate,
-                  fmt::format("no authority in {} vouches for it ({})", t.authorities.name, found.doubt));
+                  fmt::format("it cannot be verified by any CA in {} ({})", t.authorities.name, found.doubt));
   if (const auto why = made->why_unusable(); !why.empty())
-    return refuse(t.certificate, fmt::format("no connection can be made with it, or with its authority ({})", why));
+    return refuse(t.certificate, fmt::format("it or its CA cannot be used for a TLS connection ({})", why));
   made->begins_ = found.begins;
   made->ends_ = found.ends;
   made->names_ = names_in(p.own.get());
   if (made->names_.front().empty())
-    return refuse(t.certificate, "it is for nobody: it needs the node's name as DNS name");
+    return refuse(t.certificate, "it contains no name: it needs the node's name as a DNS name");
   return made;
 }
 

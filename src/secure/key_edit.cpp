@@ -46,7 +46,7 @@ auto find_key(const std::vector<file_line>& lines, std::string_view name) {
 
 result<secret_text> with_keys(std::string_view text, std::string_view more) {
   if (const auto keys = keyring::parse(more, ""); !keys)
-    return fail(keys.error().code, "what comes to it is no key file: " + keys.error().message);
+    return fail(keys.error().code, "the keys to install are not a valid key file: " + keys.error().message);
   auto known = lines_of(text);
   std::vector<std::string_view> parts{text};
   const auto end = line_end_of(text);
@@ -79,7 +79,7 @@ result<secret_text> without(std::string_view text, std::string_view name) {
   const auto lines = lines_of(text);
   const auto first = std::ranges::find_if(lines, [](const auto& l) { return l.key.has_value(); });
   if (first != lines.end() && first->key->id.str() == name)
-    return fail(errc::bad_argument, fmt::format("it encrypts with the key {}: use another one first", name));
+    return fail(errc::bad_argument, fmt::format("it encrypts with the key {}: switch to another key first", name));
   std::vector<std::string_view> parts;
   for (const auto& l : lines)
     if (!l.key || l.key->id.str() != name) parts.push_back(l.whole);

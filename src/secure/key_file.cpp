@@ -42,7 +42,7 @@ bool write_synced(int fd, std::string_view text) {
 result<void> replace(const std::filesystem::path& path, std::string_view text) {
   const auto refuse_now = [&] {
     return refuse(path, errc::unavailable,
-                  fmt::format("the node can't write it or its folder ({}): change it by hand", reason()));
+                  fmt::format("the node cannot write the file or its directory ({}): edit it by hand", reason()));
   };
   std::error_code ec;
   const auto target = std::filesystem::canonical(path, ec);
@@ -64,8 +64,8 @@ result<void> replace(const std::filesystem::path& path, std::string_view text) {
 result<secret_text> read_keys(const std::filesystem::path& path) {
   if (keyring::parse(path.native(), ""))  // never in an error: those are logged
     return fail(errc::bad_argument,
-                "the name of a file is wanted, and this is a key itself: make another one, for command lines can be "
-                "seen");
+                "expected the path of a key file, but got a key itself: generate a new key, because other users can "
+                "see command lines");
   const secret_memory to(most_in_file);
   const auto size = read_secrets(path, to.all());
   if (!size) return refuse(path, size.error().code, size.error().message);

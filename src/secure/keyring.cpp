@@ -102,9 +102,10 @@ result<std::shared_ptr<const keyring>> keyring::parse(std::string_view text, std
     if (line.empty()) continue;
     key_on_stack key;
     if (!key_from(line, key.bytes))  // the line may be a key with a slip of the pen: not shown
-      return fail(errc::bad_argument,
-                  fmt::format("line {} is no key: a key has 64 hexadecimal digits, and this has {} characters", number,
-                              line.size()));
+      return fail(
+          errc::bad_argument,
+          fmt::format("line {} is not a valid key: a key has 64 hexadecimal digits, and this line has {} characters",
+                      number, line.size()));
     const auto id = id_of(key.bytes);
     const bool again = ring->find(id).has_value();
     if (!again && ring->count_ < max_keys) {

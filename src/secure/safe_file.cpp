@@ -42,10 +42,11 @@ std::string why_open(const struct stat& about, const std::string& path) {
     return fmt::format("it belongs to another user: chown {} {}", ::geteuid(), path);
   if ((about.st_mode & 077) == 0 || is_handed_over(about)) return "";
   if (about.st_uid == ::geteuid())
-    return fmt::format("others than its owner may use it (mode {:04o}): chmod 600 {}", about.st_mode & 07777, path);
+    return fmt::format("users other than its owner can access it (mode {:04o}): chmod 600 {}", about.st_mode & 07777,
+                       path);
   return fmt::format(
-      "others than root and this process may use it (mode {:04o}, group {}): give it to one of the process's groups, "
-      "with mode 0440 (in Kubernetes by fsGroup and defaultMode)",
+      "users other than root and this process can access it (mode {:04o}, group {}): assign it to one of the process's "
+      "groups, with mode 0440 (in Kubernetes, use fsGroup and defaultMode)",
       about.st_mode & 07777, about.st_gid);
 }
 
@@ -53,7 +54,7 @@ result<std::size_t> read(const std::filesystem::path& path, std::span<std::byte>
   const descriptor file{::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK)};
   struct stat about {};
   if (file.fd < 0 || ::fstat(file.fd, &about) != 0) return refuse(reason());
-  if (!S_ISREG(about.st_mode)) return refuse("it is no file");
+  if (!S_ISREG(about.st_mode)) return refuse("it is not a regular file");
   if (secret)
     if (auto why = why_open(about, path.string()); !why.empty()) return refuse(std::move(why));
   std::size_t size = 0;

@@ -50,7 +50,7 @@ result<std::shared_ptr<const server_certificate>> server_certificate::load(const
   if (!secret) return tl::unexpected(secret.error());
   if (X509_check_private_key(chain->front().get(), secret->get()) != 1)
     return fail(errc::bad_argument,
-                fmt::format("{}: its key is not that of the certificate in {}", full(key_file), full(certificate)));
+                fmt::format("{}: its key does not match the certificate in {}", full(key_file), full(certificate)));
 
   std::shared_ptr<server_certificate> made(new server_certificate);
   SSL_CTX* c = made->context_->ssl.get();
@@ -63,8 +63,8 @@ result<std::shared_ptr<const server_certificate>> server_certificate::load(const
   SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
   if (taken) return made;
   const char* why = ERR_reason_error_string(ERR_peek_last_error());
-  return fail(errc::bad_argument,
-              fmt::format("{}: no connection can be made with it ({})", full(certificate), why != nullptr ? why : "?"));
+  return fail(errc::bad_argument, fmt::format("{}: it cannot be used for a TLS connection ({})", full(certificate),
+                                              why != nullptr ? why : "?"));
 }
 
 struct server_tls::connection {

@@ -225,7 +225,7 @@ void tls_end::step(int outcome) {
     state_ = state::closed;
     return;
   }
-  fail(state_ == state::shaking_hands ? explain() : fmt::format("its bytes were changed ({})", last_error()));
+  fail(state_ == state::shaking_hands ? explain() : fmt::format("its data was modified in transit ({})", last_error()));
 }
 
 void tls_end::fail(std::string reason) {
@@ -242,13 +242,14 @@ void tls_end::forget_key() {
 std::string tls_end::explain() const {
   if (ssl_->setup.certified_.own) return explain_certificate();
   if (certificate_of(ssl_->ssl) != nullptr || SSL_get_verify_result(ssl_->ssl) != X509_V_OK)
-    return "it goes by certificates, and this node has none";
-  if (!key_) return fmt::format("it shows no key ({})", last_error());
+    return "it uses certificates, and this node has none";
+  if (!key_) return fmt::format("it presented no key ({})", last_error());
   if (role_ == role::dials)
-    return fmt::format("it does not take our key {}: compare both key files, and the clusters' names", key_->str());
+    return fmt::format("it does not accept our key {}: compare the key files and cluster names of both nodes",
+                       key_->str());
   if (!ssl_->setup.keys_->find(*key_))
     return fmt::format("it uses the key {}, which is not in our key file", key_->str());
-  return fmt::format("it has the key {}, and another cluster's name ({})", key_->str(), last_error());
+  return fmt::format("it has the key {}, but a different cluster name ({})", key_->str(), last_error());
 }
 
 std::string tls_end::explain_certificate() const {
@@ -258,7 +259,7 @@ std::string tls_end::explain_certificate() const {
   const bool told = ERR_GET_REASON(ERR_peek_last_error()) >= SSL_AD_REASON_OFFSET;
   return fmt::format(
       "it {} ({})",
-      told && (role_ == role::accepts || shaken_) ? "does not take our certificate" : "shows no certificate",
+      told && (role_ == role::accepts || shaken_) ? "does not accept our certificate" : "presented no certificate",
       last_error());
 }
 
@@ -328,7 +329,7 @@ void tls_end::hear_key() {
   std::array<std::byte, 32> wanted{};
   prove(c.ssl, c.secret(*found), role_ == role::dials ? role::accepts : role::dials, wanted);
   if (CRYPTO_memcmp(wanted.data(), key_shown_.data() + name.bytes.size(), wanted.size()) != 0)
-    return fail(fmt::format("it has the key {}, and another cluster's name", name.str()));
+    return fail(fmt::format("it has the key {}, but a different cluster name", name.str()));
   state_ = state::open;
 }
 
@@ -353,7 +354,7 @@ void tls_end::write(byte_view plain) {
   std::size_t n = 0;
   const int outcome = SSL_write_ex(ssl_->ssl, plain.data(), plain.size(), &n);
   // There is always room. But what the other side says of the connection itself may have come in half.
-  if (outcome != 1 || n != plain.size()) fail(fmt::format("nothing can be sent ({})", last_error()));
+  if (outcome != 1 || n != plain.size()) fail(fmt::format("sending failed ({})", last_error()));
 }
 
 void tls_end::close() {

@@ -37,7 +37,7 @@ genesis::genesis(node_id self, boot_epoch epoch, const genesis_options& options,
   jitter_ = rng_.between(0s, opt_.rank_delay / 10);
   if (state_.id || state_.committed) {
     if (!state_.committed || state_.committed->id() != state_.id) {
-      stop("the cluster id on disk and its genesis record do not belong together: restore the directory");
+      stop("the cluster id on disk does not match its bootstrap record: restore the data directory");
       return;
     }
     when_formed(now);
@@ -95,7 +95,7 @@ result<void> genesis::check(const hello& h) const {
     return fail(errc::bad_argument, "sent a malformed hello");
   }
   if (h.id == self_ && (h.epoch != epoch_ || h.name != opt_.name || h.advertise != opt_.advertise)) {
-    return fail(errc::exists, fmt::format("uses this node's id {}: a cloned directory?", self_.str()));
+    return fail(errc::exists, fmt::format("uses this node's id {}: check for a cloned data directory", self_.str()));
   }
   return {};
 }
@@ -119,10 +119,10 @@ result<void> genesis::check_cluster(const hello& h, slot* at) {
     stats_.add("other cluster ids");
     return fail(errc::bad_argument, "is in a cluster with another seed list");
   }
-  if (h.placeless) return fail(errc::unavailable, "waits for a place in a cluster itself");
+  if (h.placeless) return fail(errc::unavailable, "is itself waiting to join a cluster");
   if (h.record->seeds.size() > max_seeds || h.record->voters.empty() || h.record->cluster != h.cluster ||
       h.record->id() != h.cluster_known) {
-    return fail(errc::bad_argument, "sent a malformed genesis record");
+    return fail(errc::bad_argument, "sent a malformed bootstrap record");
   }
   return {};
 }
@@ -158,7 +158,7 @@ result<void> genesis::bind(const hello& h, slot* at, instant now) {
     return {};
   }
   if (const slot* known = slot_of(h.id); known && h.epoch < known->answer->epoch) {
-    return fail(errc::bad_argument, "sent a hello of an earlier start");
+    return fail(errc::bad_argument, "sent a handshake from before its last restart");
   }
   for (slot& s : slots_) {
     if (!s.answer || s.answer->id != h.id) continue;
@@ -201,8 +201,8 @@ void genesis::found(const hello& h, const std::string& where, instant now) {
   if (found_ && found_->id == h.cluster_known) return void(found_->unused = found_->unused && h.unused);
   if (found_ && !found_->unused && !h.unused) {
     return stop(
-        fmt::format("two clusters are named '{}': {} (shown by {}) and {} (shown by {}): start this node with "
-                    "seeds of the one that it is for",
+        fmt::format("two clusters are named '{}': {} (reported by {}) and {} (reported by {}): start this node with "
+                    "seeds from only the cluster that it should join",
                     opt_.cluster, found_->id.str(), found_->where, h.cluster_known.str(), where));
   }
   if (found_ && std::pair(h.unused, h.cluster_known) > std::pair(found_->unused, found_->id)) return;
@@ -240,7 +240,7 @@ void genesis::advance(instant now) {
   } else {
     review(now);
     if (may_found_alone() && now >= listens_until_) start_single();
-    if (attempt_ && now >= attempt_->deadline) give_up(now, "no answer from all in time");
+    if (attempt_ && now >= attempt_->deadline) give_up(now, "not all seeds responded in time");
     if (attempt_ && now >= attempt_->repeat) say_again(now);
     if (!attempt_ && now >= start_at()) start_ballot();
     dial_seeds(now);
@@ -423,7 +423,7 @@ void genesis::when_formed(instant now) {
   }
   const auto founders = std::ranges::count_if(r.seeds, [](const seed_slot& s) { return static_cast<bool>(s.id); });
   say(log_level::info, fmt::format("cluster {} is {} by {} seeds, {} of them voters", state_.id.short_str(),
-                                   founder ? "formed" : "found, formed", founders, r.voters.size()));
+                                   founder ? "formed" : "found; it was formed", founders, r.voters.size()));
   emit(gen_formed{r, founder});
 }
 
@@ -450,21 +450,25 @@ std::vector<log_line> genesis::take_log() { return std::exchange(log_, {}); }
 
 result<void> genesis::init_without(const std::vector<address>& seeds, instant now) {
   if (state_.id) {
-    return fail(errc::exists, fmt::format("this node is in cluster {} already: seeds are dropped only before that",
-                                          state_.id.short_str()));
+    return fail(errc::exists,
+                fmt::format("this node is already in cluster {}: seeds can be excluded only before the cluster forms",
+                            state_.id.short_str()));
   }
   if (std::none_of(slots_.begin(), slots_.end(), [](const slot& s) { return s.own; })) {
-    return fail(errc::unavailable,
-                "this node is no seed, or has not found itself in the list yet: ask one of the seeds");
+    return fail(
+        errc::unavailable,
+        "this node is not a seed, or has not found itself in the seed list yet: run the command on one of the seeds");
   }
   genesis_options changed = opt_;
   changed.without.clear();
   for (const address& wanted : seeds) {
     const slot* s = slot_at(normal(wanted));
-    if (!s) return fail(errc::not_found, fmt::format("{} is no seed: the list is {}", wanted.str(), show(list_)));
+    if (!s)
+      return fail(errc::not_found, fmt::format("{} is not a seed: the seed list is {}", wanted.str(), show(list_)));
     if (s->answers()) {
-      return fail(errc::bad_argument,
-                  fmt::format("seed {} answers: only one that never returns can be left out", s->at.str()));
+      return fail(
+          errc::bad_argument,
+          fmt::format("seed {} is responding: only a seed that will never return can be excluded", s->at.str()));
     }
     changed.without.push_back(static_cast<std::size_t>(s - slots_.data()));
   }
@@ -473,7 +477,7 @@ result<void> genesis::init_without(const std::vector<address>& seeds, instant no
   for (const std::size_t i : changed.without) slots_[i].dropped = true;
   say(log_level::warn,
       seeds.empty()
-          ? "init --without: all seeds are waited for again"
+          ? "init --without: waiting for all seeds again"
           : fmt::format("init --without: the operator says that {} will never return with its data", show(seeds)));
   tick(now);
   return {};
@@ -481,15 +485,16 @@ result<void> genesis::init_without(const std::vector<address>& seeds, instant no
 
 result<std::uint64_t> genesis::discard(cluster_id record, instant now) {
   if (state_.id) {
-    return fail(errc::exists, fmt::format("this node is in cluster {} already: its record can't be discarded",
-                                          state_.id.short_str()));
+    return fail(errc::exists,
+                fmt::format("this node is already in cluster {}: its bootstrap record cannot be discarded",
+                            state_.id.short_str()));
   }
   if (!state_.accepted || state_.accepted->id() != record) {
     return fail(errc::not_found, fmt::format("no accepted record {} is held here: {}", record.str(),
                                              state_.accepted ? "the one held is " + state_.accepted->id().str()
                                                              : std::string("none is held")));
   }
-  say(log_level::warn, "init --discard: the accepted record " + record.str() + " is erased by the operator");
+  say(log_level::warn, "init --discard: the accepted record " + record.str() + " was erased by the operator");
   state_.accepted.reset();
   state_.accepted_ballot = {};
   attempt_.reset();

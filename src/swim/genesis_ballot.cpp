@@ -281,8 +281,8 @@ void genesis::receive(const genesis_commit& m) {
     return stats_.add("commits of another list");
   }
   if (found_ && found_->id != id) {
-    return stop(fmt::format("two clusters are named '{}': {} (shown by {}) and {} (committed by node {})", opt_.cluster,
-                            found_->id.str(), found_->where, id.str(), m.from.str()));
+    return stop(fmt::format("two clusters are named '{}': {} (reported by {}) and {} (committed by node {})",
+                            opt_.cluster, found_->id.str(), found_->where, id.str(), m.from.str()));
   }
   commit(m.record);
   send(m.from, genesis_commit_ack{self_});

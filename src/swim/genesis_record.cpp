@@ -68,7 +68,7 @@ address genesis::normal(address a) {
 
 result<std::vector<address>> genesis::validate(const genesis_options& o) {
   if (o.cluster.empty() || o.cluster.size() > 255 || o.name.size() > 255) {
-    return fail(errc::bad_name, "a cluster name has 1 to 255 bytes, a node name at most 255");
+    return fail(errc::bad_name, "a cluster name must have 1 to 255 bytes, and a node name at most 255");
   }
   if (o.seeds.size() > max_seeds) return fail(errc::limit, fmt::format("more than {} seeds", max_seeds));
   if (o.seeds.empty() && !o.bootstrap_single && !o.has_cluster) {
@@ -88,7 +88,7 @@ result<std::vector<address>> genesis::validate(const genesis_options& o) {
   }
   const std::set<std::size_t> without(o.without.begin(), o.without.end());
   if (without.size() != o.without.size() || (!without.empty() && *without.rbegin() >= list.size())) {
-    return fail(errc::bad_argument, "--without names a slot twice, or one that is not in the seed list");
+    return fail(errc::bad_argument, "--without names a seed twice, or an address that is not in the seed list");
   }
   if (!without.empty() && without.size() > list.size() - (list.size() / 2 + 1)) {
     return fail(errc::limit, fmt::format("--without may drop at most {} of {} seeds: a majority of the list must stay",

@@ -43,7 +43,7 @@ std::string genesis::forming_situation() const {
   const auto missing = waiting_for();
   if (!missing.empty()) {
     const auto wanted = std::count_if(slots_.begin(), slots_.end(), [](const slot& s) { return !s.dropped; });
-    std::string text = fmt::format("seeds {} of {} answer, waiting for {}",
+    std::string text = fmt::format("{} of {} seeds are responding, waiting for {}",
                                    wanted - static_cast<std::ptrdiff_t>(missing.size()), wanted, show(missing));
     for (const slot& s : slots_) {
       if (!s.answers() && !s.refusal.empty()) text += fmt::format("; {} {}", s.at.str(), s.refusal);
@@ -52,14 +52,16 @@ std::string genesis::forming_situation() const {
   }
   if (auto text = dead_record(); !text.empty()) return text;
   if (opt_.bootstrap_single && slots_.size() < 2 && state_.accepted) {
-    return fmt::format("holds the accepted record {} of a longer seed list: `cluster init --discard {}` erases it",
-                       state_.accepted->id().short_str(), state_.accepted->id().str());
+    return fmt::format(
+        "this node holds the accepted record {} from a longer seed list: `cluster init --discard {}` erases it",
+        state_.accepted->id().short_str(), state_.accepted->id().str());
   }
-  if (may_found_alone()) return "listens whether its address belongs to a cluster, before it founds one alone";
+  if (may_found_alone())
+    return "checking whether this node's address belongs to an existing cluster before creating a new one";
   const bool seed = std::any_of(slots_.begin(), slots_.end(), [](const slot& s) { return s.own && !s.dropped; });
-  if (!seed) return "all seeds answer, this node is none of them: waiting for their cluster to join it";
+  if (!seed) return "all seeds are responding, and this node is not one of them: waiting for them to form a cluster";
   if (slots_.size() == 1) return "the only seed is this node itself: a cluster of one needs --bootstrap single";
-  if (!attempt_) return fmt::format("all {} seeds answer, about to agree", slots_.size());
+  if (!attempt_) return fmt::format("all {} seeds are responding and about to form the cluster", slots_.size());
   if (attempt_->proposed) return fmt::format("ballot {}: waiting for a majority to accept", attempt_->b.round);
   std::vector<node_id> silent;
   for (const node_id id : attempt_->ids) {
@@ -83,10 +85,8 @@ std::string genesis::twins() const {
     const address& at = s.own ? opt_.advertise : s.answer->advertise;
     const auto [placed, alone] = places.try_emplace(at ? at : s.at, &s);
     if (!alone) {
-      return fmt::format(
-          "refused: seeds {} and {} both say that they are at {}: start each node with an --advertise of "
-          "its own",
-          placed->second->at.str(), s.at.str(), placed->first.str());
+      return fmt::format("refused: seeds {} and {} both advertise {}: start each node with an --advertise of its own",
+                         placed->second->at.str(), s.at.str(), placed->first.str());
     }
   }
   return {};

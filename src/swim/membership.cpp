@@ -116,8 +116,10 @@ void membership::on_dropped(std::uint64_t datagrams, const times& now) {
 
 void membership::recover_from_pause(duration late, const times& now) {
   counters_.add("pauses");
-  say(log_level::warn, fmt::format("this process stood still for {:.1f} s: it accuses nobody until it has asked again",
-                                   std::chrono::duration<double>(late).count()));
+  say(log_level::warn,
+      fmt::format(
+          "this process was paused for {:.1f} s: it will probe other members again before it suspects any of them",
+          std::chrono::duration<double>(late).count()));
   const unsigned sick = std::max(1u, options_.max_health / 2);
   const bool was_sick = health_.score() >= sick;
   health_.raise(sick);
@@ -321,7 +323,7 @@ result<void> membership::set_tags(tag_map tags, const times& now) {
   if (ok && changed != own.m.info) {
     own.m.info = std::move(changed);
     raise_own(own.m.inc.counter);
-    emit(event_kind::updated, own, "its tags were set here");
+    emit(event_kind::updated, own, "its tags were changed on this node");
   }
   settle(now);
   return ok;
@@ -332,7 +334,7 @@ void membership::set_protocol(std::uint16_t newest, const times& now) {
   record& own = *roster_.find(self_);
   if (std::exchange(own.m.info.protocol_max, newest) != newest) {
     raise_own(own.m.inc.counter);
-    emit(event_kind::updated, own, "it speaks another protocol from now on");
+    emit(event_kind::updated, own, "its protocol version changed");
   }
   settle(now);
 }
@@ -340,13 +342,14 @@ void membership::set_protocol(std::uint16_t newest, const times& now) {
 result<void> membership::set_user(std::string key, shared_bytes value, const times& now) {
   observe(now);
   if (key.size() + value.size() > options_.max_user_bytes) {
-    return fail(errc::limit, fmt::format("the datum takes {} bytes: at most {} (max_user_bytes) are allowed",
+    return fail(errc::limit, fmt::format("the gossip value has {} bytes: at most {} (max_user_bytes) are allowed",
                                          key.size() + value.size(), options_.max_user_bytes));
   }
   const auto* old = user_.find(self_, key);
   const user_datum u{self_, epoch_, std::move(key), old ? old->version + 1 : 1, std::move(value)};
   if (user_.put(u) == user_table::outcome::full) {
-    return fail(errc::limit, fmt::format("{} data are kept already (max_user_data)", options_.max_user_data));
+    return fail(errc::limit,
+                fmt::format("the limit of {} gossip values is reached (max_user_data)", options_.max_user_data));
   }
   queue_.put(u);
   settle(now);

@@ -68,7 +68,7 @@ bool membership::hear(const statement& said, const heard& h, const times& now) {
       take_verdict(*r, s, h, now);
     } else {
       const auto teller = s.info.id == h.from ? "itself" : name_of(h.from);
-      turn(*r, s, now, fmt::format("told by {}, incarnation {}.{}", teller, s.inc.epoch, s.inc.counter), h.quiet);
+      turn(*r, s, now, fmt::format("reported by {}, incarnation {}.{}", teller, s.inc.epoch, s.inc.counter), h.quiet);
     }
   }
   return false;
@@ -85,8 +85,8 @@ bool membership::hear_of_self(const statement& s) {
   if (s.inc.epoch > epoch_ || (s.inc > mine && s.inc.counter - mine.counter > absurd_jump)) {
     counters_.add("absurd_incarnations");
     if (!std::exchange(absurd_warned_, true)) {
-      say(log_level::error, fmt::format("others know this node by incarnation {}.{}, its own is {}.{}: was its disk "
-                                        "restored from an old copy, or cloned?",
+      say(log_level::error, fmt::format("other nodes know this node by incarnation {}.{}, but its own is {}.{}: check "
+                                        "whether its disk was restored from an old copy or cloned",
                                         s.inc.epoch, s.inc.counter, mine.epoch, mine.counter));
     }
     return false;
@@ -100,8 +100,10 @@ bool membership::hear_of_self(const statement& s) {
     if (s.info.at != own.m.info.at) {
       counters_.add("own_id_heard");
       if (!std::exchange(own_warned_, true)) {
-        say(log_level::error, fmt::format("this node's id ({}) is told at {} too: is one a copy of the other's disk?",
-                                          self_, s.info.at.str()));
+        say(log_level::error,
+            fmt::format(
+                "this node's id ({}) is also reported at {}: check whether one data directory is a copy of the other",
+                self_, s.info.at.str()));
       }
       return false;
     }
@@ -151,7 +153,7 @@ void membership::hear_of_unknown(const statement& s, const heard& h, const times
   r.second_hand = s.state == member_state::left;
   if (const auto met = strangers_.extract(s.info.id)) r.m.view_digest = met.mapped();
   const auto teller = s.info.id == h.from ? "itself" : name_of(h.from);
-  turn(r, s, now, fmt::format("told by {}", teller), h.quiet);
+  turn(r, s, now, fmt::format("reported by {}", teller), h.quiet);
 }
 
 /// Takes out unreachable members with the newcomer's name and address: their process was replaced by one with another
@@ -172,10 +174,9 @@ void membership::forget_place_of(const member_info& newcomer) {
 void membership::warn_of_copy(record& r, const statement& s) {
   counters_.add("same_id_elsewhere");
   if (!std::exchange(r.clone_warned, true))
-    say(log_level::warn,
-        fmt::format("{} ({}) is alive at {} and told at {} too: the second is ignored; is one a copy of "
-                    "the other's disk?",
-                    r.m.info.name, s.info.id, r.m.info.at.str(), s.info.at.str()));
+    say(log_level::warn, fmt::format("{} ({}) is alive at {} and also reported at {}: the second address is ignored; "
+                                     "check whether one data directory is a copy of the other",
+                                     r.m.info.name, s.info.id, r.m.info.at.str(), s.info.at.str()));
 }
 
 void membership::hear_same_incarnation(record& r, const statement& s, const heard& h, const times& now) {
@@ -193,12 +194,13 @@ void membership::hear_same_incarnation(record& r, const statement& s, const hear
   } else {
     std::string why;
     if (s.state == member_state::unreachable) {
-      why = r.m.state == member_state::stopping ? "stopped, as it said; found by " + name_of(s.accuser)
-                                                : name_of(s.accuser) + " found it unreachable; " + blame(r, now);
+      why = r.m.state == member_state::stopping
+                ? "stopped after announcing its shutdown; detected by " + name_of(s.accuser)
+                : name_of(s.accuser) + " found it unreachable; " + blame(r, now);
     } else if (s.state == member_state::suspect) {
-      why = "accused by " + name_of(s.accuser);
+      why = "suspected by " + name_of(s.accuser);
     } else {
-      why = "it said so itself";
+      why = "announced by the node itself";
     }
     turn(r, s, now, why, h.quiet);
   }
@@ -239,8 +241,9 @@ bool membership::name_is_free(const statement& s, const heard& h, const times& n
   if (now.steady - v.last > rival_pause) v.first = now.steady;
   v.last = now.steady;
   if (now.steady - v.first < rival_patience || *holder == self_ || *holder < s.info.id) return false;
-  say(log_level::error, fmt::format("two nodes are called {}: {} at {} keeps the name, {} at {} gives way", s.info.name,
-                                    s.info.id, s.info.at.str(), *holder, y.m.info.at.str()));
+  say(log_level::error,
+      fmt::format("two nodes are called {}: {} at {} keeps the name, and {} at {} is treated as unreachable",
+                  s.info.name, s.info.id, s.info.at.str(), *holder, y.m.info.at.str()));
   turn(y, accusation(y, member_state::unreachable), now,
        fmt::format("its name {} is held by {} too, which has the smaller id", s.info.name, s.info.id), true);
   rivals_.erase(s.info.id);
@@ -393,12 +396,12 @@ std::string membership::blame(const record& r, const times& now) const {
     add(fmt::format("no ack to {} direct, {} indirect and {} TCP probes in {:.1f} s", f.direct, f.indirect, f.stream,
                     seconds(now.steady - f.since)));
   }
-  if (r.rtt.mean) add(fmt::format("its answers took {:.1f} ms before", 1e3 * seconds(*r.rtt.mean)));
+  if (r.rtt.mean) add(fmt::format("its previous round-trip time was {:.1f} ms", 1e3 * seconds(*r.rtt.mean)));
   if (r.refused) add("its address refuses connections");
   if (r.doubt) {
     std::string names;
     for (const auto id : r.doubt->accusers()) names += (names.empty() ? "" : ", ") + name_of(id);
-    add("accused by " + names);
+    add("suspected by " + names);
   }
   add(fmt::format("local health {}", health_.score()));
   return out;

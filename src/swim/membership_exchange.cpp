@@ -191,8 +191,10 @@ bool membership::admissible(const address& from, const datagram& d) {
     // A datagram from this node's own address is its own: it was sent to a member that had this address before.
     counters_.add("own_id_heard");
     if (from != self().at && !std::exchange(own_warned_, true)) {
-      say(log_level::error, fmt::format("{} has the same node id as this node ({}): is one a copy of the other's disk?",
-                                        from.str(), self_));
+      say(log_level::error,
+          fmt::format(
+              "{} has the same node id as this node ({}): check whether one data directory is a copy of the other",
+              from.str(), self_));
     }
     return false;
   }

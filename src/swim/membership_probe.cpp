@@ -165,8 +165,8 @@ void membership::round_due(record& r, const times& now) {
   } else if (round.stream_acked) {
     counters_.add("stream_only");
     if (!std::exchange(r.stream_warned, true)) {
-      say(log_level::warn, fmt::format("{} reaches {} by TCP, but not by UDP: is {}/udp open on the way?", self().name,
-                                       r.m.info.name, r.m.info.at.str()));
+      say(log_level::warn, fmt::format("{} reaches {} by TCP, but not by UDP: check that firewalls allow {}/udp",
+                                       self().name, r.m.info.name, r.m.info.at.str()));
     }
     succeed(r, now);
   } else {
@@ -191,7 +191,7 @@ void membership::fail_round(record& r, const times& now) {
   ++r.failed.stream;
   if (!active()) return;
   if (r.m.state == member_state::stopping) {
-    turn(r, accusation(r, member_state::unreachable), now, "stopped, as it said");
+    turn(r, accusation(r, member_state::unreachable), now, "stopped after announcing its shutdown");
     return;
   }
   if (r.m.state == member_state::alive) {
@@ -227,7 +227,8 @@ void membership::on_refused(node_id id, const times& now) {
   record* r = roster_.find(id);
   if (!r || id == self_ || !active()) return;
   if (r->m.state == member_state::stopping) {
-    turn(*r, accusation(*r, member_state::unreachable), now, "stopped, as it said; its address refuses connections");
+    turn(*r, accusation(*r, member_state::unreachable), now,
+         "stopped after announcing its shutdown; its address refuses connections");
   } else if (r->m.state <= member_state::suspect && !r->refused) {
     counters_.add("crash_evidence");
     r->refused = true;

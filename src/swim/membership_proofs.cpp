@@ -122,7 +122,7 @@ bool membership::doubt_word(const char* counter, const statement& s, const heard
   counters_.add(counter);
   if (std::string_view(counter) == "forged" && last_.steady >= forgeries_told_) {
     forgeries_told_ = last_.steady + forgeries_pause;
-    last_forgery_ = fmt::format("{} told in the name of {} what that has not signed", name_of(h.from),
+    last_forgery_ = fmt::format("{} sent gossip in the name of {} without a valid signature", name_of(h.from),
                                 name_of(is_accusation(s.state) && s.accuser ? s.accuser : s.info.id));
     say(log_level::warn, last_forgery_);
   }

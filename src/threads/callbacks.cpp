@@ -91,7 +91,7 @@ void guarded(const std::function<void(const std::string&)>& report, const char* 
     if (report) report(std::string(what) + " threw: " + e.what());
   } catch (...) {
     rethrow_thread_exit();
-    if (report) report(std::string(what) + " threw something that is no std::exception");
+    if (report) report(std::string(what) + " threw an object that is not a std::exception");
   }
 }
 

@@ -200,7 +200,7 @@ void put(QueueRecord::Builder b, const machine::queue_record& v) {
 machine::queue_record get(QueueRecord::Reader r) {
   machine::queue_record v{get_name(r.getName()), get(r.getOptions()), r.getClock(), r.getEntries(), r.getBytes()};
   const auto lines = get_list(r.getLines());
-  require(lines.size() == v.lines.size(), "a queue has a line for each priority");
+  require(lines.size() == v.lines.size(), "a queue must have one list for each priority");
   std::ranges::copy(lines, v.lines.begin());
   v.later = get(r.getLater());
   v.aside = get(r.getAside());

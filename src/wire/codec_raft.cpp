@@ -18,7 +18,8 @@ namespace {
 
 std::vector<node_id> get_sorted_ids(capnp::List<Id>::Reader list) {
   auto ids = get_ids(list);
-  require(std::adjacent_find(ids.begin(), ids.end(), std::greater_equal<>()) == ids.end(), "ids do not rise");
+  require(std::adjacent_find(ids.begin(), ids.end(), std::greater_equal<>()) == ids.end(),
+          "ids are not in ascending order");
   return ids;
 }
 

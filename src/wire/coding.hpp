@@ -94,7 +94,8 @@ bytes build(std::size_t prefix, std::size_t size, Fill fill) {
 template <class Root, class Read>
 auto decode(byte_view body, Read read, int nesting = default_nesting)
     -> result<decltype(read(std::declval<typename Root::Reader>()))> {
-  if (body.empty() || body.size() % 8 != 0) return fail(errc::bad_argument, "malformed message: not a number of words");
+  if (body.empty() || body.size() % 8 != 0)
+    return fail(errc::bad_argument, "malformed message: its size is not a positive multiple of 8 bytes");
   bytes aligned;
   if (reinterpret_cast<std::uintptr_t>(body.data()) % alignof(capnp::word) != 0) {
     aligned = copy(body);
@@ -287,7 +288,7 @@ Map get_map(L list, Get get_one) {
   Map out;
   for (auto v : list) {
     auto pair = get_one(v);
-    require(out.empty() || out.rbegin()->first < pair.first, "a map's keys do not rise");
+    require(out.empty() || out.rbegin()->first < pair.first, "a map's keys are not in ascending order");
     out.emplace_hint(out.end(), std::move(pair));
   }
   return out;

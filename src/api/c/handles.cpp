@@ -37,7 +37,7 @@ int code_of_exception() noexcept {
   } catch (const std::exception& e) {
     return refuse(COTERIE_FAILED, e.what());
   } catch (...) {
-    return refuse(COTERIE_FAILED, "something was thrown that is no std::exception");
+    return refuse(COTERIE_FAILED, "an object that is not a std::exception was thrown");
   }
 }
 
@@ -51,12 +51,12 @@ node& node_of(coterie_node* n) {
 }
 
 std::string_view text_of(const char* text) {
-  need(text != nullptr, "a name or text");
+  need(text != nullptr, "a name or string argument");
   return text;
 }
 
 std::string_view bytes_of(const void* at, std::size_t size) {
-  need(at != nullptr || size == 0, "a value that has a size");
+  need(at != nullptr || size == 0, "a buffer with a nonzero size");
   return size == 0 ? std::string_view() : std::string_view(static_cast<const char*>(at), size);
 }
 
@@ -112,7 +112,7 @@ void coterie_call::end(int how, std::string text, coterie::c::gift g) {
 const char* coterie_why() { return coterie::c::last_why.data(); }
 
 int coterie_call_wait(coterie_call* call) {
-  if (call == nullptr) return coterie::c::refuse(COTERIE_FAILED, "there was no memory for the call");
+  if (call == nullptr) return coterie::c::refuse(COTERIE_FAILED, "there was not enough memory for the call");
   std::unique_lock lock(call->mutex);
   call->ended.wait(lock, [&] { return call->code.has_value(); });
   return call->code == COTERIE_OK ? COTERIE_OK : coterie::c::refuse(*call->code, call->why);
@@ -121,9 +121,9 @@ int coterie_call_wait(coterie_call* call) {
 int coterie_call_then(coterie_call* call, void (*f)(void*, coterie_call*), void* user) {
   if (call == nullptr) return coterie_call_wait(call);
   return coterie::c::guarded([&] {
-    coterie::c::need(f != nullptr, "the function");
+    coterie::c::need(f != nullptr, "the callback function");
     std::unique_lock lock(call->mutex);
-    if (call->has_then) coterie::runtime::raise({coterie::errc::exists, "this call has a function already"});
+    if (call->has_then) coterie::runtime::raise({coterie::errc::exists, "this call already has a completion callback"});
     std::function<void()> then = [self = call->self, f, user] { f(user, self.get()); };
     call->has_then = true;
     if (!call->code) return void(call->then = std::move(then));

@@ -126,9 +126,9 @@ coterie_call* begin_call(coterie_node* n, Make make) noexcept {
 template <class Make>
 int subscribe(coterie_node* n, bool has_function, coterie_subscription** to, Make make) noexcept {
   return guarded([&] {
-    need(to != nullptr, "the place for the subscription");
+    need(to != nullptr, "the output pointer for the subscription");
     *to = nullptr;
-    need(has_function, "the function");
+    need(has_function, "the callback function");
     auto s = std::make_unique<coterie_subscription>();
     s->is = make(node_of(n), s->is_freed);
     *to = s.release();

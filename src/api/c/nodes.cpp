@@ -22,10 +22,10 @@ namespace {
 template <class F>
 int change_setting(coterie_options* o, const char* name, F f) noexcept {
   return guarded([&] {
-    need(o != nullptr, "the handle of the options");
+    need(o != nullptr, "the options handle");
     const auto* s = settings::find(text_of(name));
-    if (s == nullptr) refuse_setting(name, "is not known: coterie config --sample has all");
-    if (s->for_hosts.empty()) refuse_setting(name, "is one of the command alone");
+    if (s == nullptr) refuse_setting(name, "is not known: coterie config --sample lists all settings");
+    if (s->for_hosts.empty()) refuse_setting(name, "applies only to the CLI, not to an embedded node");
     settings::with_value(*s, o->values, f);
   });
 }
@@ -54,7 +54,7 @@ int coterie_options_text(coterie_options* o, const char* name, const char* text)
     } else if constexpr (std::is_assignable_v<T&, std::string_view>) {
       value = given;
     } else {
-      c::refuse_setting(name, "is no text: use coterie_options_number");
+      c::refuse_setting(name, "is not a string: use coterie_options_number");
     }
   });
 }
@@ -66,10 +66,10 @@ int coterie_options_number(coterie_options* o, const char* name, std::int64_t nu
       value = ms(number);
     } else if constexpr (std::is_arithmetic_v<T>) {
       if (number < 0 || static_cast<std::uint64_t>(number) > std::uint64_t{std::numeric_limits<T>::max()})
-        c::refuse_setting(name, fmt::format("can't be {}", number));
+        c::refuse_setting(name, fmt::format("cannot be {}", number));
       value = static_cast<T>(number);
     } else {
-      c::refuse_setting(name, "is no number: use coterie_options_text");
+      c::refuse_setting(name, "is not a number: use coterie_options_text");
     }
   });
 }
@@ -77,9 +77,9 @@ int coterie_options_number(coterie_options* o, const char* name, std::int64_t nu
 int coterie_node_start(const coterie_options* o, coterie_node** to) {
   using namespace coterie;
   return c::guarded([&] {
-    c::need(to != nullptr, "the place for the node");
+    c::need(to != nullptr, "the output pointer for the node");
     *to = nullptr;
-    c::need(o != nullptr, "the handle of the options");
+    c::need(o != nullptr, "the options handle");
     auto values = o->values;
     const auto callbacks = std::make_shared<detail::host_calls>(detail::host_calls::options{.name = values.name});
     values.callbacks = [callbacks](std::function<void()> f) { callbacks->call(std::move(f)); };
@@ -91,7 +91,8 @@ int coterie_node_start(const coterie_options* o, coterie_node** to) {
 int coterie_node_close(coterie_node* n) {
   if (n == nullptr) return COTERIE_OK;
   if (n->callbacks->is_calling())
-    return coterie::c::refuse(COTERIE_IN_CALLBACK, "closing a node waits for its callbacks: do it on another thread");
+    return coterie::c::refuse(COTERIE_IN_CALLBACK,
+                              "a node cannot be closed from one of its own callbacks: close it on another thread");
   return coterie::c::guarded([&] {
     n->node.stop();
     n->callbacks->close();

@@ -112,7 +112,8 @@ coterie_call* coterie_lock(coterie_node* n, const char* name, std::int64_t wait)
   return c::begin_call(
       n, [&](node& x) { return x.locks().get(c::text_of(name)).async_try_lock(ms(wait)); },
       [wait](std::optional<lock_lease> lease) {
-        if (!lease) runtime::raise({errc::held, fmt::format("others had the lock for longer than {} ms", wait)});
+        if (!lease)
+          runtime::raise({errc::held, fmt::format("the lock was still held by another owner after {} ms", wait)});
         return c::gift_of(std::move(*lease));
       });
 }

@@ -14,12 +14,13 @@ namespace coterie::detail {
 failure node_closed(bool here) {
   return {errc::closed,
           here ? "the node has stopped: start a new one"
-               : "the node belongs to the process that this one was forked from: start one here, or ask there",
+               : "the node belongs to the parent process and cannot be used in a forked child: start a new node in "
+                 "this process",
           0, 0};
 }
 
 failure not_its_turn(ms had) {
-  return {errc::timeout, fmt::format("others are before this call, which had {} ms", had.count())};
+  return {errc::timeout, fmt::format("the call timed out after {} ms while waiting for earlier calls", had.count())};
 }
 
 ms bounded(ms d) {
@@ -98,11 +99,13 @@ void calls::end_runner(engine::call_id id) {
 result<void> calls::may_wait() const {
   if (host_.forbids_waiting())
     return fail(errc::in_callback,
-                "a call that waits, inside a callback on the node's own thread: give that an executor");
+                "a blocking call is not allowed in a callback that runs on the node's own thread: give the callback an "
+                "executor");
   const auto d = driver();
   if (!d) return tl::unexpected(node_closed(here()));
   if (d->on_loop_thread())
-    return fail(errc::in_callback, "a call that waits, on the node's own loop: do it on another thread");
+    return fail(errc::in_callback,
+                "a blocking call is not allowed on the node's event loop: make the call on another thread");
   return {};
 }
 
@@ -121,7 +124,8 @@ result<wire::response> calls::ask_any(wire::request r, std::optional<ms> patienc
       timeout);
   if (patience && answer.wait_for(bounded(*patience)) != std::future_status::ready) {
     cancel(id);
-    return fail(errc::indeterminate, fmt::format("no answer within {} ms: it may still be done", patience->count()));
+    return fail(errc::indeterminate,
+                fmt::format("no response within {} ms: the operation may still take effect", patience->count()));
   }
   auto a = answer.get();
   if (auto* f = std::get_if<failure>(&a)) return tl::unexpected(with_time(std::move(*f), timeout));
@@ -131,7 +135,7 @@ result<wire::response> calls::ask_any(wire::request r, std::optional<ms> patienc
 failure calls::with_time(failure f, std::optional<ms> had) const {
   f = host_.worded(std::move(f));
   if (f.code == errc::timeout || f.code == errc::no_quorum || f.code == errc::indeterminate)
-    f.message += fmt::format(" (this call had {} ms)", had.value_or(call_timeout_).count());
+    f.message += fmt::format(" (the timeout was {} ms)", had.value_or(call_timeout_).count());
   return f;
 }
 

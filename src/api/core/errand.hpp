@@ -48,7 +48,7 @@ result<Answer> answer_as(result<wire::response>&& r) {
   else if (auto* wanted = std::get_if<Answer>(&*r))
     return std::move(*wanted);
   else
-    return fail(errc::unavailable, "an answer of another kind: the parts of this process do not fit together");
+    return fail(errc::unavailable, "internal error: the node returned an unexpected type of response");
 }
 
 /// `read` takes a result<Answer>, and gives a result<T> or a next_step<T>.

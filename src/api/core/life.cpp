@@ -58,7 +58,9 @@ bool is_final(node_state s) noexcept {
 }
 
 tl::unexpected<failure> waits_for_callbacks() {
-  return fail(errc::in_callback, "activating and passivating wait for the node's callbacks: do that outside of them");
+  return fail(
+      errc::in_callback,
+      "a node cannot be activated or passivated from one of its own callbacks: make the call on another thread");
 }
 
 }  // namespace
@@ -223,8 +225,10 @@ executor life::bound_executor(std::weak_ptr<life> of) {
     const auto self = weak.lock();
     if (!self || self->over()) runtime::raise(node_closed(!self || self->here()));
     const std::scoped_lock lock(self->work_mutex_);
-    if (!self->gate()) runtime::raise({errc::passive, "the node is not active: activate it, or ask another one", 0, 0});
-    self->work_.post([log = self->host_.error_log(), f = std::move(f)] { runtime::guarded(log, "work of a node", f); });
+    if (!self->gate())
+      runtime::raise({errc::passive, "the node is not active: activate it, or use another node", 0, 0});
+    self->work_.post(
+        [log = self->host_.error_log(), f = std::move(f)] { runtime::guarded(log, "a task posted to the node", f); });
   };
 }
 

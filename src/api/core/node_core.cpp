@@ -89,7 +89,8 @@ result<void> node_core::serve_pages(const std::string& at) {
 result<std::filesystem::path> node_core::folder(shared_folder f) {
   if (life.over()) return tl::unexpected(node_closed(calls.here()));
   if (!shared_)
-    return fail(errc::no_shared_home, host->worded("the node has no shared home: name one with --shared-home"));
+    return fail(errc::no_shared_home,
+                host->worded("the node has no shared home directory: set one with --shared-home"));
   return shared_->folder(f, folder_patience);
 }
 
@@ -124,7 +125,7 @@ void node_core::on_exit_of_process() {
 
 result<void> node_core::stop(ms timeout) {
   if (abandoned()) return {};
-  if (host->is_calling()) return fail(errc::in_callback, "a node can't be stopped inside one of its own callbacks");
+  if (host->is_calling()) return fail(errc::in_callback, "a node cannot be stopped from one of its own callbacks");
   const std::scoped_lock lock(end_mutex_);
   if (ended_) return {};
   const auto until = std::chrono::steady_clock::now() + bounded(timeout);
@@ -139,7 +140,8 @@ result<void> node_core::stop(ms timeout) {
 
 result<void> node_core::leave(ms timeout) {
   if (!calls.here()) return tl::unexpected(node_closed(false));
-  if (host->is_calling()) return fail(errc::in_callback, "a node can't leave inside one of its own callbacks");
+  if (host->is_calling())
+    return fail(errc::in_callback, "a node cannot leave the cluster from one of its own callbacks");
   const std::scoped_lock lock(end_mutex_);
   if (ended_) return tl::unexpected(node_closed(true));
   if (auto left = calls.ask<wire::done>(wire::leave_cluster{}, timeout); !left)
@@ -165,13 +167,14 @@ void node_core::finish(ms patience) {
   watch_->stop();
   const bool ended = runs_.stop(patience);
   if (!local_runs_.stop(ended ? patience : ms(0)) || !ended)
-    host->report(log_level::warn, "runs of jobs ignored their stop token: they were left to themselves");
+    host->report(log_level::warn, "some job runs ignored their stop token: their threads were left running");
   if (!candidates_.stop(patience))
-    host->report(log_level::warn, "the leader of an election ignored its stop token: it was left to itself");
+    host->report(log_level::warn, "an election's leader callback ignored its stop token: its thread was left running");
   // Threads without work end at once, and are waited for also by who has no patience.
   if (!workers_.stop(workers_.wait_idle({}) ? idle_patience : patience))
-    host->report(log_level::warn, "handlers of queues ignored their stop token: they were left to themselves");
-  if (!life.stop_work(patience)) host->report(log_level::warn, "work given to the node goes on: it was left to itself");
+    host->report(log_level::warn, "some queue handlers ignored their stop token: their threads were left running");
+  if (!life.stop_work(patience))
+    host->report(log_level::warn, "some tasks posted to the node have not finished: their threads were left running");
   std::vector<std::function<void()>> closers;
   {
     const std::scoped_lock lock(lists_mutex_);

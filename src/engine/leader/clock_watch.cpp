@@ -40,10 +40,11 @@ clock_report look_at_clocks(const raft::core& c, const times& now, double rate_e
 
 std::string clock_report::text(const std::function<std::string(node_id)>& name_of) const {
   if (undecided > milliseconds(0))
-    return fmt::format("the voters' clocks are {} apart and no majority agrees: set them; jobs may run late or early",
-                       how_far(undecided));
+    return fmt::format(
+        "the voters' clocks are {} apart and no majority agrees: synchronize them, or jobs may run late or early",
+        how_far(undecided));
   if (wrong.empty()) return {};
-  const std::string then = ": set it; until then no jobs run there";
+  const std::string then = ": correct the time; no jobs run on a node whose clock is wrong";
   std::string out;
   for (const auto& w : wrong)
     out += fmt::format("{}the clock of {} is {} {}", out.empty() ? "" : ", ", name_of(w.id), how_far(w.ahead),

@@ -161,8 +161,8 @@ std::string electorate::unreached() const {
     const auto at = links_.where(id);
     if (!at || !hidden(id)) continue;
     return fmt::format(
-        "{} says that it is at {}, where the leader does not reach it: it gets no vote; correct its "
-        "--advertise, or open the port",
+        "{} advertises {}, but the leader cannot reach it there, so it gets no vote: correct its --advertise, or open "
+        "the port",
         names_.of(id), at->str());
   }
   return {};
@@ -176,8 +176,9 @@ std::vector<machine::command_body> electorate::forgettable(wall_time lived) cons
     const bool gone = !m.removed && m.away != wall_time() && lived - m.away >= rules.forget_after;
     if (!gone || conf.is_voter(id) || silent_for(id) < rules.dead_grace || replica_->machine().has_session(id))
       continue;
-    ctx_.log(log_level::warn, fmt::format("{} ({}) was gone for {} h: it is no member any more", m.name, id.short_str(),
-                                          std::chrono::duration_cast<std::chrono::hours>(lived - m.away).count()));
+    ctx_.log(log_level::warn,
+             fmt::format("{} ({}) was unreachable for {} h and is no longer a member", m.name, id.short_str(),
+                         std::chrono::duration_cast<std::chrono::hours>(lived - m.away).count()));
     out.emplace_back(machine::remove_member{id, false, true});
     if (out.size() >= most_forgotten) break;
   }

@@ -23,7 +23,8 @@ constexpr duration voter_answers_within = 1s;  // of a voter; at least two elect
 // ---- the node that is asked ---------------------------------------------------------------------------------------
 
 void gate::ask(call_id call, instant deadline) {
-  if (waits_.size() >= most_waits) return ctx_.refuse(call, errc::limit, "too many ask that at once: try again later");
+  if (waits_.size() >= most_waits)
+    return ctx_.refuse(call, errc::limit, "too many replaceability checks are pending: try again later");
   waits_.push_back({call, ctx_.random.next(), ctx_.now.steady, deadline});
   settle();
 }
@@ -45,8 +46,8 @@ bool gate::pursue(wait& w) {
   const bool contact = replica_ && outbox::quorum_contact(&*replica_, now);
   if (now >= w.deadline || (!contact && now - w.begun >= gate_patience)) {
     ctx_.refuse(w.call, errc::no_quorum,
-                contact ? "the leader does not answer in time: try again"
-                        : "no machine may go: there is no contact with a majority of the voters");
+                contact ? "the leader did not respond in time: try again"
+                        : "no node can be stopped safely: there is no contact with a majority of the voters");
     return true;
   }
   if (!contact || now < w.again) return false;
@@ -85,7 +86,7 @@ wire::replaceable_info gate::by_gossip() const {
   });
   auto why = obstacle();
   if (why.empty() && spare == 0)
-    why = fmt::format("each of the voters that live is needed: {} vote", conf.voters.size());
+    why = fmt::format("every live voter is needed for a majority (configured voters: {})", conf.voters.size());
   return {why.empty(), spare, why};
 }
 
@@ -142,12 +143,15 @@ wire::replaceable_info gate::judge(const question& q) const {
   r.is = r.why.empty() && spare > 0;
   if (r.is || !r.why.empty()) return r;
   const auto votes = core.conf().voters.size();
-  r.why = missing.empty() ? fmt::format(
-                                "{} of the members may vote, and none of them may fail: three machines or more "
-                                "are needed",
-                                votes)
-                          : fmt::format("of {} voters none more may fail: {} does not answer, or has not the whole log",
-                                        votes, fmt::join(missing, ", "));
+  r.why =
+      missing.empty()
+          ? fmt::format(
+                "the cluster cannot tolerate a failure with {} of its members eligible to vote: three machines or more "
+                "are needed",
+                votes)
+          : fmt::format(
+                "none of the {} voters can be stopped safely: {} is not responding or has not caught up with the log",
+                votes, fmt::join(missing, ", "));
   return r;
 }
 

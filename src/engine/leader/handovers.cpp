@@ -36,7 +36,8 @@ void handovers::on_disk_space(bool low) {
   next_relief_ = ctx_.now.steady + relief_patience;
   std::ignore = members_.set_user(std::string(low_disk_key), low ? to_bytes("low") : bytes(), ctx_.now);
   ctx_.log(low ? log_level::error : log_level::info,
-           low ? "the disk is nearly full: data is refused until there is room again" : "there is disk space again");
+           low ? "the disk is nearly full: new data is refused until space is freed"
+               : "there is disk space again: new data is accepted");
 }
 
 void handovers::relieve() {
@@ -49,7 +50,7 @@ void handovers::relieve() {
   };
   if (std::ranges::none_of(c.progress(), fit) || !hand_over()) return;
   ctx_.stats.add("disk.handed_over");
-  ctx_.log(log_level::warn, "the disk of this leader is nearly full: another voter is asked to lead");
+  ctx_.log(log_level::warn, "the disk of this leader is nearly full: transferring leadership to another voter");
 }
 
 void handovers::begin(call_id id, const std::string& node, instant deadline) {
@@ -89,8 +90,9 @@ void handovers::retry() {
     } else if (now >= deadline) {
       ctx_.refuse(
           it->first, outbox::quorum_contact(&*replica_, now) ? errc::timeout : errc::no_quorum,
-          fmt::format("{} does not lead yet: is it alive, and near the end of the log? see coterie cluster voters",
-                      names_.of(to)));
+          fmt::format(
+              "{} has not become the leader yet: check with coterie cluster voters that it is alive and has caught up",
+              names_.of(to)));
     } else {
       if (now >= again) {
         again = now + hand_over_period;

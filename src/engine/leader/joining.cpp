@@ -79,19 +79,19 @@ void joining::on_request(node_id from, const wire::join_request& r) {
 
 wire::join_answer joining::judge(const wire::join_request& r) {
   using enum wire::join_verdict;
-  if (leadership_.raises_level()) return {later, "the cluster takes a new feature level"};
+  if (leadership_.raises_level()) return {later, "the cluster is raising its feature level"};
   if (const auto* m = replica_->machine().member(r.id)) {
     // It is out only when no majority needs it any more.
-    if (m->removed && !is_out(r.id)) return {later, "its vote still counts for a moment"};
-    if (m->forgotten) return {forgotten, "this node was gone for long, and lost its place"};
+    if (m->removed && !is_out(r.id)) return {later, "this node has not been removed from the voters yet"};
+    if (m->forgotten) return {forgotten, "this node was unreachable for too long and lost its membership"};
     if (m->removed) return {removed, "this node was removed from the cluster"};
     if (m->name == r.name && m->at == r.at) return {accepted, ""};
   }
   for (const auto& [id, m] : replica_->machine().members()) {
     if (id == r.id || m.removed || m.name != r.name) continue;
     if (auto wait = wait_for_name(r, m)) return *wait;
-    ctx_.log(log_level::warn, fmt::format("{} is back at {} with another identity: {} takes the place of {}", r.name,
-                                          m.at.str(), r.id.short_str(), id.short_str()));
+    ctx_.log(log_level::warn, fmt::format("{} is back at {} with a new node id: {} replaces {}", r.name, m.at.str(),
+                                          r.id.short_str(), id.short_str()));
     leadership_.propose({machine::remove_member{id, false}, newcomer(r, replica_->machine().globals().level)});
     return {accepted, ""};
   }
@@ -112,15 +112,18 @@ std::optional<wire::join_answer> joining::wait_for_name(const wire::join_request
     std::erase_if(rivals_, [&](const auto& x) { return now - x.second > rival_memory; });
     const bool first = rivals_.size() < max_rivals && rivals_.try_emplace(r.id, now).second;
     if (first || now - rivals_[r.id] < rival_patience)
-      return {{later, fmt::format("node {} at {} has this name: is it alive?", m.id, m.at.str())}};
+      return {{later,
+               fmt::format("node {} at {} has the same name: checking whether it is still alive", m.id, m.at.str())}};
     return {{refused,
              fmt::format("the name '{}' is taken by node {} at {}: choose another --name", r.name, m.id, m.at.str())}};
   }
-  if (here) return {{later, "the node that had this name and address is not yet known to be gone"}};
+  if (here) return {{later, "the previous node with this name and address has not been declared unreachable yet"}};
   if (replica_->machine().has_session(m.id))
     return {{later, "the session of the node that had this name has not expired yet"}};
   if (moved && electorate_.silent_for(m.id) < ctx_.opt->voters.dead_grace)
-    return {{later, fmt::format("the node that had this name, at {}, is not gone for long yet", m.at.str())}};
+    return {{later,
+             fmt::format("the previous node with this name, at {}, has not been unreachable long enough to be replaced",
+                         m.at.str())}};
   return std::nullopt;
 }
 
@@ -129,7 +132,7 @@ void joining::on_answer(const wire::join_answer& a) {
     case wire::join_verdict::accepted:
       return;
     case wire::join_verdict::later:
-      if (std::exchange(told_to_wait_, a.reason) != a.reason) ctx_.log(log_level::info, "joining waits: " + a.reason);
+      if (std::exchange(told_to_wait_, a.reason) != a.reason) ctx_.log(log_level::info, "waiting to join: " + a.reason);
       return;
     case wire::join_verdict::elsewhere:
       if (std::exchange(told_to_wait_, a.reason) != a.reason) ctx_.log(log_level::error, a.reason);

@@ -26,12 +26,12 @@ std::uint32_t in_us(duration d) {
 std::string_view how_it_came(motive m) {
   switch (m) {
     case motive::nearer:
-      return "it is nearer to the members than the leader before";
+      return "it is nearer to the members than the previous leader";
     case motive::unfit:
-      return "the leader before was passive, short of disk or stopping";
+      return "the previous leader was passive, low on disk space or stopping";
     case motive::asked:
     case motive::zone:
-      return "an operator had wanted that";
+      return "an operator requested the change";
     case motive::none:
       break;
   }
@@ -39,8 +39,8 @@ std::string_view how_it_came(motive m) {
 }
 
 std::string_view why_it_goes(motive m) {
-  if (m == motive::zone) return "is in the zone that is to lead";
-  return m == motive::unfit ? "is fit, which this leader is not" : "is nearer to the members";
+  if (m == motive::zone) return "is in the preferred leader zone";
+  return m == motive::unfit ? "is eligible to lead, unlike the current leader" : "is nearer to the members";
 }
 }  // namespace
 
@@ -103,8 +103,8 @@ result<void> lead_placement::check_zone(const std::string& zone) const {
   if (zone.empty() || zones.contains(zone)) return {};
   zones.erase("");
   return fail(errc::not_found, zones.empty() ? "no member has a zone: give each one with --tag zone=NAME"
-                                             : fmt::format("no member is in the zone '{}'; they are in: {}", zone,
-                                                           fmt::join(zones, ", ")));
+                                             : fmt::format("no member is in the zone '{}'; the known zones are: {}",
+                                                           zone, fmt::join(zones, ", ")));
 }
 
 // ---- the leader ----------------------------------------------------------------------------------------------------
@@ -185,23 +185,23 @@ void lead_placement::look() {
   if (!core.transfer_leadership(verdict.better, now, static_cast<std::uint8_t>(verdict.why))) return;
   damper_.on_attempt(now);
   ctx_.stats.add("leader.moves");
-  ctx_.log(log_level::info,
-           fmt::format("{} is asked to lead: it {}", all_.names.of(verdict.better), why_it_goes(verdict.why)));
+  ctx_.log(log_level::info, fmt::format("transferring leadership to {}: it {}", all_.names.of(verdict.better),
+                                        why_it_goes(verdict.why)));
 }
 
 // Without figures, and without names of any length: gossip carries it to all members whenever it changes.
 std::string lead_placement::reason(const lead_damper::verdict& v) const {
   const auto& core = all_.replica->core();
   if (core.conf().voters.size() == 1) return "it is the only voter";
-  if (damper_.holds(ctx_.now.steady)) return "an operator chose it, which holds for an hour";
+  if (damper_.holds(ctx_.now.steady)) return "an operator chose it, which suspends automatic placement for an hour";
   const auto came = how_it_came(motive(core.motive()));
   if (v.better) return fmt::format("{}; another voter {}, and will take over", came, why_it_goes(v.why));
   const auto own = std::ranges::find(ranking_, ctx_.self, &lead_candidate::id);
-  if (own != ranking_.end() && own->in_zone) return "it is in the zone that is to lead";
+  if (own != ranking_.end() && own->in_zone) return "it is in the preferred leader zone";
   if (!all_.replica->machine().globals().lead_zone.empty())
-    return fmt::format("{}; no voter of the zone that is to lead is fit", came);
-  if (own != ranking_.end() && !own->fit) return fmt::format("{}; no other voter is fit", came);
-  return fmt::format("{}; no fit voter is much nearer", came);
+    return fmt::format("{}; no voter in the preferred leader zone is eligible", came);
+  if (own != ranking_.end() && !own->fit) return fmt::format("{}; no other voter is eligible", came);
+  return fmt::format("{}; no eligible voter is much nearer to the members", came);
 }
 
 }  // namespace coterie::engine

@@ -148,9 +148,10 @@ void leadership::reconcile_votes() {
   const auto lease = replica_->machine().globals().read_lease;
   if (!c.conf_committed() || c.conf().joint() || lease == c.conf().read_lease) return electorate_.reconcile();
   if (c.propose_read_lease(lease, ctx_.now.steady))
-    ctx_.log(log_level::info, lease.count() == 0
-                                  ? "reads are confirmed by a quorum from now on"
-                                  : fmt::format("leaders answer reads by leases of {} ms", lease.count()));
+    ctx_.log(log_level::info,
+             lease.count() == 0
+                 ? "reads are confirmed by a quorum from now on"
+                 : fmt::format("the leader serves reads under a read lease of {} ms from now on", lease.count()));
 }
 
 // The view follows gossip, one entry for all that failed or came back together.
@@ -264,7 +265,7 @@ void leadership::chore() {
   auto text = clocks_.text([this](node_id id) { return names_.of(id); });
   const bool change = text.empty() != told_clocks_.empty();
   if (text == told_clocks_ || (!change && ctx_.now.steady < next_clocks_)) return;
-  if (change) ctx_.log(log_level::warn, text.empty() ? "the clocks of all voters and standbys are right again" : text);
+  if (change) ctx_.log(log_level::warn, text.empty() ? "the clocks of all voters and standbys agree again" : text);
   next_clocks_ = ctx_.now.steady + clocks_period;
   std::ignore = members_.set_user(std::string(clocks_key), to_bytes(text), ctx_.now);
   told_clocks_ = std::move(text);

@@ -25,8 +25,8 @@ healer::healer(context& c, links& l, disk_queue& d, recovered_state r)
 
 std::string healer::situation() const {
   return fmt::format(
-      "the data here is damaged ({}): a peer is asked for the state at entry {} or later; if none has it, "
-      "coterie cluster recover saves what is left, and --rejoin comes back without it",
+      "this node's data is damaged ({}): requesting a snapshot at entry {} or later from a peer; if no peer has one, "
+      "use coterie cluster recover to save the remaining data, or --rejoin to discard it and join as a new node",
       state_.damaged->what, state_.damaged->needed);
 }
 
@@ -129,7 +129,7 @@ std::optional<recovered_state> healer::on_state_written() {
   s.log.applied = s.log.commit = s.log.snapshot.index;
   s.log.hard.current = std::max(s.log.hard.current, s.log.snapshot.term);
   ctx_.stats.add("heal.done");
-  ctx_.log(log_level::info, fmt::format("healed: state received from {} at entry {}, the log goes on to {}",
+  ctx_.log(log_level::info, fmt::format("healed: received a snapshot from {} at entry {}; the log ends at entry {}",
                                         r.from.short_str(), s.log.applied, s.log.last()));
   return s;
 }

@@ -62,8 +62,9 @@ chunk_verdict receive(std::optional<reception>& r, node_id from, const wire::sna
   r->meta = c.meta;
   r->chain = c.chain;
   if (const bool decodes = take_rows(*r, c); !decodes || r->erased.all().size() > max_erased_ranges) {
-    ctx.log(log_level::error, decodes ? "a received snapshot changes faster than it comes: it is dropped"
-                                      : "a received snapshot has a record that does not decode: it is dropped");
+    ctx.log(log_level::error,
+            decodes ? "discarding an incoming snapshot: the state changes faster than it can be transferred"
+                    : "discarding an incoming snapshot: one of its records cannot be decoded");
     r.reset();
     return chunk_verdict::refused;
   }

@@ -350,8 +350,7 @@ bool replica::apply_commands(const raft::entry& e) {
   };
   if (!commands || std::ranges::any_of(*commands, raised)) {
     beyond_ = fmt::format(
-        "entry {} of the log is of a newer version than this node's: start the node with the version that the others "
-        "have",
+        "log entry {} was written by a newer version: upgrade this node to the version that the other nodes run",
         e.index);
     return false;
   }

@@ -125,10 +125,12 @@ void hellos::on_hello(stream_id id, const swim::hello& h) {
     return links_.hang_up(id);
   }
   if (const auto* names = links_.certified(id); names != nullptr && !is_for(*names, h))
-    return refuse(id, "hello.not_certified",
-                  {wire::join_verdict::elsewhere,
-                   fmt::format("{} at {} shows the certificate of {}: it needs one for its name, or for its id {}",
-                               h.name, h.advertise.str(), fmt::join(*names, ", "), h.id.str())});
+    return refuse(
+        id, "hello.not_certified",
+        {wire::join_verdict::elsewhere,
+         fmt::format(
+             "{} at {} presented a certificate for {}: it needs a certificate for its own name or for its id {}",
+             h.name, h.advertise.str(), fmt::join(*names, ", "), h.id.str())});
   // First of all, so that it is told why: the rules of genesis drop it too, without a word.
   const bool of_others = h.cluster_known && ctx_.cluster && h.cluster_known != ctx_.cluster;
   const bool of_ours = h.cluster == ctx_.opt->cluster && !of_others && h.id != ctx_.self && !again;
@@ -140,17 +142,16 @@ void hellos::on_hello(stream_id id, const swim::hello& h) {
         id, "hello.not_itself",
         // Where the log has its key this is a disk from before that, or never was that node.
         {in_log != nullptr && is_set(in_log->key) ? wire::join_verdict::outdated : wire::join_verdict::elsewhere,
-         fmt::format("{} at {} says that it is node {}, and does not have the key of that node", h.name,
-                     h.advertise.str(), h.id.str())});
+         fmt::format("{} at {} claims to be node {}, but does not have the key of that node", h.name, h.advertise.str(),
+                     h.id.str())});
   if (clones_.is_twin(h)) return clones_.on_twin(id, h);
   if (of_ours)
     if (auto refusal = judge(h)) return refuse(id, "hello.outdated", std::move(*refusal));
   if (is_founder_new(h))
-    return ctx_.halt(
-        node_end::failed,
-        fmt::format("cluster {}, which this node was to join, is gone, for its founder {} at {} has lost its "
-                    "data: start the node again, with seeds",
-                    ctx_.cluster.short_str(), h.name, h.advertise.str()));
+    return ctx_.halt(node_end::failed,
+                     fmt::format("cluster {}, which this node was joining, no longer exists because its founder {} at "
+                                 "{} has lost its data: restart this node with a seed list",
+                                 ctx_.cluster.short_str(), h.name, h.advertise.str()));
   if (of_others && h.cluster == ctx_.opt->cluster) return on_other_cluster(id, h);
   const auto ok = genesis_ ? genesis_->on_hello(h, links_.dialled(id), ctx_.now.steady)
                            : swim::genesis::check_kind(h, ctx_.opt->cluster);
@@ -260,19 +261,18 @@ std::optional<wire::join_answer> hellos::judge(const swim::hello& h) {
   if (!seen && replica_ && replica_->leader() && replica_->machine().has_session(h.id))
     if (const auto* m = replica_->machine().member(h.id)) alive_at = &m->at;
   if (alive_at != nullptr && *alive_at != h.advertise)
-    return wire::join_answer{
-        wire::join_verdict::elsewhere,
-        fmt::format(
-            "node {} is alive at {}: a second one at {} waits until that is gone; is its data directory a copy?",
-            h.id.short_str(), alive_at->str(), h.advertise.str())};
+    return wire::join_answer{wire::join_verdict::elsewhere,
+                             fmt::format("node {} is alive at {}: a second one with the same id at {} cannot join "
+                                         "until the first stops; check whether its data directory is a copy",
+                                         h.id.short_str(), alive_at->str(), h.advertise.str())};
   const bool older = links_.is_older(h.id, h.epoch, h.start);
-  if (older || (seen && seen->inc.epoch > h.epoch)) return outdated("a later start of it is known");
+  if (older || (seen && seen->inc.epoch > h.epoch)) return outdated("the cluster has seen a later start of this node");
   if (!replica_) return std::nullopt;
   for (const auto& [epoch, s] : replica_->machine().sessions())
-    if (s.node == h.id && s.boot > h.epoch) return outdated("a later start of it had a session");
+    if (s.node == h.id && s.boot > h.epoch) return outdated("a later start of this node opened a session");
   if (!replica_->core().conf().contains(h.id)) return std::nullopt;  // nobody counts what it says
   if (const auto upto = replica_->promised().broken_by(h.id, h.epoch, h.log_end))
-    return outdated(fmt::format("its log ends at {}, it had acknowledged {}", h.log_end, *upto));
+    return outdated(fmt::format("its log ends at {}, but it had acknowledged entry {}", h.log_end, *upto));
   return std::nullopt;
 }
 

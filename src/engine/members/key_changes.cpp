@@ -20,8 +20,8 @@ constexpr duration asked_again = 500ms;
 
 wire::key_report refused(std::string why) { return {0, wire::key_outcome::refused, std::move(why)}; }
 std::string away(wire::key_change what) {
-  return what == wire::key_change::install ? "it is away: run this again when it is back"
-                                           : "it is away: give it the present key file before it starts";
+  return what == wire::key_change::install ? "it is offline: run this command again when it is back"
+                                           : "it is offline: give it the current key file before it starts";
 }
 std::string first_of(const std::string& keys) { return keys.substr(0, keys.find(' ')); }
 }  // namespace
@@ -32,7 +32,7 @@ void key_changes::begin(call_id call, wire::change_keys what, instant deadline) 
   if (keys_of(members_, ctx_.self).empty())
     return ctx_.refuse(call, errc::bad_argument, "this node has no key: start it with --key");
   if (changes_.size() >= most_changes)
-    return ctx_.refuse(call, errc::limit, "other changes of keys are under way: try again later");
+    return ctx_.refuse(call, errc::limit, "too many key changes are in progress: try again later");
   const auto id = ctx_.random.next();
   auto& c = changes_[id] = {call, std::move(what), ctx_.now.steady, deadline};
   if (!work(id, c)) changes_.erase(id);
@@ -87,10 +87,10 @@ std::string key_changes::obstacle(const wire::change_keys& c) const {
   if (c.step.what == wire::key_change::use && !known)
     return fmt::format("no member has the key {}: see coterie key list", c.step.name);
   if (c.step.what == wire::key_change::use && !c.force && !lack.empty())
-    return fmt::format("{} would not understand the key {}: install it there first, see coterie key list",
+    return fmt::format("{} cannot decrypt with the key {}: install it there first (see coterie key list)",
                        fmt::join(lack, ", "), c.step.name);
   if (c.step.what == wire::key_change::remove && !send.empty())
-    return fmt::format("the key {} is in use on {}: use another one first (coterie key use)", c.step.name,
+    return fmt::format("the key {} is in use on {}: switch to another key first (coterie key use)", c.step.name,
                        fmt::join(send, ", "));
   return {};
 }
@@ -114,7 +114,7 @@ std::string key_changes::why_not(const swim::member& m, wire::key_change what) c
   if (m.info.id == ctx_.self) return {};
   if (!is_living(m.state)) return away(what);
   if (m.info.protocol_max < understood_since)
-    return "its version or the cluster's level does not allow that: change its key file by hand";
+    return "its version or the cluster's feature level does not support remote key changes: edit its key file by hand";
   if (keys_of(members_, m.info.id).empty()) return "it has no key file: start it with --key";
   return {};
 }
@@ -129,9 +129,9 @@ void key_changes::order_others(std::uint64_t id, change& c) {
     }
     const bool up = links_.up(who);
     if (up && !links_.encrypted(who)) {
-      p.said = refused("what this node says to it is not encrypted: change its key file by hand");
+      p.said = refused("the connection to it is not encrypted: edit its key file by hand");
     } else if (now >= c.deadline) {
-      p.said = refused("no answer in time: run this again");
+      p.said = refused("it did not respond in time: run this command again");
     } else if (!up || p.asked == instant::min() || now - p.asked >= asked_again) {
       if (links_.send(who, wire::key_order{id, c.what.step})) p.asked = now;  // else that connects
     }

@@ -34,7 +34,7 @@ std::vector<std::string> missing_keys(const swim::membership& m) {
     for (const auto& [key, user] : in_use)
       if (keys.find(key) == keys.npos && out.size() < most_told)
         out.push_back(
-            fmt::format("{} lacks the key {}, which {} encrypts with: put it into its key file", node, key, user));
+            fmt::format("{} lacks the key {}, which {} encrypts with: add the key to its key file", node, key, user));
   return out;
 }
 

@@ -90,13 +90,13 @@ void other_clusters::stand_back(bool lone) {
     return s.used && !s.accepted && std::ranges::count(ctx_.opt->seeds, s.what.at) > 0;
   };
   const auto it = lone ? std::ranges::find_if(all_, holds) : all_.end();
-  ctx_.held_back = it == all_.end()
-                       ? ""
-                       : fmt::format(
-                             "this node takes no locks and no runs, as it is alone in its cluster and its seed {} "
-                             "is in another one: bring it there with --rejoin, or let it work by itself with "
-                             "coterie activate",
-                             it->what.at.str());
+  ctx_.held_back =
+      it == all_.end()
+          ? ""
+          : fmt::format(
+                "this node accepts no locks or job runs because it is alone in its cluster and its seed {} belongs to "
+                "another cluster: join that cluster with --rejoin, or run coterie activate to use this node on its own",
+                it->what.at.str());
 }
 
 void other_clusters::put_up_with_them() {
@@ -114,9 +114,9 @@ std::vector<wire::other_cluster> other_clusters::list() const {
 
 std::string other_clusters::describe(const wire::other_cluster& o) const {
   return fmt::format(
-      "there are several clusters named '{}', which share nothing: this node is in {}, {} at {} in {}. Keep one: start "
-      "each node of the other with seeds of that, and --rejoin=ID, the id to give up ({} or {}); what it had stays in "
-      "`given-up` in its data",
+      "there are several clusters named '{}', which share no data: this node is in {}, but {} at {} is in {}. Choose "
+      "one to keep, and restart each node of the other with seeds from the kept cluster and --rejoin=ID, where ID is "
+      "the cluster to abandon ({} or {}); the old data is moved to `given-up` in the data directory",
       ctx_.opt->cluster, ctx_.cluster.short_str(), o.node, o.at.str(), o.id.short_str(), ctx_.cluster.short_str(),
       o.id.short_str());
 }

@@ -106,7 +106,7 @@ void plugins::tell() {
 std::string plugins::home_trouble() const {
   if (ctx_.opt->shared_home.empty()) return {};
   const auto until = home_seen_ ? *home_seen_ + next_look : since_ + first_look;
-  return ctx_.now.steady > until ? "it does not answer" : trouble_;
+  return ctx_.now.steady > until ? "it is not responding" : trouble_;
 }
 
 // ---- what others have ----------------------------------------------------------------------------------------------
@@ -166,8 +166,8 @@ void plugins::look_at_home(node_id id, other& o, bool counts) {
   if (std::exchange(o.home_shown, differs) == differs || !counts) return;
   all_.events.say(differs ? "home.differs" : "home.agrees", {{"node", all_.names.of(id)}});
   if (differs)
-    ctx_.log(log_level::warn,
-             fmt::format("the shared home {} is another one on {}", ctx_.opt->shared_home, all_.names.of(id)));
+    ctx_.log(log_level::warn, fmt::format("the shared home {} is a different directory on {}", ctx_.opt->shared_home,
+                                          all_.names.of(id)));
 }
 
 void plugins::look(node_id id, other& o) {
@@ -187,7 +187,7 @@ void plugins::look(node_id id, other& o) {
   o.differs_since = never;
   const auto what = words_of(o.says);
   all_.events.say("components.differ", {{"node", all_.names.of(id)}, {"differences", what}});
-  ctx_.log(log_level::warn, fmt::format("{} has other plugins: {}", all_.names.of(id), what));
+  ctx_.log(log_level::warn, fmt::format("{} has different plugins: {}", all_.names.of(id), what));
 }
 
 void plugins::look() {
@@ -205,9 +205,9 @@ void plugins::chore() {
   const auto trouble = home_trouble();
   if (trouble == home_logged_) return;
   home_logged_ = trouble;
-  ctx_.log(
-      trouble.empty() ? log_level::info : log_level::warn,
-      fmt::format("the shared home {}: {}", ctx_.opt->shared_home, trouble.empty() ? "it answers again" : trouble));
+  ctx_.log(trouble.empty() ? log_level::info : log_level::warn,
+           fmt::format("the shared home {}: {}", ctx_.opt->shared_home,
+                       trouble.empty() ? "it is available again" : trouble));
 }
 
 // ---- what people and other parts ask -------------------------------------------------------------------------------
@@ -219,8 +219,9 @@ const wire::plugin_map* plugins::content_of(hash128_value digest) const {
 
 std::string plugins::words_of(const told& t) const {
   const auto* known = content_of(t.plugins);
-  return known != nullptr ? differences(ctx_.opt->plugins, *known)
-                          : fmt::format("{} of them (here {}), not known yet which", t.count, ctx_.opt->plugins.size());
+  return known != nullptr
+             ? differences(ctx_.opt->plugins, *known)
+             : fmt::format("{} plugins (here {}), names not received yet", t.count, ctx_.opt->plugins.size());
 }
 
 void plugins::add_to(wire::status_info& s) const {
@@ -239,12 +240,13 @@ void plugins::add_to(wire::status_info& s) const {
     ++differ;
   }
   if (!elsewhere.empty())
-    s.warnings.push_back(fmt::format("the shared home {} is another one on {}: nodes see files of their own there",
-                                     ctx_.opt->shared_home, listed(elsewhere)));
+    s.warnings.push_back(fmt::format(
+        "the shared home {} is a different directory on {}: mount the same shared file system on every node",
+        ctx_.opt->shared_home, listed(elsewhere)));
   std::vector<std::string> all;
   for (const auto& [digest, set] : sets) all.push_back(fmt::format("{}: {}", listed(set.second), words_of(*set.first)));
   if (!all.empty())
-    s.warnings.push_back(fmt::format("other plugins are on {}; see coterie plugin list", fmt::join(all, "; ")));
+    s.warnings.push_back(fmt::format("plugins differ on {}; see coterie plugin list", fmt::join(all, "; ")));
   s.counters["setup.other_components"] = differ;
   s.counters["setup.other_shared_home"] = elsewhere.size();
 }

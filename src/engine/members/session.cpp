@@ -38,7 +38,8 @@ void session::abandon(bool close) { give_up(close); }
 
 void session::lapse() {
   if (epoch_)
-    ctx_.log(log_level::warn, "the session lapsed: no renewal was confirmed in time; locks held here are lost");
+    ctx_.log(log_level::warn,
+             "the session expired because no renewal was confirmed in time: this node has lost its locks");
   give_up(true);
 }
 
@@ -164,8 +165,8 @@ std::string session::warning() const {
   const auto takes = std::ranges::min(took_);
   if (renewals_in_a_ttl * takes <= ttl()) return {};
   return fmt::format(
-      "the leader is far: renewing this node's session takes {} ms, so that it may lapse, and its locks with it; give "
-      "the node --session-ttl {}s or more",
+      "latency to the leader is high: renewing this node's session takes {} ms, so the session may expire and lose its "
+      "locks; start the node with --session-ttl {}s or more",
       std::chrono::duration_cast<std::chrono::milliseconds>(takes).count(),
       std::chrono::ceil<std::chrono::seconds>(renewals_in_a_ttl * takes).count());
 }

@@ -61,14 +61,16 @@ std::string zone_watch::findings() const {
   const auto leader = names_.of(ctx_.self);
   std::string text;
   if (!missing.empty())
-    text = fmt::format("{} leads and has no rules for time zone {}: its jobs wait", leader, fmt::join(missing, ", "));
+    text = fmt::format("the leader {} has no rules for time zone {}, so jobs in that zone cannot run", leader,
+                       fmt::join(missing, ", "));
   if (text.size() > max_warning / 2)
-    text = fmt::format("{} leads and has no rules for {} time zones: their jobs wait", leader, missing.size());
+    text = fmt::format("the leader {} has no rules for {} time zones, so jobs in those zones cannot run", leader,
+                       missing.size());
   if (!others.empty()) {
-    auto differ =
-        fmt::format("time zone rules differ: {}, {} leads and has {}", fmt::join(others, ", "), leader, own_version());
+    auto differ = fmt::format("time zone rules differ: {}, but the leader {} has {}", fmt::join(others, ", "), leader,
+                              own_version());
     if (text.size() + differ.size() > max_warning - 80)
-      differ = fmt::format("{} nodes have other time zone rules than {}, which leads", others.size(), leader);
+      differ = fmt::format("time zone rules differ between {} nodes and the leader {}", others.size(), leader);
     text += (text.empty() ? "" : "; ") + differ;
   }
   return text.empty() ? text : text + ": install the same tzdata on all nodes";

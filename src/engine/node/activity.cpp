@@ -40,12 +40,14 @@ activity::activity(context& c, disk_queue& d, outbox& o, session& s, lock_calls&
 }
 
 void activity::activate(call_id id, instant deadline) {
-  if (next_.size() >= max_changes) return ctx_.refuse(id, errc::limit, "too many changes of this node's state wait");
+  if (next_.size() >= max_changes)
+    return ctx_.refuse(id, errc::limit, "too many activate or passivate requests are pending on this node");
   next_.push_back({.call = id, .active = true, .deadline = deadline});
 }
 
 void activity::passivate(call_id id, const wire::passivate_node& p) {
-  if (next_.size() >= max_changes) return ctx_.refuse(id, errc::limit, "too many changes of this node's state wait");
+  if (next_.size() >= max_changes)
+    return ctx_.refuse(id, errc::limit, "too many activate or passivate requests are pending on this node");
   const auto drain = std::clamp<duration>(p.drain, duration::zero(), 24h);
   next_.push_back({.call = id, .drain = drain, .keeps = !p.until_restart});
 }
@@ -145,8 +147,9 @@ bool activity::put_down() {
 
 void activity::settle() {
   if (ctx_.end != end_wanted::none) return;
-  const failure late{errc::timeout,
-                     "the cluster did not take this node as active in time: it stays passive; see coterie status"};
+  const failure late{
+      errc::timeout,
+      "the cluster did not confirm the activation in time, so this node stays passive: see coterie status"};
   const bool as_told = changed_ && settled() && told_phase_ && (phase_ != activating || knows_others());
   if (phase_ == passivating && ctx_.now.steady >= close_at_) open_ = false;
   if (phase_ == passivating && close_at_ == never && put_down() && as_told) end(passive);
@@ -204,8 +207,8 @@ std::optional<failure> activity::refusal() {
   const auto other = plugins_.beside_active(replica_->machine()).other;
   if (other.empty()) return std::nullopt;
   return failure{errc::unavailable,
-                 fmt::format("this node stays passive, as other plugins are in use: {}. Give all nodes the same, or "
-                             "passivate those that are active",
+                 fmt::format("this node stays passive because its plugins differ from those of an active node: {}. "
+                             "Install the same plugins on all nodes, or passivate the active nodes",
                              other)};
 }
 

@@ -114,7 +114,7 @@ void node::on_happening(const machine::happening& h) {
                  [&](const machine::key_bound& x) { members.bind(x.id, x.key); },
                  [&](const machine::level_raised& x) {
                    ctx.log(log_level::info,
-                           fmt::format("every member supports feature level {}: it holds from now on", x.level));
+                           fmt::format("every member supports feature level {}: the cluster now uses it", x.level));
                    levels.on_level();
                  },
                  // Only followers of the event stream care about these: see report.cpp.
@@ -138,7 +138,7 @@ void node::settle_answers() {
 
 void node::on_installed() {
   const auto& m = replica->machine();
-  ctx.log(log_level::info, fmt::format("state received: log at {}", replica->core().applied()));
+  ctx.log(log_level::info, fmt::format("snapshot received: log at {}", replica->core().applied()));
   events.say("state.received", {});
   for (const auto& [id, x] : m.members())
     if (!x.removed && id != ctx.self && !links.up(id)) links.learn(id, x.at);

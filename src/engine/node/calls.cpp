@@ -32,7 +32,7 @@ std::size_t value_bytes_in(const machine::command_body& b) {
 }  // namespace
 
 std::string node::no_state() const {
-  return healer ? healer->situation() : "this node has no state yet: see coterie status";
+  return healer ? healer->situation() : "this node has not received the cluster state yet: see coterie status";
 }
 
 template <class Go>
@@ -49,9 +49,10 @@ void node::on_call(call& c) {
   const auto rule = admission_of(c.what);
   if (opt.gossip_only && rule.needs_log)
     return ctx.refuse(id, errc::unavailable,
-                      "this node runs with --gossip-only: it has membership and messages, no log");
+                      "this node runs with --gossip-only: it supports membership and messaging, but no service that "
+                      "needs the replicated log");
   if (ctx.end != end_wanted::none && !rule.while_stopping)
-    return ctx.refuse(id, errc::closed, "the node is stopping: ask another one");
+    return ctx.refuse(id, errc::closed, "the node is stopping: use another node");
   if (rule.needs_formed && healer) return ctx.refuse(id, errc::unavailable, healer->situation());
   if (rule.needs_formed && !replica)
     return ctx.refuse(id, errc::unavailable,
@@ -284,8 +285,8 @@ void node::with_lock(call_id id, const machine::lock_guard& guard, duration time
   const auto ready = [this, guard, needed](bool& for_good) -> result<void> {
     if (auto ok = levels.has(needed, for_good); !ok) return ok;
     if (guards.knows(guard)) return {};
-    return fail(errc::lock_lost,
-                fmt::format("nobody has had the lock '{}' by fence {}: nothing was done", guard.lock, guard.fence));
+    return fail(errc::lock_lost, fmt::format("the lock '{}' was never held with fencing token {}: nothing was done",
+                                             guard.lock, guard.fence));
   };
   early.pass(id, timeout, ready, [this, id, guard, go = std::move(go)](duration left) {
     guards.pass(id, guard, ctx.now.steady + left, [go, left] { go(left); });
@@ -365,9 +366,9 @@ result<void> node::set_tags(const wire::set_tags& change) {
 void node::remove(call_id id, const std::string& name, duration timeout) {
   const auto who = names.find(name);
   if (!who) return ctx.reply(id, who.error());
-  if (*who == ctx.self) return ctx.refuse(id, errc::bad_argument, "this is the node itself: use coterie leave");
+  if (*who == ctx.self) return ctx.refuse(id, errc::bad_argument, "a node cannot remove itself: use coterie leave");
   const auto* m = replica->machine().member(*who);
-  if (!m) return ctx.refuse(id, errc::not_found, fmt::format("{} is no member: see coterie members", name));
+  if (!m) return ctx.refuse(id, errc::not_found, fmt::format("{} is not a member: see coterie members", name));
   if (const auto* seen = members.find(*who); seen && swim::is_living(seen->state))
     return ctx.refuse(id, errc::bad_argument,
                       fmt::format("{} is {}: run coterie leave on it, or stop it first", name, to_string(seen->state)));

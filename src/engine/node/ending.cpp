@@ -23,7 +23,7 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
     std::size_t others = 0;
     for (const auto& [m, x] : all_.replica->machine().members()) others += m != ctx_.self && !x.removed;
     if (others == 0)
-      return ctx_.refuse(id, errc::unavailable, "the last member can't leave its cluster: stop it instead");
+      return ctx_.refuse(id, errc::unavailable, "the last member cannot leave its cluster: stop it instead");
     const auto may_vote = [this](const auto& m) {
       return m.first != ctx_.self && !m.second.removed && !is_non_voter(m.first, all_.members);
     };
@@ -33,7 +33,7 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
           "this node cannot leave, because all other members are non-voters: add a member that may vote first");
     if (!outbox::quorum_contact(&*all_.replica, ctx_.now.steady))
       return ctx_.refuse(id, errc::no_quorum,
-                         "leaving is a log entry and needs a majority of the voters: stop the node instead");
+                         "leaving the cluster requires contact with a majority of the voters: stop the node instead");
   }
   ctx_.end = how;
   const auto patience = std::max<duration>(timeout, 1s);
@@ -81,7 +81,9 @@ bool ending::settle() {
   if (leaving && !e.out) {
     e.out = all_.joining.is_out();
     if (!e.out && late && !std::exchange(e.late_told, true))
-      ctx_.log(log_level::warn, "this node has left the cluster, but its vote is needed yet: it ends when it is not");
+      ctx_.log(
+          log_level::warn,
+          "this node has left the cluster, but its vote is still needed: it will stop once it is no longer a voter");
     if (!e.out) return false;
   }
   if (!e.session_abandoned) {
@@ -138,10 +140,11 @@ bool ending::votes_can_move() const {
 
 void ending::give_up_leaving() {
   if (now_->next_removal == instant::min())
-    ctx_.refuse(now_->call, errc::timeout, "leaving was not possible in time: the node goes on; try again");
+    ctx_.refuse(now_->call, errc::timeout, "the node could not leave the cluster in time and keeps running: try again");
   else
-    ctx_.refuse(now_->call, errc::indeterminate,
-                "leaving was not confirmed in time: the node goes on, unless it is removed yet; see coterie members");
+    ctx_.refuse(
+        now_->call, errc::indeterminate,
+        "leaving was not confirmed in time: the node keeps running, but may still be removed; see coterie members");
   now_.reset();
   ctx_.end = end_wanted::none;
   all_.activity.resume();

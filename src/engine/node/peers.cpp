@@ -214,8 +214,8 @@ void node::begin_log(recovered_state& r) {
   const auto level = replica->machine().globals().level;
   if (level > opt.level)
     return ctx.halt(node_end::failed,
-                    fmt::format("the data directory is of a cluster with feature level {}, this version supports {}: "
-                                "start the node with a newer version",
+                    fmt::format("the data directory belongs to a cluster with feature level {}, but this version "
+                                "supports only level {}: start the node with a newer version",
                                 level, opt.level));
   levels.on_level();
   activities.on_installed();
@@ -254,7 +254,8 @@ bool node::settle_members() {
                a);
   }
   if (out.superseded)
-    joining.on_answer({wire::join_verdict::outdated, "a later start of this node, or one with another key, is known"});
+    joining.on_answer({wire::join_verdict::outdated,
+                       "the cluster has seen a later start of this node, or a start with a different node key"});
   if (!out.events.empty()) tree.on_change();
   for (const auto& e : out.events) {
     if (e.who.info.id != ctx.self) {  // else its tags

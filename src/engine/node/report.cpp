@@ -23,7 +23,7 @@ constexpr std::size_t named_jobs = 3;  // in a warning
 std::string text(wall_time t) { return rfc3339(std::chrono::floor<std::chrono::seconds>(t)); }
 
 std::string how_old(std::optional<duration> age) {
-  return age ? fmt::format("{} s old", std::chrono::ceil<std::chrono::seconds>(*age).count()) : "of any age";
+  return age ? fmt::format("{} s old", std::chrono::ceil<std::chrono::seconds>(*age).count()) : "arbitrarily stale";
 }
 
 const char* counter_of(machine::outcome o) {
@@ -51,8 +51,8 @@ std::string about_jobs(const machine::machine& m) {
   for (const auto* j : first)
     names += fmt::format("{}{} ({})", names.empty() ? "" : ", ", j->id, machine::to_string(*j->last_outcome));
   if (count == 0) return {};
-  if (count == 1) return fmt::format("the last run of a job did not end well: {}; see coterie job history", names);
-  return fmt::format("the last runs of {} jobs did not end well: {}{}; see coterie job list", count, names,
+  if (count == 1) return fmt::format("the last run of a job did not succeed: {}; see coterie job history", names);
+  return fmt::format("the last runs of {} jobs did not succeed: {}{}; see coterie job list", count, names,
                      count > first.size() ? ", ..." : "");
 }
 
@@ -134,9 +134,8 @@ wire::status_info reporter::status() const {
     s.ready = s.state == wire::node_phase::active && shown_ == s.state && s.quorum && keeps_up();
     if (!s.quorum)
       s.warnings.push_back(
-          fmt::format("no contact with a majority of the voters: locks, appends and cluster jobs wait, and what this "
-                      "node knows may be {}; start or reconnect the "
-                      "other voters",
+          fmt::format("no contact with a majority of the voters: locks, writes and cluster jobs are blocked, and this "
+                      "node's data may be {}; start or reconnect the other voters",
                       how_old(all_.reads.age())));
     if (auto clocks = all_.members.text_of(c.leader(), clocks_key); !clocks.empty())
       s.warnings.push_back(std::move(clocks));
@@ -147,9 +146,8 @@ wire::status_info reporter::status() const {
     if (ctx_.opt->bootstrap_single && std::ranges::all_of(ctx_.opt->seeds, is_self) &&
         std::ranges::any_of(all_.replica->machine().members(), is_other))
       s.warnings.push_back(
-          "this node may still found a cluster alone (--bootstrap single), though it has fellow members: with a new "
-          "disk "
-          "it could begin a second one; take that setting out, and name the members as seeds");
+          "this node still has --bootstrap single although its cluster has other members, so it could create a second "
+          "cluster if it loses its data: remove that setting, and list the members as seeds");
     if (auto jobs = about_jobs(all_.replica->machine()); !jobs.empty()) s.warnings.push_back(std::move(jobs));
     if (auto queues = about_queues(*all_.replica); !queues.empty()) s.warnings.push_back(std::move(queues));
   } else {
@@ -157,17 +155,18 @@ wire::status_info reporter::status() const {
   }
   all_.plugins.add_to(s);
   if (const auto& why = all_.activity.waits_for(); !why.empty()) s.warnings.push_back(why);
-  if (ctx_.low_disk) s.warnings.push_back("the disk is nearly full: data is refused until space is freed");
+  if (ctx_.low_disk) s.warnings.push_back("the disk is nearly full: new data is refused until space is freed");
   if (ctx_.opt->encryption == encryption::none && !ctx_.opt->advertise.is_loopback())
     s.warnings.push_back(
-        "this node talks without encryption (--insecure): anyone who reaches its port can join and read");
+        "this node communicates without encryption (--insecure): anyone who can reach its port can join the cluster "
+        "and read its data");
   if (ctx_.opt->encryption == encryption::of_some)
     s.warnings.push_back(
-        "this node talks to nodes without a key as well (--accept-unencrypted): restart it without that option when "
-        "all have the key");
+        "this node also accepts unencrypted traffic (--accept-unencrypted): restart it without that option once all "
+        "nodes have the key");
   for (auto& missing : missing_keys(all_.members)) s.warnings.push_back(std::move(missing));
   if (const auto& last = all_.members.last_forgery(); !last.empty())
-    s.warnings.push_back(fmt::format("{}: it was dropped; who has the cluster's key and should not?", last));
+    s.warnings.push_back(fmt::format("{}: the message was dropped; check whether the cluster key has leaked", last));
   for (const counters* c : std::initializer_list<const counters*>{&ctx_.stats, &all_.members.stats()})
     for (const auto& [k, v] : c->all()) s.counters[std::string(k)] += v;
   if (all_.genesis)
@@ -262,10 +261,11 @@ result<wire::round_trip> reporter::round_trip(const wire::get_round_trip& q) con
   const auto to = all_.names.find(q.to);
   if (!from) return tl::unexpected(from.error());
   if (!to) return tl::unexpected(to.error());
-  if (*from == *to) return fail(errc::bad_argument, "a round trip is between two different nodes");
+  if (*from == *to) return fail(errc::bad_argument, "a round-trip time needs two different nodes");
   const auto *a = all_.members.find(*from), *b = all_.members.find(*to);
   if (!a || !b)
-    return fail(errc::unavailable, fmt::format("gossip has not met {} yet: try again later", a ? q.to : q.from));
+    return fail(errc::unavailable,
+                fmt::format("there is no latency estimate for {} yet: try again later", a ? q.to : q.from));
   const auto ms = [](duration d) { return std::chrono::duration<double, std::milli>(d).count(); };
   wire::round_trip r{a->info.name, b->info.name, {}, {}, std::max(a->place.error, b->place.error)};
   if (const auto way = estimate(a->place, b->place)) r.estimated_ms = ms(*way);
@@ -414,7 +414,7 @@ void reporter::watch_phase() {
   };
   events_.say("node.state", {{"state", text_of(now)}, {"before", text_of(before)}});
   if (now == wire::node_phase::passive)
-    ctx_.log(log_level::info, "passive: this node gets no locks and no runs until it is activated");
+    ctx_.log(log_level::info, "passive: this node accepts no locks or job runs until it is activated");
   if (now != wire::node_phase::active || !all_.replica) return;
   const auto leader = all_.replica->leader();
   ctx_.log(log_level::info, fmt::format("ready: active, leader {}, log at {}",

@@ -6,7 +6,9 @@
 namespace coterie::engine {
 
 void early_calls::keep(pending p) {
-  if (waiting_.size() >= max_) return ctx_.refuse(p.call, errc::limit, "too many calls wait for the cluster's level");
+  if (waiting_.size() >= max_)
+    return ctx_.refuse(p.call, errc::limit,
+                       "too many calls are waiting for the cluster's feature level to be raised: try again later");
   waiting_.push_back(std::move(p));
 }
 

@@ -342,10 +342,9 @@ void outbox::on_session_over(session_epoch old) {
     if (!it->second.wanted) {
       erase(it);
     } else if (it->second.unanswered_sends > 0) {
-      finish(
-          it,
-          {errc::indeterminate, 0, 0,
-           "the session ended before the answer came: the request may or may not have been done; check, then repeat"});
+      finish(it, {errc::indeterminate, 0, 0,
+                  "the session ended before the response arrived: the request may or may not have taken effect; check "
+                  "before you retry"});
     } else {
       it->second.last_sent = instant::min();
     }
@@ -371,9 +370,10 @@ void outbox::tend(replica* r) {
     machine::answer a;
     if (i.unanswered_sends > 0)
       a = {errc::indeterminate, 0, 0,
-           "sent, but no answer in time: it may or may not be done; repeating it with the same key is safe"};
+           "the request was sent but timed out, so it may or may not have taken effect: if it has an idempotency key, "
+           "retrying with the same key is safe"};
     else if (contact)
-      a = {errc::timeout, 0, 0, "a quorum is there, but it did not answer in time: nothing was done; try again"};
+      a = {errc::timeout, 0, 0, "a quorum is reachable, but it did not respond in time: nothing was done; try again"};
     else
       a = {errc::no_quorum, 0, 0, "no contact with a majority of the voters: nothing was done; see coterie status"};
     if (i.unanswered_sends > 0) {

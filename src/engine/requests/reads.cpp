@@ -16,7 +16,8 @@ constexpr duration second_way = 400ms;  // for the leader itself, when a parent 
 // ---- linearizable --------------------------------------------------------------------------------------------------
 
 void reads::wait(call_id id, linearizable_read what, instant deadline) {
-  if (barriers_.size() >= ctx_.opt->max_calls) return ctx_.refuse(id, errc::limit, "too many reads wait on this node");
+  if (barriers_.size() >= ctx_.opt->max_calls)
+    return ctx_.refuse(id, errc::limit, "too many reads are pending on this node: try again later");
   barriers_.add({id, std::move(what), deadline});
 }
 
@@ -53,7 +54,7 @@ bool reads::on_answer(const raft::read_state& r, instant& again) {
 void reads::retry() {
   for (const auto& late : barriers_.tick(ctx_.now.steady)) {
     if (outbox::quorum_contact(replica_ ? &*replica_ : nullptr, ctx_.now.steady))
-      ctx_.refuse(late.call, errc::timeout, "a quorum is there, but the read was not confirmed in time: try again");
+      ctx_.refuse(late.call, errc::timeout, "a quorum is reachable, but the read was not confirmed in time: try again");
     else
       ctx_.refuse(late.call, errc::no_quorum, "no contact with a majority of the voters: see coterie status");
   }
@@ -68,12 +69,13 @@ std::optional<wire::as_of> reads::own_state(call_id id, const wire::staleness& w
   const bool fit = !wanted.max_age || (now.age && *now.age <= *wanted.max_age);
   ctx_.stats.add(fit ? "stale.reads" : "stale.refused");
   if (fit) return now;
-  const auto how_old =
-      now.age ? fmt::format("may be {} ms old", now.age->count())
-              : std::string("may be of any age, for it has heard of no quorum since its start, or can't tell");
+  const auto how_old = now.age ? fmt::format("may be {} ms old", now.age->count())
+                               : std::string(
+                                     "may be arbitrarily stale, because the node has not reached a quorum since it "
+                                     "started or cannot determine the age");
   ctx_.refuse(id, errc::unavailable,
-              fmt::format("the state of this node, as of entry {}, {}; {} ms were asked for: ask another node, or for "
-                          "a linearizable read",
+              fmt::format("the state of this node, as of entry {}, {}; the requested maximum age is {} ms: use another "
+                          "node or a linearizable read",
                           applied, how_old, wanted.max_age->count()));
   return std::nullopt;
 }

@@ -34,9 +34,11 @@ void submissions::submit(call_id id, machine::command_body&& body, duration time
   const auto ok = replica_ ? replica_->machine().allows(body) : machine::check(body, ctx_.opt->limits);
   if (!ok) return ctx_.reply(id, ok.error());
   if (const auto size = machine::shared_size(body); size && *size > max_append_bytes)
-    return ctx_.reply(id, limit_failure(limit_kind::request_too_large,
-                                        fmt::format("{} bytes at once, at most {} are allowed: give less at a time",
-                                                    *size, max_append_bytes)));
+    return ctx_.reply(
+        id,
+        limit_failure(limit_kind::request_too_large,
+                      fmt::format("the request has {} bytes, at most {} are allowed: split it into smaller requests",
+                                  *size, max_append_bytes)));
   auto expected = expected_of(body);
   const bool alone = replica_ && may_fill_queue(body, replica_->machine(), ctx_.opt->limits);
   const auto t = outbox_.submit(std::move(body), ctx_.now.steady + timeout, alone);

@@ -112,7 +112,7 @@ void journal_calls::count(call_id id, const wire::count_journal& c, const wire::
 
 void journal_calls::read(call_id id, wire::read_journal r, replica& rep) {
   if (auto ok = machine::check_journal(r.journal); !ok) return ctx_.reply(id, ok.error());
-  if (r.max < 1 || r.max > 10'000) return ctx_.refuse(id, errc::limit, "a batch has 1 to 10000 entries");
+  if (r.max < 1 || r.max > 10'000) return ctx_.refuse(id, errc::limit, "the batch size must be 1 to 10000 entries");
   const auto* j = record_of(r.journal, rep.machine());
   const auto last = j == nullptr ? 0 : j->last;
   if (r.after == wire::from_now || (r.after == 0 && (j == nullptr || j->count == 0))) r.after = last;
@@ -132,19 +132,22 @@ bool journal_calls::has_room(call_id id, const std::string& place) {
   const auto begun = std::ranges::count_if(
       queues_, [&](const auto& q) { return is_named(q.first) && q.first != place && !cursors_.contains(q.first); });
   if (named_ + static_cast<std::size_t>(begun) < max_consumers) return true;
-  ctx_.refuse(id, errc::limit, fmt::format("this node has {} consumers: remove one that is not used", max_consumers));
+  ctx_.refuse(id, errc::limit,
+              fmt::format("this node has reached its limit of {} consumers: remove an unused one", max_consumers));
   return false;
 }
 
 void journal_calls::begin(call_id id, const wire::begin_process& b, replica& rep) {
   const auto place = place_of(b.journal, b.consumer);
   if (!place) return ctx_.reply(id, place.error());
-  if (b.max < 1 || b.max > 10'000) return ctx_.refuse(id, errc::limit, "a batch has 1 to 10000 entries");
+  if (b.max < 1 || b.max > 10'000) return ctx_.refuse(id, errc::limit, "the batch size must be 1 to 10000 entries");
   if (!has_room(id, *place)) return;
   auto& q = queues_[*place];
   if (!q.now) return start(*place, id, b.max, rep);
   if (q.waiting.size() >= max_callers)
-    return ctx_.refuse(id, errc::limit, fmt::format("{} callers wait to process {}", max_callers, *place));
+    return ctx_.refuse(
+        id, errc::limit,
+        fmt::format("{} callers are already waiting to process {}, which is the limit", max_callers, *place));
   q.waiting.emplace_back(id, b.max);
 }
 
@@ -161,14 +164,15 @@ std::optional<failure> journal_calls::gap(const std::string& place, const machin
   failure f{errc::retention_gap, "", c.id + 1, first};
   if (c.id > last) {
     f.message = fmt::format(
-        "the cursor of {} stands at {} but the journal ends at {}: the cluster was restored from an older state", place,
+        "the cursor of {} is at {} but the journal ends at {}: the cluster was restored from an older state", place,
         c.id, last);
     save(place, {last, total}, {});
     return f;
   }
   if (c.ordinal >= gone) return std::nullopt;
-  f.message = fmt::format("{} entries of {} were removed by age before {} processed them; going on at {}",
-                          gone - c.ordinal, journal, is_named(place) ? "the consumer " + place : "this node", first);
+  f.message = fmt::format(
+      "{} entries of {} passed the retention period and were removed before {} processed them; continuing at {}",
+      gone - c.ordinal, journal, is_named(place) ? "the consumer " + place : "this node", first);
   save(place, {first - 1, gone}, {});
   return f;
 }
@@ -203,7 +207,7 @@ void journal_calls::next(const std::string& place, replica& rep) {
 void journal_calls::begin_stop() {
   for (auto& [place, q] : queues_)
     for (const auto& [call, max] : std::exchange(q.waiting, {}))
-      ctx_.refuse(call, errc::closed, "the node is stopping: go on when it runs again");
+      ctx_.refuse(call, errc::closed, "the node is stopping: resume after it has restarted");
 }
 
 bool journal_calls::idle() const {
@@ -229,8 +233,9 @@ void journal_calls::on_read(const read_done& d, replica& rep) {
   auto r = std::move(reads_.extract(d.id).mapped());
   for (const auto& row : d.items)
     if (!take(r, row)) {
-      ctx_.log(log_level::error, fmt::format("an entry of {} does not decode: the disk is damaged", r.journal));
-      ctx_.refuse(r.call, errc::closed, fmt::format("an entry of {} does not decode", r.journal));
+      ctx_.log(log_level::error,
+               fmt::format("an entry of {} cannot be decoded: the data on disk is damaged", r.journal));
+      ctx_.refuse(r.call, errc::closed, fmt::format("an entry of {} cannot be decoded", r.journal));
       if (!r.place.empty()) next(r.place, rep);
       return;
     }
@@ -275,8 +280,9 @@ void journal_calls::end(call_id id, const wire::end_process& e, replica& rep) {
   const auto place = place_of(e.journal, e.consumer);
   const auto q = place ? queues_.find(*place) : queues_.end();
   if (q == queues_.end() || !q->second.now || q->second.now->token != e.token)
-    return ctx_.refuse(id, errc::bad_argument,
-                       fmt::format("no batch of {} with this token is being processed: begin again", e.journal));
+    return ctx_.refuse(
+        id, errc::bad_argument,
+        fmt::format("no batch of {} with this token is being processed: request a new batch", e.journal));
   auto& t = *q->second.now;
   const auto here = at(*place);
   if (e.cursor == 0 || e.cursor == here.id) {
@@ -289,8 +295,8 @@ void journal_calls::end(call_id id, const wire::end_process& e, replica& rep) {
     // An id outside the batch is an error: nothing moves, and the batch is over (docs/services/journals.md).
     ctx_.reply(t.call, wire::done{});
     ctx_.refuse(id, errc::bad_argument,
-                fmt::format("{} is not an id of this batch ({} to {}): nothing was moved", e.cursor, t.batch.front().id,
-                            t.batch.back().id));
+                fmt::format("{} is not an id of this batch ({} to {}): the cursor was not moved", e.cursor,
+                            t.batch.front().id, t.batch.back().id));
     return next(*place, rep);
   }
   ctx_.reply(t.call, wire::done{});
@@ -337,13 +343,14 @@ void journal_calls::list(call_id id, const wire::list_consumers& l, const replic
 void journal_calls::remove(call_id id, const wire::remove_consumer& r) {
   const auto place = place_of(r.journal, r.consumer);
   if (!place) return ctx_.reply(id, place.error());
-  if (r.consumer.empty()) return ctx_.refuse(id, errc::bad_name, "the consumer name is empty: say which one");
+  if (r.consumer.empty()) return ctx_.refuse(id, errc::bad_name, "the consumer name is empty: specify a consumer");
   if (queues_.contains(*place))
-    return ctx_.refuse(id, errc::unavailable, fmt::format("{} is processing entries: end that first", *place));
+    return ctx_.refuse(id, errc::unavailable, fmt::format("{} is processing entries: stop the consumer first", *place));
   if (std::ranges::any_of(watchers_, [&](const auto& w) { return w.second == *place; }))
     return ctx_.refuse(
         id, errc::unavailable,
-        fmt::format("{} waits for entries, and would begin anew with the oldest: end that first", *place));
+        fmt::format("{} is waiting for entries and would restart from the oldest one: stop the consumer first",
+                    *place));
   if (cursors_.erase(*place) == 0)
     return ctx_.refuse(id, errc::not_found, fmt::format("{} has no consumer {} on this node", r.journal, r.consumer));
   --named_;

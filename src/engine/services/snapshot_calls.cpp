@@ -13,10 +13,10 @@ constexpr duration view_patience = 30s;
 void snapshot_calls::begin(call_id id, replica& rep) {
   if (views_.size() >= max_views)
     return ctx_.refuse(id, errc::limit,
-                       "several snapshots are being read from this node: try again later, or another node");
+                       "too many snapshots are being read from this node: try again later, or use another node");
   if (rep.installing())
     return ctx_.refuse(id, errc::unavailable,
-                       "this node is receiving a newer state now: try again in a moment, or another node");
+                       "this node is receiving a snapshot from a peer: try again in a moment, or use another node");
   const auto& core = rep.core();
   wire::snapshot_page head;
   head.view = ctx_.random.next() | 1;
@@ -33,7 +33,7 @@ void snapshot_calls::begin(call_id id, replica& rep) {
 
 void snapshot_calls::next(call_id id, const wire::read_snapshot& r) {
   if (!views_.contains(r.view))
-    return ctx_.refuse(id, errc::not_found, "this snapshot is not open any more: begin again");
+    return ctx_.refuse(id, errc::not_found, "this snapshot is no longer open: start a new snapshot");
   read_page(id, r.view, r.from);
 }
 

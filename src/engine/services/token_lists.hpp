@@ -14,7 +14,8 @@ class token_lists {
 
   void list(call_id id, const machine::machine& m) { ctx_.reply(id, list_of(m)); }
   void follow(call_id id, const machine::machine& m) {
-    if (followers_.size() >= most_followers) return ctx_.refuse(id, errc::limit, "too many callers follow the tokens");
+    if (followers_.size() >= most_followers)
+      return ctx_.refuse(id, errc::limit, "too many callers are watching the API tokens");
     followers_.insert(id);
     ctx_.reply(id, list_of(m), false);
   }

@@ -231,14 +231,15 @@ void relay::on_fork(node_id from, const wire::fetched& f, const replica& r) {
   if (2 * static_cast<std::ptrdiff_t>(accusers_.size()) > roots && f.depth == 0) {
     // What was committed can't change: a log that contradicts the voters' was damaged, or is of somewhere else.
     const auto reason = fmt::format(
-        "this node's log, committed up to {}, is not the cluster's: most of the voters have another history; its data "
-        "directory is damaged or was exchanged: move it away and start with an empty one",
+        "this node's log, committed up to {}, has diverged from the log of a majority of the voters, so its data "
+        "directory is damaged or was replaced: move it away and start with an empty one",
         r.core().commit());
     ctx_.log(log_level::error, reason);
     return ctx_.halt(node_end::failed, reason);
   }
   if (!suspicious_)
-    ctx_.log(log_level::error, "a parent has another history of the log: asking the voters who is right");
+    ctx_.log(log_level::error,
+             "this node's log has diverged from its parent's in the relay tree: checking with the voters");
   turn_to_next("relay.forked_parents");
   if (!std::exchange(suspicious_, true)) at_ = 0;
 }
@@ -265,8 +266,8 @@ void relay::on_fetch(node_id from, const wire::fetch& f, replica* r) {
   if (const auto chain = prev <= have ? r->chain_at(prev) : std::nullopt; chain && *chain != f.chain) {
     // It asks again and again, until it knows who is wrong.
     if (ctx_.stats.get("relay.forked_children") % 64 == 0)
-      ctx_.log(log_level::error,
-               fmt::format("{} has another history of the log up to entry {}", from.short_str(), prev));
+      ctx_.log(log_level::error, fmt::format("the log of {} has diverged from this node's at or before entry {}",
+                                             from.short_str(), prev));
     ctx_.stats.add("relay.forked_children");
     return answer(from, f.id, fork, r);
   }

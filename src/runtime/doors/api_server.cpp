@@ -203,7 +203,7 @@ result<void> api_server::impl::open_monitoring(gateway::health_source health) {
   if (!at && at.error().code != errc::exists && opt_.port.host == "::")
     at = net::listen_at({"0.0.0.0", opt_.port.port});
   if (!at)
-    return fail(errc::unavailable, fmt::format("--http can't listen on {}: {}", opt_.port.str(), at.error().message));
+    return fail(errc::unavailable, fmt::format("--http cannot listen on {}: {}", opt_.port.str(), at.error().message));
   port = at->at;
   take(doors_.emplace_back(door{any_socket::acceptor(io_), std::nullopt}), at->fd);
   hub_.emplace(static_cast<surroundings&>(*this),
@@ -229,9 +229,9 @@ void api_server::impl::look_at_certificate() {
   if (opt_.certificate.empty()) return;
   if (const auto now = marks(); std::exchange(marks_, now) == now) return;
   const auto loaded = secure::server_certificate::load(opt_.certificate, opt_.key);
-  if (!loaded) return log(log_level::warn, "the API goes on with its former certificate: " + loaded.error().message);
+  if (!loaded) return log(log_level::warn, "the API keeps using its previous certificate: " + loaded.error().message);
   asio::post(io_, [this, c = *loaded] { certificate_ = c; });
-  log(log_level::info, "the API has another certificate");
+  log(log_level::info, "the API has loaded a new certificate");
 }
 
 // ---- the thread ----------------------------------------------------------------------------------------------------

@@ -229,7 +229,7 @@ void control_server::impl::on_request(std::uint64_t id, client& c, const bytes& 
     surplus_.erase(surplus);
   } else if (surplus != surplus_.end()) {
     stats_.add("control.too_many");
-    const auto many = fmt::format("this node has {} connections to its control socket, and takes no more: end some",
+    const auto many = fmt::format("this node has reached its limit of {} connections to its control socket: close some",
                                   clients_.size() - surplus_.size());
     c.stream->send(wire::encode(call, failure{errc::limit, many}, true));
     return;
@@ -237,13 +237,14 @@ void control_server::impl::on_request(std::uint64_t id, client& c, const bytes& 
   if (c.calls.size() >= opt_.max_calls) {
     stats_.add("control.limit");
     c.stream->send(wire::encode(
-        call, failure{errc::limit, "too many calls on one connection: wait for answers, or open another"}, true));
+        call, failure{errc::limit, "too many calls on one connection: wait for responses, or open another connection"},
+        true));
     return;
   }
   if (opt_.read_only && !engine::admission_of(r->what).only_looks) {
     stats_.add("control.read_only");
     c.stream->send(wire::encode(
-        call, failure{errc::bad_argument, "this socket only shows things: use the node's control socket"}, true));
+        call, failure{errc::bad_argument, "this socket is read-only: use the node's control socket"}, true));
     return;
   }
   c.calls.try_emplace(c.calls.end(), call);

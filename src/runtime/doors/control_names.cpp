@@ -65,7 +65,7 @@ result<int> listen_for_group(const fs::path& at, std::string_view option) {
   const auto there = fs::status(at, ec).type();
   const bool dead_socket = there == fs::file_type::socket && !net::socket_answers(fs::absolute(at));
   if (there != fs::file_type::not_found && !dead_socket)
-    return fail(errc::exists, fmt::format("{} is there already: name another {}", at.string(), option));
+    return fail(errc::exists, fmt::format("{} already exists: choose another {}", at.string(), option));
   return listen_on_file(at, for_the_group);
 }
 
@@ -131,7 +131,7 @@ void control_names::listen() {
   if (!fits && !directory) fd = tl::unexpected(directory.error());
   if (!fd) {
     socket_.clear();
-    warning_ = "this node has no control socket, so the command does not find it: " + fd.error().message;
+    warning_ = "this node has no control socket, so the CLI cannot find it: " + fd.error().message;
     return;
   }
   if (const int before = fd_.exchange(*fd); before >= 0) ::close(before);

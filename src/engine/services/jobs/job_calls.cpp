@@ -28,9 +28,10 @@ void job_calls::add_runner(call_id id, const wire::add_runner& r) {
   if (runners_.contains(r.runner))
     return ctx_.refuse(
         id, errc::exists,
-        fmt::format("runner '{}' is registered on this node already: one process may offer it once", r.runner));
+        fmt::format("runner '{}' is already registered on this node: each runner can be registered only once per node",
+                    r.runner));
   if (runners_.size() >= max_runners)
-    return ctx_.refuse(id, errc::limit, fmt::format("{} runners are registered on this node", max_runners));
+    return ctx_.refuse(id, errc::limit, fmt::format("this node has reached its limit of {} runners", max_runners));
   if (auto ok = outbox_.may_submit(); !ok) return ctx_.reply(id, ok.error());
   runners_[r.runner] = {id, r.apart};
   places_are_news_ = true;
@@ -183,9 +184,10 @@ void job_calls::finish(call_id id, const wire::finish_job& f) {
   if (local_.finish(id, end)) return;
   const auto it = running_.find(f.run.fence);
   if (it == running_.end())
-    return ctx_.refuse(id, errc::lock_lost,
-                       fmt::format("run {} of {} is not ours any more: its lease ended, or it was given up here",
-                                   f.run.fence, f.run.id));
+    return ctx_.refuse(
+        id, errc::lock_lost,
+        fmt::format("run {} of {} no longer belongs to this node: its lease expired, or the node abandoned it",
+                    f.run.fence, f.run.id));
   if (!hands_back()) end.output.clear();  // older versions keep none
   if (end.what == machine::outcome::unavailable) {
     seen_[end.fence] = false;

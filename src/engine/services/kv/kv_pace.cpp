@@ -10,7 +10,7 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t most_paced_bytes = 256u << 20;
 constexpr const char* disk_is_behind =
-    "values come quicker than this node's disk takes them: nothing was done; try again";
+    "values arrive faster than this node can write them to disk: nothing was done; try again";
 }  // namespace
 
 duration kv_pace::time_for(std::size_t bytes) const {

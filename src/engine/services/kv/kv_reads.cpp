@@ -35,7 +35,8 @@ void kv_reads::get(call_id id, const wire::get_kv& g, const std::optional<wire::
 void kv_reads::page(call_id id, const wire::page_kv& p) { waiting_.empty() && has_room() ? serve(id, p) : wait(id, p); }
 
 void kv_reads::wait(call_id id, request r) {
-  if (waiting_.size() >= ctx_.opt->max_calls) return ctx_.refuse(id, errc::limit, "too many reads wait on this node");
+  if (waiting_.size() >= ctx_.opt->max_calls)
+    return ctx_.refuse(id, errc::limit, "too many reads are pending on this node: try again later");
   waiting_.emplace(id, std::move(r));
 }
 
@@ -84,8 +85,9 @@ void kv_reads::serve(call_id id, const wire::get_kv& g, const std::optional<wire
 void kv_reads::serve(call_id id, wire::page_kv p) {
   if (p.view == 0) {
     if (views_.size() >= wire::max_paged_lists)
-      return ctx_.refuse(id, errc::limit,
-                         fmt::format("{} lists are being read in pages on this node: try again later", views_.size()));
+      return ctx_.refuse(
+          id, errc::limit,
+          fmt::format("this node has reached its limit of {} open paginated listings: try again later", views_.size()));
     const auto& m = replica_->machine();
     p.view = ctx_.random.next() | 1;
     replica_->freeze(p.view);
@@ -117,7 +119,7 @@ void kv_reads::on_keys(page_read page, const read_done& r) {
   a.list.view = p.view;
   for (const auto& row : r.items) {
     const auto record = record_in<machine::kv_record>(row);
-    if (!record) return ctx_.refuse(id, errc::unavailable, "a key on this node's disk is damaged: ask another node");
+    if (!record) return ctx_.refuse(id, errc::unavailable, "a key on this node's disk is damaged: use another node");
     if (!a.add(record->key, record->is)) break;
     p.part.after = record->key;
   }
@@ -128,7 +130,9 @@ void kv_reads::on_keys(page_read page, const read_done& r) {
 }
 
 void kv_reads::refuse_closed(call_id id) {
-  ctx_.refuse(id, errc::retention_gap, "these pages were read to their end, or not for a minute: begin again");
+  ctx_.refuse(
+      id, errc::retention_gap,
+      "this paginated listing is finished or has expired after a minute without use: start again from the first page");
 }
 
 void kv_reads::close(std::uint64_t view) {

@@ -100,7 +100,7 @@ void kv_texts::finish(call_id id, open_answer&& a) {
   const auto& values = a.list.values;
   const auto lost = std::ranges::find_if(values, [](const auto& v) { return v.value.size() != v.size; });
   if (lost != values.end()) {
-    const auto what = fmt::format("the disk of this node lacks the value of '{}': ask another node", lost->key);
+    const auto what = fmt::format("the value of '{}' is missing from this node's disk: use another node", lost->key);
     ctx_.log(log_level::error, what);
     return ctx_.refuse(id, errc::unavailable, what);
   }

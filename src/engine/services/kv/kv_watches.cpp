@@ -20,7 +20,8 @@ std::size_t size_of(const wire::kv_out& c) { return c.key.size() + (c.value ? c.
 
 void kv_watches::watch(call_id id, const wire::watch_kv& w, const machine::machine& m) {
   if (watchers_.size() >= wire::max_kv_watches)
-    return ctx_.refuse(id, errc::limit, fmt::format("{} callers watch the kv store already", wire::max_kv_watches));
+    return ctx_.refuse(id, errc::limit,
+                       fmt::format("this node has reached its limit of {} key-value watches", wire::max_kv_watches));
   const auto now = m.globals().revision;
   const auto first = (last_changes_.empty() ? now : forgotten_) + 1;  // that is known here
   const auto after = w.after.value_or(now);
@@ -35,8 +36,8 @@ void kv_watches::watch(call_id id, const wire::watch_kv& w, const machine::machi
   const bool is_unchanged = value != m.kv().all().end() && value->second.revision <= after;
   if (after + 1 < first && !is_unchanged)
     return ctx_.reply(id, failure{errc::retention_gap,
-                                  fmt::format("this node knows the changes from revision {} on, not those after {}: "
-                                              "read the values again, and watch from their revision",
+                                  fmt::format("this node retains changes only from revision {}, so it cannot resume "
+                                              "after {}: read the values again, and watch from their revision",
                                               first, after),
                                   after + 1, first});
   seen_ = now;
@@ -147,10 +148,12 @@ void kv_watches::on_installed(const machine::machine& m) {
   bytes_ = 0;
   const auto next = m.globals().revision + 1;
   for (const auto& [id, w] : std::exchange(watchers_, {}))
-    ctx_.reply(id, failure{errc::retention_gap,
-                           "this node was away for so long that it missed changes: read the values again, and watch "
-                           "from their revision",
-                           next, next});
+    ctx_.reply(
+        id,
+        failure{
+            errc::retention_gap,
+            "this node fell so far behind that it missed changes: read the values again, and watch from their revision",
+            next, next});
   of_key_.clear();
   of_prefix_.clear();
   late_.clear();

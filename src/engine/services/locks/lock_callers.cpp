@@ -212,7 +212,7 @@ std::optional<call_id> lock_callers::tell_stopping(call_id from, const failure& 
     if (!end) {
       want(id, mine);
     } else if (!mine.gone) {
-      ctx_.refuse(id, why.code, fmt::format("{}: {} ends now", why.message, mine.name));
+      ctx_.refuse(id, why.code, fmt::format("{}: the lock {} is being released", why.message, mine.name));
       let_go(id, mine);
     }
   }

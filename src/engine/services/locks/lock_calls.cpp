@@ -28,9 +28,9 @@ void lock_calls::acquire(call_id id, const wire::acquire_lock& a, duration patie
                                  ctx_.opt->limits);
         !ok)
       return ctx_.reply(id, ok.error());
-  if (closed_) return ctx_.refuse(id, closed_->code, closed_->message + ": ask another one");
+  if (closed_) return ctx_.refuse(id, closed_->code, closed_->message + ": use another node");
   if (callers_.waiting().size() + callers_.holding().size() + shares_.size() >= ctx_.opt->max_calls)
-    return ctx_.refuse(id, errc::limit, "too many locks are waited for on this node");
+    return ctx_.refuse(id, errc::limit, "too many locks are held or requested on this node");
   if (a.delay > 0ms) uses_delays_ = true;
   if (a.shared) return shares_.acquire(id, a, patience);
   const auto it = lines_.open(a.name);
@@ -49,7 +49,8 @@ void lock_calls::release(call_id id, const wire::release_lock& r) {
   if (!fits)
     return ctx_.refuse(
         id, errc::lock_lost,
-        fmt::format("{} is not held here with fence {}: its lease ended or it was released", r.name, r.fence));
+        fmt::format("{} is not held on this node with fencing token {}: its lease expired or it was released", r.name,
+                    r.fence));
   grants_.on_done(it, r.fence);
   callers_.end(h, wire::done{});
   ctx_.reply(id, wire::done{});
@@ -92,7 +93,7 @@ void lock_calls::refuse_held(call_id id) {
   const auto& name = callers_.waiting().at(id).in->first;
   std::string owner = "another owner";
   if (const auto* l = places_.record(name); l && l->holder)
-    owner = fmt::format("fence {}", machine::fence_of(l->holder->grant));
+    owner = fmt::format("the owner with fencing token {}", machine::fence_of(l->holder->grant));
   refuse(id, errc::held, fmt::format("{} is held by {}: wait longer, or see coterie lock show {}", name, owner, name));
 }
 
@@ -313,7 +314,7 @@ bool lock_calls::tell_stopping(std::size_t& budget) {
   for (; budget > 0 && !waiting.empty(); --budget) {
     const auto& [id, w] = *waiting.begin();
     const auto it = w.in;
-    refuse(id, closed_->code, closed_->message + ": ask another one");
+    refuse(id, closed_->code, closed_->message + ": use another node");
     serve(it);
   }
   telling_ = callers_.tell_stopping(*telling_, *closed_, ends_holders_, budget);
@@ -370,7 +371,7 @@ void lock_calls::look_at(call_id id, bool quorum) {
     refuse_held(id);
   else  // nobody knows who holds it
     refuse(id, errc::no_quorum,
-           "no contact with a majority of the voters while waiting: nothing is held; see coterie status");
+           "no contact with a majority of the voters while waiting: the lock was not acquired; see coterie status");
   serve(it);
 }
 

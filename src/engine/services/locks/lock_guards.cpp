@@ -37,17 +37,18 @@ void lock_guards::ask(pending p) {
   const auto node = keeper(p.guard);
   if (!node) return p.go();
   if (open_.size() + silent_.size() >= ctx_.opt->max_calls)
-    return ctx_.refuse(p.call, errc::limit, "too many calls that a lock guards wait on this node: try again later");
+    return ctx_.refuse(p.call, errc::limit, "too many fenced writes are pending on this node: try again later");
   const auto id = inquiries_.begin({{node, {{p.guard.lock, machine::grant_of(p.guard.fence)}}}}, true);
   open_.emplace(id, std::move(p));
 }
 
 void lock_guards::refuse(const pending& p) {
   if (p.takes_away)
-    return ctx_.refuse(p.call, errc::not_found,
-                       fmt::format("the lock '{}' is not held by fence {}: it was released, or another owner has it; "
-                                   "see coterie lock show",
-                                   p.guard.lock, p.guard.fence));
+    return ctx_.refuse(
+        p.call, errc::not_found,
+        fmt::format(
+            "the lock '{}' is not held by fence {}: it was released, or another owner has it; see coterie lock show",
+            p.guard.lock, p.guard.fence));
   ctx_.refuse(
       p.call, errc::lock_lost,
       fmt::format("the lock '{}' is not held by fence {} any more: nothing was done", p.guard.lock, p.guard.fence));
@@ -62,9 +63,10 @@ bool lock_guards::on_inquired(const lock_inquiries::finished& f) {
   if (silent && ctx_.now.steady < p.deadline)
     silent_.push_back(std::move(p));
   else if (silent && !p.takes_away)
-    ctx_.refuse(p.call, errc::unavailable,
-                fmt::format("the node that has the lock '{}' does not say who owns it: nothing was done, try again",
-                            p.guard.lock));
+    ctx_.refuse(
+        p.call, errc::unavailable,
+        fmt::format("the node that holds the lock '{}' did not confirm its current owner: nothing was done; try again",
+                    p.guard.lock));
   else if (!silent && (use == f.uses.end() || !use->second.used || use->second.fence != p.guard.fence))
     refuse(p);
   else

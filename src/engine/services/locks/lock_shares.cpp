@@ -22,7 +22,7 @@ constexpr std::chrono::milliseconds no_bound = 24h * 365 * 50;
 void lock_shares::acquire(call_id id, const wire::acquire_lock& a, duration patience) {
   share s;
   s.what = {a.name, a.wait && a.wait->count() <= 0, a.label, true, a.permits, a.delay};
-  if (closed_) return ctx_.refuse(id, closed_->code, closed_->message + ": ask another one");
+  if (closed_) return ctx_.refuse(id, closed_->code, closed_->message + ": use another node");
   s.patience = patience;
   s.since = ctx_.now.steady;
   if (a.wait && !s.what.try_only && *a.wait < no_bound) s.until = ctx_.now.steady + *a.wait;
@@ -252,8 +252,9 @@ void lock_shares::look_at(shares::iterator it, instant contact, bool quorum) {
     return refuse(it, errc::lock_lost,
                   fmt::format("{} was lost: the session could not be renewed in time", s.what.name));
   if (closed_ && (!told || (ends_holders_ && !s.gone))) {
-    ctx_.refuse(id, closed_->code,
-                closed_->message + (told ? fmt::format(": {} ends now", s.what.name) : ": ask another one"));
+    ctx_.refuse(
+        id, closed_->code,
+        closed_->message + (told ? fmt::format(": the lock {} is being released", s.what.name) : ": use another node"));
     cancel(id);
     return;
   }
@@ -284,8 +285,8 @@ void lock_shares::look_at(shares::iterator it, instant contact, bool quorum) {
                            fmt::format("{} is held by others: wait longer, or see coterie lock show {}", s.what.name,
                                        s.what.name))
                   : refuse(it, errc::no_quorum,
-                           "no contact with a majority of the voters while waiting: nothing is held; see coterie "
-                           "status");
+                           "no contact with a majority of the voters while waiting: the lock was not acquired; see "
+                           "coterie status");
   }
   arm(id, s, std::min(s.until.value_or(never), std::max(tired, now + share_period)));
 }

@@ -42,11 +42,12 @@ void bus::register_cache(call_id id, const wire::register_cache& r) {
   if (r.unbounded) {
     ctx_.stats.add("cache.unbounded");
     ctx_.log(log_level::warn,
-             fmt::format("cache {} has neither an expiry nor a limit: it grows with its keys", r.cache));
+             fmt::format("cache {} has neither an expiry nor a limit: its memory use can grow without bound", r.cache));
   }
   if (r.local) return ctx_.reply(id, wire::done{});
   if (!caches_.contains(r.cache) && caches_.size() >= max_caches)
-    return ctx_.refuse(id, errc::limit, fmt::format("{} caches are registered on this node", max_caches));
+    return ctx_.refuse(id, errc::limit,
+                       fmt::format("this node has reached its limit of {} registered caches", max_caches));
   const bool is_told = r.max_staleness > 0ms;
   auto& cache = caches_[r.cache];
   cache.streams.emplace(id, is_told);
@@ -75,8 +76,8 @@ void bus::deliver(const std::string& cache, const std::optional<std::string>& ke
 
 void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadline) {
   if (auto ok = machine::check_name("cache", i.cache); !ok) return ctx_.reply(id, ok.error());
-  if (i.key && !i.mark.empty()) return ctx_.refuse(id, errc::bad_argument, "give a key or a mark, not both");
-  if (auto ok = i.mark.empty() ? result<void>() : machine::check_name("mark", i.mark); !ok)
+  if (i.key && !i.mark.empty()) return ctx_.refuse(id, errc::bad_argument, "specify a key or a tag, not both");
+  if (auto ok = i.mark.empty() ? result<void>() : machine::check_name("tag", i.mark); !ok)
     return ctx_.reply(id, ok.error());
   const auto most = ctx_.opt->max_cached;
   if (i.key && i.key->size() > most)
@@ -87,7 +88,7 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
         id, limit_failure(limit_kind::request_too_large,
                           fmt::format("the value has {} bytes, the limit is {}", i.copy->value->size(), most)));
   if (!own_.contains(i.cache) && own_.size() >= max_caches)
-    return ctx_.refuse(id, errc::limit, fmt::format("{} caches are in use on this node", max_caches));
+    return ctx_.refuse(id, errc::limit, fmt::format("this node has reached its limit of {} caches in use", max_caches));
   auto& mine = own_[i.cache];
   const wire::invalidation v{i.cache, ++mine.last, i.key, i.wait, i.copy, i.mark};
   mine.ring.push_back(v);
@@ -410,7 +411,9 @@ void bus::tell_own(const wire::publish& p, std::uint64_t seq) {
 void bus::listen(call_id id, const wire::listen& l) {
   if (auto ok = check_channel(ctx_.opt->messages, l.channel); !ok) return ctx_.reply(id, ok.error());
   if (channel_of_.size() >= max_listeners)
-    return ctx_.refuse(id, errc::limit, fmt::format("{} listeners are on this node: end some", max_listeners));
+    return ctx_.refuse(
+        id, errc::limit,
+        fmt::format("this node has reached its limit of {} subscribers: close some subscriptions", max_listeners));
   listeners_[l.channel].insert(id);
   if (l.own) hear_own_.insert(id);
   channel_of_.emplace(id, l.channel);

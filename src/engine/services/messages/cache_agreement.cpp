@@ -64,7 +64,7 @@ void cache_agreement::compare() {
         const auto& name = it->second.first;
         const auto node = all_.names.of(m.info.id);
         ctx_.stats.add("cache.other_settings");
-        ctx_.log(log_level::warn, fmt::format("cache {} has other settings on {}", name, node));
+        ctx_.log(log_level::warn, fmt::format("cache {} has different settings on {}", name, node));
         all_.events.say("cache.settings_differ", {{"cache", name}, {"node", node}});
       }
     }

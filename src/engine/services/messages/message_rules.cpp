@@ -20,19 +20,20 @@ std::size_t characters(std::string_view s) {
 
 result<void> check_channel(const message_rules& r, std::string_view c) {
   if (c.empty() || c.size() > r.max_channel)
-    return fail_too_large(fmt::format("a channel has 1 to {} bytes, not {}", r.max_channel, c.size()));
+    return fail_too_large(fmt::format("a channel name must have 1 to {} bytes, not {}", r.max_channel, c.size()));
   if (r.as_jira && (c.size() > jira_channel || !std::ranges::all_of(c, is_letter_or_digit)))
-    return fail_too_large(
-        fmt::format("a channel has 1 to {} letters and digits here (--message-profile jira)", jira_channel));
+    return fail_too_large(fmt::format(
+        "a channel name must have 1 to {} letters and digits on this node (--message-profile jira)", jira_channel));
   return {};
 }
 
 result<void> check_body(const message_rules& r, std::string_view b) {
   if (b.size() > r.max_body)
-    return fail_too_large(fmt::format("a message has at most {} bytes, not {}", r.max_body, b.size()));
+    return fail_too_large(fmt::format("a message may have at most {} bytes, not {}", r.max_body, b.size()));
   if (r.as_jira && characters(b) > jira_body)
-    return fail_too_large(fmt::format("a message has at most {} characters here (--message-profile jira), not {}",
-                                      jira_body, characters(b)));
+    return fail_too_large(
+        fmt::format("a message may have at most {} characters on this node (--message-profile jira), not {}", jira_body,
+                    characters(b)));
   return {};
 }
 

@@ -32,11 +32,12 @@ void questions::ask(call_id call, const wire::ask_nodes& a, duration patience) {
     if (!who) return ctx_.reply(call, who.error());
     const auto m = std::ranges::find(all, *who, [](const auto& x) { return x.info.id; });
     if (m == all.end())
-      return ctx_.refuse(call, errc::not_found, fmt::format("{} is not there: see coterie members", a.node));
+      return ctx_.refuse(call, errc::not_found, fmt::format("{} is not a known member: see coterie members", a.node));
     to.push_back(&*m);
   }
   if (open_ + to.size() > max_open || asked_bytes_ + a.body.size() > max_question_bytes)
-    return ctx_.refuse(call, errc::limit, "too many questions of this node wait for answers: ask fewer at a time");
+    return ctx_.refuse(call, errc::limit,
+                       "too many requests from this node are waiting for replies: send fewer concurrent requests");
 
   const auto id = ctx_.random.next();
   const auto deadline = ctx_.now.steady + patience;
@@ -58,7 +59,7 @@ std::string questions::obstacle(const swim::member& m) const {
   if (m.info.id == ctx_.self) return {};
   if (!is_living(m.state)) return fmt::format("it is {}", to_string(m.state));
   if (m.info.protocol_max < knows_questions)
-    return "its version knows no questions, or the cluster's level is held: see coterie cluster level";
+    return "its version or the cluster's feature level does not support request/reply: see coterie cluster level";
   return {};
 }
 
@@ -115,8 +116,9 @@ void questions::on_answer(node_id from, wire::user_answer a) {
 void questions::take(call_id call, const wire::take_questions& t) {
   if (auto ok = check_channel(ctx_.opt->messages, t.channel); !ok) return ctx_.reply(call, ok.error());
   if (!takers_.emplace(t.channel, call).second)
-    return ctx_.refuse(call, errc::exists,
-                       fmt::format("questions on {} are answered on this node already: end that first", t.channel));
+    return ctx_.refuse(
+        call, errc::exists,
+        fmt::format("this node already has a request handler for {}: stop that handler first", t.channel));
   channel_of_.emplace(call, t.channel);
   ctx_.reply(call, wire::done{}, false);
 }
@@ -124,10 +126,10 @@ void questions::take(call_id call, const wire::take_questions& t) {
 void questions::on_question(node_id from, wire::user_question q) {
   const auto to = takers_.find(q.channel);
   if (to == takers_.end())
-    return reply(from, q.id, wire::answer_kind::nobody, fmt::format("nobody answers on {} there", q.channel));
+    return reply(from, q.id, wire::answer_kind::nobody, fmt::format("it has no request handler for {}", q.channel));
   if (tasks_.size() >= max_tasks || task_bytes_ + q.body.size() > max_question_bytes) {
     ctx_.stats.add("question.too_many");
-    return reply(from, q.id, wire::answer_kind::busy, "too many questions wait there: ask again later");
+    return reply(from, q.id, wire::answer_kind::busy, "it has too many pending requests: try again later");
   }
   const auto patience = std::clamp<duration>(q.patience, 0ms, std::chrono::hours(24));
   const auto number = ++last_task_;
@@ -149,7 +151,7 @@ void questions::answer(call_id call, wire::answer_question a) {
   end(t);
   if (a.failed && a.body.size() > max_reason) a.body.resize(max_reason);
   if (const auto ok = check_body(ctx_.opt->messages, a.body); !ok && !a.failed)
-    return reply(from, id, wire::answer_kind::failed, "its answer is too long: " + ok.error().message);
+    return reply(from, id, wire::answer_kind::failed, "its reply is too long: " + ok.error().message);
   reply(from, id, a.failed ? wire::answer_kind::failed : wire::answer_kind::answered, std::move(a.body));
 }
 
@@ -177,7 +179,7 @@ void questions::on_member(const swim::event& e) {
     const auto a = q->second.open.find(who);
     if (a == q->second.open.end() || (!gone && a->second.boot == e.who.inc.epoch)) continue;
     tell(q, who, wire::answer_kind::gone,
-         gone ? fmt::format("it is {}", to_string(e.who.state)) : "it was started again meanwhile");
+         gone ? fmt::format("it is {}", to_string(e.who.state)) : "it restarted before it replied");
     end_if_told(q->first);
   }
   if (gone)
@@ -199,7 +201,7 @@ bool questions::cancel(call_id call) {
     }
     const auto [from, id] = std::pair(t->second.from, t->second.id);
     t = end(t);
-    reply(from, id, wire::answer_kind::gone, "whoever answered there ended before this answer");
+    reply(from, id, wire::answer_kind::gone, "its request handler stopped before it replied");
   }
   return true;
 }

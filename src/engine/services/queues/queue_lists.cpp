@@ -30,7 +30,7 @@ void queue_lists::begin_aside(call_id id, const wire::list_aside& wanted, replic
   if (auto ok = machine::check_journal(wanted.queue, "queue"); !ok) return ctx_.reply(id, ok.error());
   if (wanted.max == 0 || wanted.after == ~0ull) return ctx_.reply(id, wire::entry_list{});
   if (pages_.size() >= max_pages)
-    return ctx_.refuse(id, errc::limit, "too many lists of entries are being read on this node: try again later");
+    return ctx_.refuse(id, errc::limit, "too many queue listings are in progress on this node: try again later");
   pages_[id] = {wanted.queue};
   r.save_state();
   const machine::lane_name aside{machine::entry_place::aside};

@@ -12,7 +12,8 @@ namespace coterie::engine {
 void queue_orders::add(call_id id, const wire::order_entry& o, instant deadline) {
   if (auto ok = machine::check_journal(o.queue, "queue"); !ok) return ctx_.reply(id, ok.error());
   if (orders_.size() >= ctx_.opt->max_calls)
-    return ctx_.refuse(id, errc::limit, "too many orders for entries wait on this node: try again later");
+    return ctx_.refuse(id, errc::limit,
+                       "too many requests to retry or remove entries are pending on this node: try again later");
   orders_.push_back({id, {o.queue, o.id, o.what}, deadline});
   go_on();
 }

@@ -15,10 +15,10 @@ std::string warning_of(const wire::queue_info& q) {
   const auto& o = q.options;
   const auto advice = q.places == 0 ? "it has no worker" : "its workers may be too few, or too slow";
   if (o.warn_length != 0 && q.length() > o.warn_length)
-    return fmt::format("the queue {} has {} entries that wait, more than {}: {}", q.name, q.length(), o.warn_length,
+    return fmt::format("the queue {} has {} waiting entries, more than {}: {}", q.name, q.length(), o.warn_length,
                        advice);
   if (o.warn_age.count() != 0 && q.oldest > o.warn_age)
-    return fmt::format("the queue {} has an entry that has been due for {} s: {}", q.name,
+    return fmt::format("the queue {} has an entry that has been ready for {} s: {}", q.name,
                        std::chrono::ceil<seconds>(q.oldest).count(), advice);
   return {};
 }
@@ -26,11 +26,14 @@ std::string warning_of(const wire::queue_info& q) {
 /// A limit that stops the queue is reported before its length and age, which more workers could not improve.
 std::string limit_warning(const machine::queue_record& r, const machine::machine& m) {
   if (std::ranges::any_of(r.lines, &machine::lane_record::blocked))
-    return fmt::format("the queue {} has begun as many groups as it may: entries wait until some end", r.name);
+    return fmt::format(
+        "the queue {} has reached its limit of active groups: entries of new groups wait until other groups finish",
+        r.name);
   const auto keys = m.queues().key_count(r.name), room = m.key_room(r.name);
   if (keys <= 4 * room) return {};  // at most 80% of its quota
-  return fmt::format("the queue {} holds {} idempotency keys and has room for only {} more: shorten its key window",
-                     r.name, keys, room);
+  return fmt::format(
+      "the queue {} holds {} idempotency keys and has room for only {} more: shorten its deduplication window", r.name,
+      keys, room);
 }
 }  // namespace
 
@@ -68,7 +71,7 @@ std::string about_queues(const replica& log) {
   if (all.empty()) return {};
   const auto others = all.size() - std::min(all.size(), named_queues);
   all.resize(all.size() - others);
-  if (others > 0) all.push_back(fmt::format("and so for {} more", others));
+  if (others > 0) all.push_back(fmt::format("and {} more with warnings", others));
   return fmt::format("{}; see coterie queue list", fmt::join(all, "; "));
 }
 

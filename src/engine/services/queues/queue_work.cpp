@@ -30,10 +30,11 @@ wire::lock_renewed queue_work::deadline() const {
 
 void queue_work::add_worker(call_id id, const wire::work_queue& w) {
   const auto& max = ctx_.opt->limits;
-  if (w.at_a_time == 0) return ctx_.refuse(id, errc::bad_argument, "a worker does at least one entry at a time");
+  if (w.at_a_time == 0) return ctx_.refuse(id, errc::bad_argument, "a worker's concurrency must be at least 1");
   if (auto ok = machine::check(machine::queue_work{w.queue, w.at_a_time}, max); !ok) return ctx_.reply(id, ok.error());
   if (queues_.size() >= max.queues && !queues_.contains(w.queue))
-    return ctx_.refuse(id, errc::limit, fmt::format("this node works on {} queues", queues_.size()));
+    return ctx_.refuse(id, errc::limit,
+                       fmt::format("this node already has workers for {} queues, which is the limit", queues_.size()));
   auto& q = look_at(w.queue);
   if (auto ok = machine::check(machine::queue_work{w.queue, q.workers.places() + w.at_a_time}, max); !ok)
     return ctx_.refuse(id, ok.error().code, ok.error().message);  // temporary, because other workers may leave
@@ -60,7 +61,8 @@ void queue_work::end(call_id id, const wire::end_entry& e) {
   const auto fence = e.end.fence;
   const auto refuse = [&] {
     ctx_.refuse(id, errc::lock_lost,
-                fmt::format("this node has no entry of {} by fence {}: its lease is over, and others may do it again",
+                fmt::format("this node holds no entry of {} with fencing token {}: the lease has expired, and the "
+                            "entry may be delivered again",
                             e.queue, fence));
   };
   if (!queues_.contains(e.queue)) return refuse();
