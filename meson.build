@@ -21,22 +21,6 @@ add_project_arguments('-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wno-
 debug_containers = cpp.get_id() == 'gcc' and get_option('cpp_debugstl') ? ['-DCOTERIE_DEBUG_CONTAINERS'] : []
 add_project_arguments(debug_containers, language: 'cpp')
 
-# Assertions name a file as it is called here, wherever it was built: the compiler has its whole name, or the one from the
-# build's folder.
-source = meson.project_source_root().split('/')
-folder = meson.global_build_root().split('/')
-up = []
-down = []
-apart = false
-foreach i : range(source.length() + folder.length())
-  apart = apart or source.get(i, '') != folder.get(i, '')
-  up += apart and i < folder.length() ? ['..'] : []
-  down += apart and i < source.length() ? [source[i]] : []
-endforeach
-foreach place : [source, up + down]
-  add_project_arguments('-fmacro-prefix-map=' + '/'.join(place) + '/=', language: 'cpp')
-endforeach
-
 # Beside what g++ on Debian does by itself: position-independent programs, and no executable stack.
 add_project_arguments('-fstack-protector-strong', language: 'cpp')
 add_project_link_arguments('-Wl,-z,relro', '-Wl,-z,now', language: 'cpp')

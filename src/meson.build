@@ -45,9 +45,9 @@ if have_libcoterie
   own_libraries = []
   link_depends = ['exports.map']
 
-  # A host may have another RocksDB or OpenSSL in it, and the loader gives everybody the first function of a name. So ours
-  # calls copies of its C++ libraries, with names of their own, whose objects don't outlive their threads in a forked child
-  # either (threads/host_process.cpp); and OpenSSL's functions are looked up in the system's library alone.
+  # An application may contain another RocksDB or OpenSSL, and the dynamic loader binds every reference to the first
+  # definition. With isolation, libcoterie calls renamed copies of its C++ libraries and looks up OpenSSL's functions in the
+  # system's library alone (docs/internals/decisions/0021-libraries-with-names-of-their-own.md).
   copied = {'rocksdb': rocksdb_dep, 'capnp': capnp_dep, 'kj': kj_dep, 'prometheus-cpp-core': prometheus_cpp_core_dep}
   who_call_them = ['coterie_store', 'coterie_wire', 'coterie_schemas', 'coterie_http']
   words = ['rocksdb=coterdb', 'capnp=capnc', '2kj=2kc', 'libkj=libkc', 'prometheus=prometheuc']
@@ -57,11 +57,14 @@ if have_libcoterie
   endforeach
   openssl_folder = openssl_dep.get_variable(pkgconfig: 'libdir', default_value: '')
   looked_up = [openssl_folder / 'libssl.so', openssl_folder / 'libcrypto.so']
-  can_copy = host_machine.cpu_family() in ['x86_64', 'aarch64']
+  can_isolate = host_machine.cpu_family() in ['x86_64', 'aarch64']
   foreach file : originals + looked_up
-    can_copy = can_copy and fs.exists(file)
+    can_isolate = can_isolate and fs.exists(file)
   endforeach
-  if can_copy
+  isolated = get_option('isolation').require(can_isolate,
+    error_message: 'it needs x86-64 or ARM64, and RocksDB, Cap\'n Proto, prometheus-cpp and OpenSSL as shared libraries').allowed()
+  summary('isolated from the libraries of an application', isolated, bool_yn: true)
+  if isolated
     python = find_program('python3')
     scripts = meson.project_source_root() / 'tools/libraries'
     copy = [python, scripts / 'renamed_copy.py', words, '__cxa_atexit=coter_atexit', originals]

@@ -6,4 +6,4 @@ namespace coterie {
 }
 
 #define COTERIE_ASSERT(expression) \
-  (static_cast<bool>(expression) ? void() : ::coterie::assertion_failed(#expression, __FILE__, __LINE__))
+  (static_cast<bool>(expression) ? void() : ::coterie::assertion_failed(#expression, __FILE_NAME__, __LINE__))

@@ -47,14 +47,14 @@ def run_host(what, program, preloaded, folder):
 
 
 def main():
-    program, own_openssl = map(os.path.abspath, sys.argv[1:])
+    program, *own_openssl = map(os.path.abspath, sys.argv[1:])  # only an isolated build tolerates another OpenSSL
     for name, package in PACKAGES.items():
         if os.environ.get("SANITIZER", "none") != "none":
             skip(name, "a sanitizer has its own allocator")
         elif not (library := ctypes.util.find_library(name)):
             skip(name, f"apt-get install {package}")
         else:
-            for what, preloaded in (name, [library]), (f"{name} and another OpenSSL", [library, own_openssl]):
+            for what, preloaded in (name, [library]), *((f"{name} and another OpenSSL", [library, other]) for other in own_openssl):
                 with tempfile.TemporaryDirectory() as folder:
                     run_host(what, program, preloaded, pathlib.Path(folder))
     finish()

@@ -36,7 +36,8 @@ namespace {
 std::atomic<int> strange_calls = 0;
 }
 
-// As of other versions of the node's libraries in the host's program, which shows them to all.
+#if ISOLATED
+// These stand for other versions of the node's libraries, which the application exports.
 namespace rocksdb {
 enum CompressionType : unsigned char { kNoCompression = 0 };
 std::vector<CompressionType> GetSupportedCompressions();
@@ -55,6 +56,7 @@ extern "C" void* EVP_MD_CTX_new() {
   ++strange_calls;
   return nullptr;
 }
+#endif
 
 namespace {
 

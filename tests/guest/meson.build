@@ -4,7 +4,7 @@ if have_libcoterie
   plugin = shared_module('guest_plugin', 'plugin.cpp', dependencies: coterie_dep)
   guest_host = executable('guest_host', 'host.cpp',
     dependencies: [coterie_dep, asio_dep, dependency('threads'), cpp.find_library('dl', required: false)],
-    cpp_args: ['-DASIO_DISABLE_EPOLL'],
+    cpp_args: ['-DASIO_DISABLE_EPOLL', '-DISOLATED=@0@'.format(isolated.to_int())],
     override_options: quickly_compiled,
     export_dynamic: true, # its functions come before those of libraries
   )
@@ -14,7 +14,7 @@ if have_libcoterie
       args: [
         executable('allocator_host', 'allocator_host.cpp', dependencies: [coterie_dep, cpp.find_library('dl', required: false)],
           override_options: quickly_compiled),
-        shared_module('own_openssl', 'own_openssl.cpp'),
+        isolated ? shared_module('own_openssl', 'own_openssl.cpp') : [],
       ],
       env: {
         'COTERIE': coterie_command.full_path(),
