@@ -41,6 +41,9 @@ samples_dep = declare_dependency(
   dependencies: wire_dep,
 )
 
+# The suite `long` runs only when it is named.
+add_test_setup('default', exclude_suites: 'long', is_default: not meson.is_subproject())
+
 subdir('linearizability')
 subdir('unit')
 subdir('model')

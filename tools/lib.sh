@@ -10,18 +10,22 @@ log=$build/${0##*/}.log
 mkdir -p "$build"
 : >"$log"
 
-# The commands and libraries that the tools need, as Debian 12 names them.
+# The default Boost of Debian 12 is too old, so it needs the versioned package. Later releases do not have that one.
+boost_package=libboost-dev
+! grep -qsx VERSION_CODENAME=bookworm /etc/os-release || boost_package=libboost1.81-dev
+
+# The programs and libraries that the tools need, as Debian names them.
 command_packages=(g++ meson ninja-build pkg-config capnproto)
 build_packages=("${command_packages[@]}" libcapnp-dev libfmt-dev libexpected-dev libxxhash-dev librocksdb-dev libasio-dev
   libcli11-dev libtomlplusplus-dev nlohmann-json3-dev libssl-dev prometheus-cpp-dev libjemalloc-dev
-  tzdata libboost1.81-dev)
-test_packages=(catch2 clang-format flake8 mypy python3 iproute2 iptables openssl)
+  tzdata "$boost_package")
+test_packages=(catch2 clang-format flake8 mypy python3 iproute2 iptables openssl curl git procps)
 # Without these some tests are skipped.
 more_test_packages=(buildah checkstyle chromium cmake dpkg-dev fish libfelix-framework-java python3-kubernetes python3-pip
-  python3-setuptools python3-wheel python3-yaml zsh libmimalloc2.0 libtcmalloc-minimal4)
+  python3-setuptools python3-wheel python3-yaml zsh libmimalloc-dev libgoogle-perftools-dev mkdocs)
 command -v javac >/dev/null || more_test_packages+=(default-jdk-headless)
 command -v npm >/dev/null || more_test_packages+=(nodejs npm)
-fuzz_packages=(clang libclang-rt-14-dev)
+fuzz_packages=(clang libclang-rt-dev)
 tidy_packages=(clang-tidy libclang-dev llvm-dev)
 
 human() { # SECONDS

@@ -38,6 +38,8 @@ if is_variable('coterie_command')
     override_options: hardly_run)
   test('chaos_rack', files('rack.py'), suite: 'chaos', env: chaos_env + {'SERVICE_HOST': service_host.full_path()},
     depends: chaos_needs + service_host, is_parallel: false, priority: -1, timeout: 400)
+  test('long_rack', files('rack.py'), args: ['--minutes', '10'], suite: 'long', env: chaos_env + {'SERVICE_HOST': service_host.full_path()},
+    depends: chaos_needs + service_host, is_parallel: false, timeout: 1800)
 endif
 
 # Many hosts, each in a namespace of its own (by hand: crowd.py, with 20 and with 200, beside Serf).

@@ -49,6 +49,8 @@ test('sim_sites',
 # Seeds that failed once, then the same 200 as always; every fifth twice.
 test('sim', sim, args: ['--seed-file', files('seeds.txt'), '--marks', files('marks.txt'), '--repeat-every', '5'],
   suite: 'sim', timeout: 600, priority: 1)
+test('long_sweep', find_program('python3'), args: [files('sweep.py'), sim, meson.project_build_root() / 'sweep', '--seeds', '5000'],
+  suite: 'long', is_parallel: false, timeout: 0)
 # Machines that are founded carelessly.
 test('sim_founding', sim, args: ['--founding', '--seeds', '100', '--once'], suite: 'sim', timeout: 300)
 # Queues, with few cards in memory.
