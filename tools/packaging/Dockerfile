@@ -1,8 +1,8 @@
-# A node as a container (docs/how-to/kubernetes.md). It is made of the Debian package:
+# Builds the container image of a node from the Debian package (docs/how-to/kubernetes.md):
 #   tools/package
 #   docker build -f tools/packaging/Dockerfile -t coterie build/packages
 
-# Debian 12, as for the package.
+# The base image must match the Debian release that the package was built on.
 ARG BASE=docker.io/library/debian:12-slim
 
 FROM ${BASE} AS installed
@@ -12,8 +12,8 @@ RUN useradd --uid 10001 --user-group --home-dir /var/lib/coterie --shell /usr/sb
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends /tmp/coterie_*.deb \
  && rm -rf /tmp/coterie_*.deb /var/lib/apt/lists/*
 
-# The package's dependencies name the libraries, also those that the command opens while it runs.
-# Scanners for known weaknesses read status.d.
+# Collects the libraries that the package depends on, including those that the CLI loads at run time.
+# Vulnerability scanners read the package list in status.d.
 FROM installed AS chosen
 RUN set -eu; \
     mkdir -p /small/etc /small/var/lib/dpkg/status.d; \
@@ -38,7 +38,7 @@ RUN set -eu; \
     grep -E '^(root|coterie):' /etc/group >/small/etc/group; \
     install -d -o coterie -g coterie -m 700 /small/var/lib/coterie
 
-# --target full: with all of BASE, for runners that need a shell or other programs. Else as below.
+# --target full includes all of BASE, for runners that need a shell or other programs.
 FROM installed AS full
 USER 10001:10001
 ENV RUNTIME_DIRECTORY=/dev/shm PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
@@ -49,9 +49,9 @@ CMD ["run", "--config", "/etc/coterie/coterie.toml"]
 
 FROM scratch
 COPY --from=chosen /small /
-# By its number, so that Kubernetes sees that it is not root.
+# The user is numeric so that Kubernetes can verify runAsNonRoot.
 USER 10001:10001
-# Commands in the container find the node there. Every container may write to it, whatever its root is.
+# The CLI finds the node through /dev/shm, which is writable even with a read-only root file system.
 ENV RUNTIME_DIRECTORY=/dev/shm PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 VOLUME /var/lib/coterie
 EXPOSE 7400/tcp 7400/udp

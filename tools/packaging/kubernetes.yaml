@@ -1,9 +1,9 @@
-# Three nodes in Kubernetes (docs/how-to/kubernetes.md). Set `image`, and make the Secret first:
+# A three-node cluster (docs/how-to/kubernetes.md). Set `image` below, and create the Secret first:
 #   coterie key generate cluster.key
 #   kubectl create secret generic coterie-key --from-file=cluster.key
 #   kubectl apply -f kubernetes.yaml
 
-# Gives each pod its name, as coterie-0.coterie.
+# This headless Service gives each pod a DNS name, such as coterie-0.coterie.
 apiVersion: v1
 kind: Service
 metadata:
@@ -11,7 +11,7 @@ metadata:
   labels: {app: coterie}
 spec:
   clusterIP: None
-  # No node is ready before it has found the others.
+  # Nodes must find each other before they can become ready.
   publishNotReadyAddresses: true
   selector: {app: coterie}
   ports:
@@ -26,7 +26,7 @@ metadata:
   labels: {app: coterie}
 spec:
   maxUnavailable: 1
-  # Without a majority no pod is ready, which would block every drain.
+  # Without a quorum no pod is ready, which would otherwise block every drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app: coterie}
@@ -39,7 +39,7 @@ metadata:
 spec:
   serviceName: coterie
   replicas: 3
-  # The founders wait for each other. Updates still take one pod at a time.
+  # The initial members must start together to form the cluster. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
   selector:
@@ -48,7 +48,7 @@ spec:
     metadata:
       labels: {app: coterie}
     spec:
-      # 60 s for preStop, and the rest for the node to end in order.
+      # Allows 60 s for preStop and 30 s for a graceful shutdown.
       terminationGracePeriodSeconds: 90
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -56,9 +56,9 @@ spec:
         runAsNonRoot: true
         runAsUser: 10001
         runAsGroup: 10001
-        # By this group the node reads the key and writes to its volume.
+        # This group lets the node read the key and write to its volume.
         fsGroup: 10001
-        # Else each start would open all data to the group.
+        # The default policy would make all data accessible to the group at every start.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       affinity:
@@ -84,9 +84,9 @@ spec:
             - run
             - --name=$(POD_NAME)
             - --bind=$(POD_IP)
-            # The name stays when the address changes: a pod with a new volume takes its place at once.
+            # The DNS name is stable, so a pod with a new volume replaces the old member immediately.
             - --advertise=$(POD_NAME).coterie
-            # The founders. The list stays as it is when there are more replicas.
+            # The initial members. Leave this list unchanged when you add replicas.
             - --seeds=coterie-0.coterie,coterie-1.coterie,coterie-2.coterie
             - --data=/var/lib/coterie/node
             - --key=/etc/coterie/key/cluster.key
@@ -96,13 +96,13 @@ spec:
             - {name: streams, containerPort: 7400, protocol: TCP}
             - {name: gossip, containerPort: 7400, protocol: UDP}
             - {name: http, containerPort: 8400, protocol: TCP}
-          # After damage a start reads all data: it has 10 min.
+          # Allows 10 minutes, because a node reads all its data at startup after it has detected corruption.
           startupProbe:
             httpGet: {path: /health/live, port: http}
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 600
-          # It needs no majority: no restart brings that back.
+          # Liveness does not depend on the quorum, because a restart would not restore it.
           livenessProbe:
             httpGet: {path: /health/live, port: http}
             periodSeconds: 10
@@ -113,12 +113,12 @@ spec:
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 3
-          # It stops only when the others can do without it.
+          # Waits until this pod can stop without the cluster losing its quorum.
           lifecycle:
             preStop:
               exec:
                 command: [coterie, status, --replaceable, --wait, 60s]
-          # No limit of the processor: a node that is held back loses its locks.
+          # There is no CPU limit, because a throttled node can lose its locks.
           resources:
             requests: {cpu: 100m, memory: 512Mi}
             limits: {memory: 512Mi}
