@@ -25,20 +25,23 @@ bool is_own(std::string_view host, const std::vector<std::string>& own_names) {
 void check_site(const request& r, const door& d, const std::vector<std::string>& own_names) {
   const auto host = lowered(r.host.value_or(""));
   if (!d.role && !is_own(host, own_names))
-    throw problem{"not_allowed",
-                  fmt::format("this node is not called '{:.255}': use its address, or add that to api-names", host)};
+    throw problem{
+        "not_allowed",
+        fmt::format("the host name '{:.255}' is not allowed: connect by IP address, or add the name to api-names",
+                    host)};
   if (r.origin && lowered(*r.origin) != "https://" + host && lowered(*r.origin) != "http://" + host)
-    throw problem{"not_allowed", "pages of other sites may not use this API"};
+    throw problem{"not_allowed", "cross-origin requests are not allowed: the Origin header must match the Host header"};
 }
 
 caller shown_in(const request& r) {
   constexpr std::string_view scheme = "bearer ";
-  if (!r.authorization) throw problem{"no_token", "the request has no token"};
+  if (!r.authorization)
+    throw problem{"no_token", "the request has no token: send the header Authorization: Bearer TOKEN"};
   std::string_view token = *r.authorization;
   const bool is_bearer = lowered(token.substr(0, scheme.size())) == scheme;
   token.remove_prefix(std::min(token.find_first_not_of(' ', scheme.size()), token.size()));
   const auto id = is_bearer ? secure::id_in_token(token) : std::nullopt;
-  if (!id) throw problem{"no_token", "that is no token: it looks like Bearer cot_NAME_SECRET"};
+  if (!id) throw problem{"no_token", "the Authorization header is malformed: expected Bearer cot_NAME_SECRET"};
   return {std::string(*id), secure::hash_of_token(token)};
 }
 

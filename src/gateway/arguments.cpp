@@ -18,11 +18,12 @@ namespace {
 constexpr std::uint64_t longest_span_ms = 10ULL * 366 * 24 * 3'600'000;
 
 [[noreturn]] void is_not(std::string_view name, std::string_view what) {
-  refuse(errc::bad_argument, fmt::format("'{}' has to be {}", name, what));
+  refuse(errc::bad_argument, fmt::format("'{}' must be {}", name, what));
 }
 
 [[noreturn]] void is_unknown(std::string_view name, const std::vector<std::string_view>& known) {
-  refuse(errc::bad_argument, fmt::format("'{:.64}' is not known here; these are: {}", name, fmt::join(known, ", ")));
+  refuse(errc::bad_argument,
+         fmt::format("unknown parameter or field '{:.64}': expected one of {}", name, fmt::join(known, ", ")));
 }
 
 template <class T>
@@ -70,7 +71,8 @@ class bounded_json {
       if ((opens && ++depth == members.size()) || ((opens || c == ',') && ++values > max_values) ||
           (c == ':' && ++members.at(depth) > max_members) || piece.size() > max_token || ++unquoted > max_token)
         throw oversized(
-            fmt::format("JSON may have at most {} levels, {} values, {} members in an object, and {} bytes in a string",
+            fmt::format("the JSON body is too large or complex: the limits are {} nesting levels, {} values, {} fields "
+                        "per object and {} bytes per string",
                         members.size() - 1, max_values, max_members, max_token));
       text += piece;
     }
@@ -111,7 +113,10 @@ std::string decoded(std::string_view text) {
   std::string out;
   for (std::size_t i = 0; i < text.size(); ++i) {
     const auto byte = text[i] == '%' ? byte_at(text, i + 1) : text[i];
-    if (!byte) refuse(errc::bad_argument, "a % in the address needs two hexadecimal digits: write %25 for itself");
+    if (!byte)
+      refuse(errc::bad_argument,
+             "invalid percent-encoding in the URL: % must be followed by two hexadecimal digits; write %25 for a "
+             "literal %");
     i += text[i] == '%' ? 2 : 0;
     out += *byte;
   }
@@ -127,7 +132,7 @@ arguments arguments::of_query(std::string_view query, std::string_view allowed) 
     const auto name = decoded(std::string_view(pair).substr(0, end));
     if (const auto known = parts_of(allowed, ' '); std::ranges::find(known, name) == known.end())
       is_unknown(name, known);
-    if (out.all_.contains(name)) is_not(name, "given once");
+    if (out.all_.contains(name)) is_not(name, "specified only once");
     out.all_[name] = end == pair.npos ? "true" : decoded(std::string_view(pair).substr(end + 1));
   }
   return out;
@@ -138,8 +143,8 @@ arguments arguments::of_json(std::string_view text, std::string_view shape) {
   try {
     return of_object(json::parse(bounded_json(text).text), shape);
   } catch (const json::parse_error& e) {
-    refuse(errc::bad_argument,
-           fmt::format("the body is no JSON in UTF-8: see byte {}", bounded_json::position_in(text, e.byte)));
+    refuse(errc::bad_argument, fmt::format("the body is not valid UTF-8 JSON: syntax error at byte {}",
+                                           bounded_json::position_in(text, e.byte)));
   } catch (const json::out_of_range&) {
     refuse(errc::bad_argument, "a number in the body is too large");
   }
@@ -163,25 +168,25 @@ const json* arguments::find(const char* name) const {
 
 void arguments::need(std::initializer_list<const char*> names) const {
   for (const auto* name : names)
-    if (!has(name)) is_not(name, "given");
+    if (!has(name)) is_not(name, "specified");
 }
 
 std::string arguments::text(const char* name, std::string usual) const {
   const auto* v = find(name);
   if (v == nullptr) return usual;
-  if (!v->is_string()) is_not(name, "a text");
+  if (!v->is_string()) is_not(name, "a string");
   return v->get<std::string>();
 }
 
 std::optional<std::string> arguments::bytes(const char* name) const {
   const auto other = fmt::format("{}_hex", name);
   if (!has(other.c_str())) return has(name) ? std::optional(text(name)) : std::nullopt;
-  if (has(name)) is_not(name, "given in one form");
+  if (has(name)) is_not(name, "omitted when its _hex form is specified");
   const auto digits = text(other.c_str());
   std::string out;
   for (std::size_t i = 0; i < digits.size(); i += 2) {
     const auto byte = byte_at(digits, i);
-    if (!byte) is_not(other, "two hexadecimal digits for each byte");
+    if (!byte) is_not(other, "a string of two hexadecimal digits per byte");
     out += *byte;
   }
   return out;
@@ -200,7 +205,7 @@ std::int64_t arguments::integer(const char* name, std::int64_t usual) const {
   const auto* v = find(name);
   if (v == nullptr) return usual;
   const auto n = number_in<std::int64_t>(digits_of(*v));
-  if (!n) is_not(name, "a whole number of 64 bits");
+  if (!n) is_not(name, "a whole number that fits in a signed 64-bit integer");
   return *n;
 }
 
@@ -221,7 +226,8 @@ std::optional<wall_time> arguments::time(const char* name) const {
   if (!has(name)) return std::nullopt;
   const auto t = http::parse_rfc3339(text(name));
   constexpr std::chrono::sys_days last(std::chrono::year(2200) / 1 / 1);
-  if (!t || *t < wall_time() || *t >= last) is_not(name, "a time as 2026-11-21T02:30:00Z, of 1970 to 2199");
+  if (!t || *t < wall_time() || *t >= last)
+    is_not(name, "an RFC 3339 time in the years 1970 to 2199, e.g. 2026-11-21T02:30:00Z");
   return t;
 }
 
@@ -235,7 +241,7 @@ std::vector<std::string> arguments::texts(const char* name) const {
   const auto* v = find(name);
   if (v == nullptr) return {};
   if (!v->is_array() || !std::all_of(v->begin(), v->end(), [](const json& x) { return x.is_string(); }))
-    is_not(name, "a list of texts");
+    is_not(name, "an array of strings");
   return v->get<std::vector<std::string>>();
 }
 
@@ -243,9 +249,9 @@ std::map<std::string, std::optional<std::string>> arguments::pairs(const char* n
   std::map<std::string, std::optional<std::string>> out;
   const auto* v = find(name);
   if (v == nullptr) return out;
-  if (!v->is_object()) is_not(name, "an object of texts");
+  if (!v->is_object()) is_not(name, "an object with string values");
   for (const auto& [key, value] : v->items()) {
-    if (!value.is_string() && !value.is_null()) is_not(name, "an object of texts");
+    if (!value.is_string() && !value.is_null()) is_not(name, "an object with string values");
     out[key] = value.is_null() ? std::nullopt : std::optional(value.get<std::string>());
   }
   return out;
@@ -255,7 +261,7 @@ std::vector<arguments> arguments::list(const char* name, std::string_view shape)
   std::vector<arguments> out;
   const auto* v = find(name);
   if (v == nullptr) return out;
-  if (!v->is_array()) is_not(name, "a list");
+  if (!v->is_array()) is_not(name, "an array");
   for (const auto& one : *v) out.push_back(of_object(one, shape));
   return out;
 }

@@ -89,7 +89,7 @@ void connection::charge_to(const std::shared_ptr<account>& caller_account) {
   slot_ = hub_.shares.take(shared_table::connections, caller_account);
   if (!slot_) {
     keeps_alive_ = false;
-    throw hub_.overloaded_by("this token has its share of the node's connections: close some");
+    throw hub_.overloaded_by("this token has reached its connection quota on this node: close unused connections");
   }
   account_ = caller_account;
   buffers_.move_to(account_);
@@ -126,7 +126,7 @@ void connection::on_drained() {
 
 void connection::on_late() {
   if (stage_ == stage::head && !parser_) return close();
-  give_up({"timeout", "the request did not come whole within 10 s"});
+  give_up({"timeout", "the complete request did not arrive within 10 s"});
 }
 
 void connection::advance() {
@@ -181,7 +181,8 @@ void connection::read_body(std::size_t most, bool as_it_comes) {
   most_body_ = most;
   as_it_comes_ = as_it_comes;
   if (!as_it_comes && x->asked.length > most)
-    throw oversized(fmt::format("the body has {} bytes, at most {} are taken here", x->asked.length, most));
+    throw oversized(fmt::format("the body is too large: it has {} bytes, and this route accepts at most {}",
+                                x->asked.length, most));
   has_reserved_ = false;
   x->asked.length > wire::small_payload ? reserve_body(x->asked.length) : begin_body();
 }
@@ -225,7 +226,9 @@ bool connection::read_more_body() {
     x->on_lines(lines);
   }
   if (body_.size() > most_body_)
-    return give_up(oversized(fmt::format("at most {} bytes are taken here at once", most_body_))), false;
+    return give_up(oversized(
+               fmt::format("the body or streamed line is too large: this route accepts at most {} bytes", most_body_))),
+           false;
   if (body_.size() > wire::small_payload && !has_all && !has_reserved_) {
     if (!as_it_comes_)
       reserve_body(most_body_);  // a chunked body does not announce its size

@@ -57,7 +57,7 @@ void exchange::guard_run(F f) {
   } catch (const std::exception& e) {
     all.node.log(log_level::error,
                  fmt::format("api: {} {} failed: {}", asked.method, loggable(asked.path()), e.what()));
-    cut({"indeterminate", "the node failed to serve this: its log says why"});
+    cut({"indeterminate", "an internal error interrupted the request: see the node's log"});
   }
 }
 
@@ -72,7 +72,8 @@ void exchange::admit() {
   guard_run([this] {
     if (all.options.monitoring) return serve_monitoring(*this);
     const auto& door = client_->entrance();
-    if (door.is_surplus) throw all.overloaded_by("this node takes no more connections");
+    if (door.is_surplus)
+      throw all.overloaded_by("this node has reached its connection limit: retry later, or use another node");
     check_site(asked, door, all.options.names);
     if (asked.path() == "/" && (asked.method == "GET" || asked.method == "HEAD")) return serve_page(*this);
     find_route();
@@ -102,7 +103,7 @@ void exchange::find_route() {
 // A token that was made a moment ago may not have reached this node.
 void exchange::look_up_token() {
   const auto take = [this](const machine::token_record* known) {
-    if (!is_valid(who, known, all.node.now().wall)) throw problem{"no_token", "the token is not known, or has ended"};
+    if (!is_valid(who, known, all.node.now().wall)) throw problem{"no_token", "the token is unknown or has expired"};
     who = *known;
     token_lists_ = all.token_lists();
     let_in();
@@ -121,11 +122,12 @@ void exchange::let_in() {
   response_memory_.move_to(account_);
   client_->charge_to(account_);
   if (route_ == nullptr && other_methods_.empty())
-    refuse(errc::not_found, "there is no such route: /v1/openapi.json has all");
-  if (route_ == nullptr) throw problem{"other_method", "this path takes " + other_methods_};
+    refuse(errc::not_found, "there is no such route: /v1/openapi.json lists all routes");
+  if (route_ == nullptr)
+    throw problem{"other_method", "the method is not allowed: this path supports " + other_methods_};
   if (route_->needs && who.may < *route_->needs)
-    throw problem{"not_allowed",
-                  fmt::format("this needs the role {}", http::role_names.at(static_cast<std::size_t>(*route_->needs)))};
+    throw problem{"not_allowed", fmt::format("permission denied: this route requires the role {}",
+                                             http::role_names.at(static_cast<std::size_t>(*route_->needs)))};
   const auto path = asked.path();
   if (const auto rest = std::string_view(asked.target).substr(path.size()); rest.size() > 1) {
     std::string allowed = route_->has_name() ? "timeout_ms name" : "timeout_ms";
@@ -136,16 +138,17 @@ void exchange::let_in() {
   timeout_ = query.span("timeout_ms");
   if (route_->has_name()) {
     name = decoded(path.substr(std::min(version_1.size() + route_->path.size(), path.size())));
-    if (!name.empty() && query.has("name")) refuse(errc::bad_argument, "the name stands in the path and in the query");
+    if (!name.empty() && query.has("name"))
+      refuse(errc::bad_argument, "the name is specified in both the path and the query: remove one of them");
     name = query.text("name", name);
-    if (name.empty()) refuse(errc::bad_name, "the name is empty: it stands at the end of the path");
+    if (name.empty()) refuse(errc::bad_name, "the name is empty: append it to the path, or pass it as ?name=");
   }
   // A condition or a key that is passed over would make a change that was not meant.
   for (const auto& [header, said] : {std::pair("If-Match", &asked.if_match),
                                      {"If-None-Match", &asked.if_none_match},
                                      {"Idempotency-Key", &asked.idempotency_key}})
     if (*said && route_->method != "GET" && route_->options.find(header) == path.npos)
-      refuse(errc::bad_argument, fmt::format("{} does not count here", header));
+      refuse(errc::bad_argument, fmt::format("this route does not support the {} header: remove it", header));
   if (route_->needs && (route_->has_name() || route_->sees_all)) check_reach(name);
   client_->read_body(route_->body.empty() ? most_unwanted_body : route_->most_body,
                      route_->body_goes_on && asked.chunked);
@@ -158,7 +161,7 @@ void exchange::serve(std::string whole_body) {
     need_token();  // the body may have taken its time
     // curl -d wait_ms=0 must not wait for ever.
     if (route_->body.empty() && asked.body.find_first_not_of("{} \r\n") != std::string::npos)
-      refuse(errc::bad_argument, "this route takes no body: options stand in the query");
+      refuse(errc::bad_argument, "this route does not accept a body: pass parameters in the query string");
     // A result ends work, and a question waits for an application rather than for the node.
     const bool may_shed =
         asked.body.size() > sizeable_body && route_->path != "results" && route_->path != "questions/";
@@ -187,7 +190,7 @@ void exchange::need_token() {
   const auto* known = all.token(who.id);
   if (known == nullptr && all.token_lists() == token_lists_) known = &who;
   if (!is_valid(who, known, all.node.now().wall) || known->may < who.may || known->names != who.names)
-    throw problem{"no_token", "the token was removed or changed, or has ended"};
+    throw problem{"no_token", "the token has been removed or changed, or has expired"};
   who.ends = known->ends;
 }
 
@@ -209,8 +212,8 @@ bool exchange::has_caller_of(const exchange& other) const {
 
 void exchange::check_reach(std::string_view what) const {
   if (!reaches(who, what))
-    throw problem{"not_allowed",
-                  fmt::format("this token reaches only names that begin with {}", fmt::join(who.names, " or "))};
+    throw problem{"not_allowed", fmt::format("permission denied: this token is limited to names that begin with {}",
+                                             fmt::join(who.names, " or "))};
 }
 
 std::optional<wire::staleness> exchange::staleness() const {
@@ -227,7 +230,7 @@ std::optional<machine::lock_guard> exchange::guard() const {
 
 std::uint32_t exchange::limit() const {
   const auto n = query.number<std::uint32_t>("limit", 100);
-  if (n < 1 || n > 10'000) refuse(errc::bad_argument, "'limit' has to be 1 to 10000");
+  if (n < 1 || n > 10'000) refuse(errc::bad_argument, fmt::format("'limit' must be from 1 to 10000, but is {}", n));
   return n;
 }
 
@@ -373,7 +376,8 @@ void exchange::fail(const problem& p) {
 void exchange::fail(const failure& f) {
   const bool changes = is_in_ && route_->method != "GET" && !lasts();
   if (f.code == errc::closed && changes && all.has_halted())
-    return fail(problem{"indeterminate", "the node has stopped while this was under way"});
+    return fail(problem{"indeterminate",
+                        "the node stopped during the request, so the change may or may not have been applied"});
   fail(problem_of(f));
 }
 

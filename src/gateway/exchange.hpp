@@ -103,7 +103,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   // ---- a stream ----
   template <class Activity, class... Arguments>
   Activity& start(Arguments&&... a) {
-    if (asked.method == "HEAD") refuse(errc::bad_argument, "a stream has no end: use GET");
+    if (asked.method == "HEAD") refuse(errc::bad_argument, "HEAD is not supported for streaming responses: use GET");
     auto made = std::make_unique<Activity>(*this, std::forward<Arguments>(a)...);
     auto& it = *made;
     activity_ = std::move(made);

@@ -68,7 +68,7 @@ void reply_overview(exchange& x, const wire::status_info& s, bool as_metrics) {
 
 void serve_monitoring(exchange& x) {
   if (x.asked.method != "GET" && x.asked.method != "HEAD")
-    return reply_plain(x, 405, "only GET and HEAD", "Allow: GET, HEAD\r\n");
+    return reply_plain(x, 405, "method not allowed: use GET or HEAD", "Allow: GET, HEAD\r\n");
   const auto path = decoded(x.asked.path());
   const auto with_status = [&x](auto then) { query_loop<wire::status_info>(x, wire::get_status{}, then); };
   if (path == "/") return serve_page(x);
@@ -87,8 +87,8 @@ void serve_monitoring(exchange& x) {
   if (path == "/cluster" || path == "/metrics")
     return with_status([&x, as_metrics = path == "/metrics"](const auto& s) { reply_overview(x, s, as_metrics); });
   reply_plain(x, 404,
-              "there are /, /health/live, /health/ready, /health/replaceable, /health/gate, /status, /members, "
-              "/cluster and /metrics");
+              "not found: the available paths are /, /health/live, /health/ready, /health/replaceable, /health/gate, "
+              "/status, /members, /cluster and /metrics");
 }
 
 }  // namespace coterie::gateway

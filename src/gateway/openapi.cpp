@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "base/version.hpp"
+#include "gateway/parser.hpp"
 #include "gateway/problems.hpp"
 #include "gateway/request.hpp"
 #include "gateway/routes.hpp"
@@ -56,11 +57,13 @@ json content_of(std::string_view types, const char* as_json = "application/json"
 json parameters_of(const route& r) {
   auto all = json::array();
   if (r.has_name())
-    all.push_back({{"name", "name"},
-                   {"in", "path"},
-                   {"required", true},
-                   {"description", "the rest of the path, slashes included; or `?name=`"},
-                   {"schema", schema_of("string")}});
+    all.push_back(
+        {{"name", "name"},
+         {"in", "path"},
+         {"required", true},
+         {"description",
+          "The name of the resource: the rest of the path, including slashes. It can also be passed as `?name=`."},
+         {"schema", schema_of("string")}});
   auto names = parts_of(r.options, ' ');
   names.emplace_back("timeout_ms");
   for (const auto name : names) {
@@ -83,7 +86,9 @@ json success_of(const route& r) {
     for (const auto* one : {"beat_line", "end_line"}) lines.push_back(schema_of(one));
     content["application/x-ndjson"] = member("schema", member("oneOf", std::move(lines)));
   }
-  auto j = member("description", r.lines.empty() ? "It is done." : "A stream's schema is that of each line.");
+  auto j =
+      member("description", r.lines.empty() ? "The request succeeded."
+                                            : "The response is a stream of JSON lines. The schema describes one line.");
   if (!r.lines.empty() && !r.answer.empty())
     j["description"] =
         "The response is an application/x-ndjson stream only with `watch=true`. Its schema is that of each line.";
@@ -92,6 +97,10 @@ json success_of(const route& r) {
                             {"schema", schema_of("string")}};
   if (!content.empty()) j["content"] = std::move(content);
   return j;
+}
+
+json error_response(std::string_view description) {
+  return {{"description", description}, {"content", content_of("problem", "application/problem+json")}};
 }
 
 json operation_of(const route& r) {
@@ -110,6 +119,15 @@ json operation_of(const route& r) {
         "The JSON form requires `batch=true`. Without it, the whole body becomes the message of one entry, whatever "
         "its Content-Type.";
   j["responses"][fmt::to_string(r.status)] = success_of(r);
+  if (r.method == "GET" && r.path == "values/")
+    j["responses"]["304"] = {
+        {"description", "The key still has a revision that the If-None-Match header lists. The response has no body."},
+        {"headers", success_of(r)["headers"]}};
+  if (!r.body.empty())
+    j["responses"]["413"] = error_response(
+        fmt::format("{} exceeds {} MiB, or its contents exceed a fixed limit. Do not retry it unchanged.",
+                    r.body_goes_on ? "A line of the body" : "The body", r.most_body >> 20));
+  j["responses"]["431"] = member("$ref", "#/components/responses/headers_too_large");
   j["responses"]["default"] = member("$ref", "#/components/responses/problem");
   return j;
 }
@@ -119,14 +137,17 @@ json whole_description() {
          {"info",
           {{"title", "coterie"},
            {"version", coterie_version},
-           {"description", "Version 1 only grows: clients ignore members and lines that they do not know."}}}};
+           {"description",
+            "The HTTP API of a coterie node. Version 1 changes only by additions, so clients must ignore unknown "
+            "fields and stream line types."}}}};
   for (const auto& r : routes())
     j["paths"][fmt::format("/v1/{}{}", r.path, r.has_name() ? "{name}" : "")][lowered(r.method)] = operation_of(r);
   for (const auto& k : problem_kinds()) j["x-problems"].push_back(document_of(k));
   auto& parts = j["components"];
   for (const auto& s : shapes()) parts["schemas"][std::string(s.name)] = schema_of(s);
-  parts["responses"]["problem"] = {{"description", "It has failed; x-problems has the codes."},
-                                   {"content", content_of("problem", "application/problem+json")}};
+  parts["responses"]["problem"] = error_response("The request failed. `x-problems` lists the error codes.");
+  parts["responses"]["headers_too_large"] = error_response(fmt::format(
+      "The request line and headers exceed {} bytes. Do not retry the request unchanged.", most_head_bytes));
   parts["securitySchemes"]["token"] = {{"type", "http"}, {"scheme", "bearer"}};
   return j;
 }

@@ -51,13 +51,16 @@ struct parser::beast final : bh::basic_parser<true> {
     const std::string_view said(value.data(), value.size());
     if (known == bh::field::expect) head.expects_continue = lowered(said) == "100-continue";
     if (known == bh::field::transfer_encoding && (std::exchange(names_coding, true) || lowered(said) != "chunked"))
-      wrong = "no other Transfer-Encoding than chunked is known here";
+      wrong = "unsupported Transfer-Encoding: only chunked is supported";
     if (known == bh::field::content_encoding && lowered(said) != "identity")
-      wrong = "bodies are taken as they are: send none with a Content-Encoding";
+      wrong = "Content-Encoding is not supported: send the body uncompressed";
     if (known == bh::field::content_range) wrong = "Content-Range is not supported: send the whole body";
     auto* const place = place_of(lowered({name.data(), name.size()}));
     if (place == nullptr) return;
-    if (*place) wrong = "a header that may stand once stands twice";
+    if (*place)
+      wrong =
+          "duplicate header: send Host, Origin, Authorization, If-Match, If-None-Match and Idempotency-Key at most "
+          "once each";
     *place = said;
   }
   void on_header_impl(error&) override {
@@ -92,8 +95,9 @@ result<std::size_t> parser::take(std::string_view in, std::string& body) {
   if (!had_head) b.head_bytes += used;
   const bool waits = e == bh::error::need_more;
   if (e == bh::error::header_limit || b.head_bytes > most_head_bytes || (waits && in.size() - used > most_head_bytes))
-    return fail_too_large(fmt::format("the head of a request has at most {} bytes", most_head_bytes));
-  if (e && !waits) return fail(errc::bad_argument, fmt::format("this is no request of HTTP/1.1 ({})", e.message()));
+    return fail_too_large(
+        fmt::format("the request line and headers are too large: the limit is {} bytes", most_head_bytes));
+  if (e && !waits) return fail(errc::bad_argument, fmt::format("the request is not valid HTTP/1.1 ({})", e.message()));
   if (b.wrong != nullptr) return fail(errc::bad_argument, b.wrong);
   if (had_head || !has_head()) return used;
   b.head.keep_alive = b.keep_alive() && !b.head.is_old;

@@ -10,122 +10,172 @@ namespace coterie::gateway {
 namespace {
 
 constexpr auto all_shapes = std::to_array<shape>({
-    {"problem", "Why a request failed, or a stream ended (RFC 9457).",
+    {"problem",
+     "The error that failed a request or closed a stream (RFC 9457). `repeat` says whether a retry is safe, and "
+     "`retry_after` is in seconds.",
      "type:string title:string status:integer code:string remedy:string repeat:(safe|same_key|no) detail?:string "
      "position?:integer key?:string revision?:integer retry_after?:integer"},
-    {"as_of", "How old the answer of a stale read may be.", "index:integer age_ms:integer?"},
-    {"end_line", "The last line of a stream. Without it the stream was cut.", "type:(end) error:problem?"},
-    {"beat_line", "The stream is alive. It says where to go on, or for how long what is held is sure.",
+    {"as_of", "The log index that a stale read reflects, and the maximum age of its data if that is known.",
+     "index:integer age_ms:integer?"},
+    {"end_line", "The last line of a stream. A stream that closes without it was interrupted.",
+     "type:(end) error:problem?"},
+    {"beat_line",
+     "A heartbeat. `after` is the position to resume from. `valid_ms` is how long the lock or work remains valid "
+     "without another line.",
      "type:(beat) after?:integer valid_ms?:integer at_ms?:integer"},
 
     // Locks and elections
-    {"holder", "One owner of a lock.", "node:string fence:fence label:string"},
-    {"lock", "Who holds a lock. An idle one is kept by a node for whoever asks next.",
+    {"holder", "One holder of a lock, with its fencing token.", "node:string fence:fence label:string"},
+    {"lock", "The state of a lock. `idle` means that a node has cached the unused lock for its next caller.",
      "name:string mode:(exclusive|shared|semaphore) holders:[holder] held:integer waiters:integer acquired:time? "
      "idle:boolean delayed:boolean permits?:integer as_of?:as_of"},
     {"lock_list", "A page of locks.", "items:[lock] next:string? as_of?:as_of"},
-    {"held_line", "The caller owns the lock, or leads.",
+    {"held_line",
+     "The caller has acquired the lock or won the election. `fence` is the fencing token, `valid_ms` is how long the "
+     "grant remains valid without another line, and `at_ms` is the age of the request.",
      "type:(held|leading) name:string fence:fence valid_ms:integer at_ms:integer"},
-    {"ending_line", "The node stops, or becomes passive: finish within left_ms, and close.",
+    {"ending_line", "The node is stopping or becoming passive. Finish within `left_ms`, and then close the request.",
      "type:(ending) left_ms:integer"},
-    {"leader", "Who leads; node is null when nobody does.",
+    {"leader", "The leader of an election. `node` is null if there is no leader.",
      "name:string node:string? label?:string fence?:fence since?:time candidates?:integer as_of?:as_of"},
-    {"leader_line", "Who leads now, and after each change.", "type:(leader) leader:leader"},
+    {"leader_line", "The current leader, sent when the watch starts and after each change.",
+     "type:(leader) leader:leader"},
 
     // Values
-    {"value", "A key with its value. What is not UTF-8 comes as value_hex.",
+    {"value",
+     "A key and its value. A value that is not valid UTF-8 is returned as `value_hex`. `ends_in_ms` is the remaining "
+     "TTL.",
      "key:string revision:integer size:integer node:string? ends_in_ms?:integer value?:string value_hex?:string"},
-    {"value_list", "A page of values; each page is read by itself.",
+    {"value_list", "A page of keys. Each page is a separate read, so pages can reflect different revisions.",
      "items:[value] next:string? revision:integer as_of?:as_of"},
     {"value_changed", "The key's new revision.", "key:string revision:integer"},
-    {"condition", "The key has this revision; 0: it is not there.", "key:string revision:integer"},
-    {"change", "One change of a transaction. add counts a decimal number up; touch gives a value a new ttl_ms.",
+    {"condition",
+     "A transaction condition: the key must have this revision. Revision 0 means that the key must not exist.",
+     "key:string revision:integer"},
+    {"change",
+     "One operation of a transaction. `add` increments a decimal counter by `amount` (default 1), and `touch` replaces "
+     "a key's TTL.",
      "op:(put|remove|remove_prefix|add|touch) key:string value?:string value_hex?:string amount?:integer "
      "ttl_ms?:integer"},
-    {"transaction", "All changes under one revision, or none.", "if?:[condition] then:[change]"},
-    {"transaction_done", "result is what the last change gives: a sum, or how many keys it met.",
+    {"transaction",
+     "A transaction. If all conditions in `if` are met, the operations in `then` are applied atomically under one "
+     "revision.",
+     "if?:[condition] then:[change]"},
+    {"transaction_done",
+     "A committed transaction. `result` comes from the last operation: a counter's new value, or the number of "
+     "affected keys.",
      "revision:integer result:integer"},
-    {"reset_line", "Forget all that this stream has told.", "type:(reset)"},
-    {"value_line", "A value as it stands, between reset and listed.",
+    {"reset_line", "The client must discard its local copy of the watched keys or the cache.", "type:(reset)"},
+    {"value_line", "The current value of a key, sent between the `reset` and `listed` lines.",
      "type:(value) key:string revision:integer value?:string value_hex?:string"},
-    {"listed_line", "All values were told; changes follow.", "type:(listed) after:integer"},
-    {"change_line", "A key has changed. Only the last change of a revision has after.",
+    {"listed_line", "All current values have been sent. The following lines are changes.",
+     "type:(listed) after:integer"},
+    {"change_line",
+     "A key was set or deleted. `ended` means that its TTL or session expired. Only the last change of a revision has "
+     "`after`.",
      "type:(put|removed) key:string revision:integer value?:string value_hex?:string ended?:boolean after?:integer"},
 
     // Queues and journals
-    {"new_queue_entry", "An entry to add. One with a key that the queue knows is not added again.",
+    {"new_queue_entry",
+     "An entry to add. `key` is its idempotency key: a duplicate within the deduplication window is not added.",
      "message:string type?:string key?:string group?:string priority?:integer delay_ms?:integer expires_ms?:integer"},
-    {"queue_batch", "Entries to add, all or none.", "entries:[new_queue_entry]"},
-    {"added", "The id of each entry.", "ids:[integer]"},
-    {"queue_options", "How a queue repeats, and what it holds at most.",
+    {"queue_batch", "Entries to add atomically.", "entries:[new_queue_entry]"},
+    {"added", "The IDs of the entries, in request order.", "ids:[integer]"},
+    {"queue_options",
+     "A queue's options. `pause_ms` and `longest_pause_ms` are the initial and maximum retry backoff, `key_window_ms` "
+     "is the deduplication window, and `most_entries` and `most_bytes` are the size limits.",
      "attempts?:integer pause_ms?:integer longest_pause_ms?:integer key_window_ms?:integer most_entries?:integer "
      "most_bytes?:integer warn_length?:integer warn_age_ms?:integer"},
-    {"queue", "How long a queue is, and how old.",
+    {"queue",
+     "A queue's statistics. Entries are ready (`due`), blocked by their group (`behind`), delayed (`later`), active "
+     "(`taken`) or dead-lettered (`aside`). `length` is the sum of the first three, and `places` is the combined "
+     "concurrency of all workers.",
      "name:string length:integer due:integer behind:integer later:integer taken:integer aside:integer bytes:integer "
      "places:integer oldest_ms:integer done_per_s:number totals:object warning:string? options:queue_options"},
     {"queue_list", "All queues.", "items:[queue] next:string?"},
     {"queue_entry", "An entry of a queue.",
      "id:integer queue:string created:time type:string message:string key:string? group:string? priority:integer "
      "attempt:integer fence:fence? error:string?"},
-    {"aside_list", "A page of what was put aside.", "items:[queue_entry] next:integer?"},
-    {"counted", "How many it has concerned.", "count:integer"},
+    {"aside_list", "A page of dead-lettered entries.", "items:[queue_entry] next:integer?"},
+    {"counted", "The number of items that the request affected.", "count:integer"},
     {"new_journal_entry", "An entry to append.", "message:string type?:string"},
-    {"journal_batch", "Entries to append, all or none.", "entries:[new_journal_entry]"},
+    {"journal_batch", "Entries to append atomically.", "entries:[new_journal_entry]"},
     {"journal_entry", "An entry of a journal.", "id:integer journal:string created:time type:string message:string"},
-    {"journal_page", "Entries of a journal. With gap some before them are gone. after is where to go on later.",
+    {"journal_page",
+     "A page of journal entries. `gap` means that earlier entries are no longer retained. `after` is the position to "
+     "resume from.",
      "items:[journal_entry] next:integer? after:integer gap:boolean"},
-    {"entry_line", "The next entry.", "type:(entry) after:integer entry:journal_entry"},
-    {"gap_line", "Entries between these ids, both included, may be lost. What follows is whole again.",
+    {"entry_line", "The next journal entry.", "type:(entry) after:integer entry:journal_entry"},
+    {"gap_line",
+     "Entries with IDs from `first` to `last`, inclusive, may have been missed. The stream is complete again after "
+     "this line.",
      "type:(gap) first:integer last:integer"},
 
     // Messages, questions, caches
-    {"message_line", "A message. seq counts those of one boot of its sender.",
+    {"message_line",
+     "A published message. `seq` is the sender's sequence number, and `boot` changes when the sender restarts.",
      "type:(message) channel:string sender:string boot:string seq:integer body?:string body_hex?:string"},
-    {"answer", "What came of a question to one node.",
+    {"answer", "One node's reply to a request, or the reason why it did not reply.",
      "node:string result:(answered|failed|nobody|late|gone|outdated|busy) body?:string body_hex?:string"},
-    {"answer_list", "The answers, by node.", "items:[answer] next:string?"},
-    {"invalidated_line", "Forget this key, or all entries with this mark.",
+    {"answer_list", "The replies, sorted by node name.", "items:[answer] next:string?"},
+    {"invalidated_line", "The client must invalidate this key, or all entries that have the cache tag `mark`.",
      "type:(invalidated) key?:string key_hex?:string mark?:string"},
-    {"verified_line", "Whether this node would have heard of each invalidation.", "type:(verified) is:boolean"},
+    {"verified_line",
+     "`is` says whether this node can confirm that it receives all invalidations. Do not trust the cache while it is "
+     "false.",
+     "type:(verified) is:boolean"},
 
     // Jobs
     {"job_order",
-     "A job. It has one of cron, every_ms and at, or only after. docs/services/jobs.md says what the rest means.",
+     "A job definition. Specify exactly one of `cron`, `every_ms` and `at`, or only `after`. `retry_pause_ms` is the "
+     "retry backoff. docs/services/jobs.md explains the options.",
      "runner:string cron?:string zone?:string dst_gap?:(shift|skip|at_transition) dst_overlap?:(automatic|first|both) "
      "every_ms?:integer at?:time begin?:time end?:time after?:string params?:object "
      "on_misfire?:(fire_once|skip|fire_all) catch_up_ms?:integer on_overlap?:(skip|allow|queue_one|cancel_running) "
      "rerun_if_lost?:boolean jitter_ms?:integer retries?:integer retry_pause_ms?:integer keep_ms?:integer "
      "tags?:object on_failure?:string"},
-    {"job_added", "changed is false when the job was there like that, or was kept for If-None-Match.",
+    {"job_added",
+     "The stored job. `changed` is false if an identical job existed, or if If-None-Match preserved an existing job.",
      "id:string version:integer changed:boolean next:time?"},
-    {"job_patch", "Pauses or resumes.", "paused:boolean"},
-    {"job", "A job. Only one that is asked for by its id has params.",
+    {"job_patch", "A request to pause or resume a job.", "paused:boolean"},
+    {"job", "A job. `params` is included only when the job is requested by its ID.",
      "id:string runner:string schedule:string zone:string? mode:(once_per_cluster|local) owner:string? next:time? "
      "last:time? last_outcome:string? paused:boolean runnable:boolean waiting:boolean tags:object after:string? "
      "on_failure:string? last_success:time? version:integer params?:object as_of?:as_of"},
     {"job_list", "A page of jobs.", "items:[job] next:string? as_of?:as_of"},
-    {"run", "A line of a job's history; outcome is null while it runs.",
+    {"run",
+     "One run in a job's history. `outcome` is null while the run is active, and `by_hand` marks a manually started "
+     "run.",
      "scheduled:time started:time? took_ms:integer? outcome:string? attempt:integer coalesced:integer fence:fence "
      "node:string? message:string by_hand:boolean output_bytes:integer"},
-    {"run_list", "The newest runs first.", "items:[run] next:string? as_of?:as_of"},
+    {"run_list", "A job's runs, newest first.", "items:[run] next:string? as_of?:as_of"},
 
     // Work
-    {"ready_line", "Work may come. A result with this ticket asks for no more: the stream ends with the last.",
+    {"ready_line",
+     "The worker is registered. To shut down gracefully, send a result with this ticket: deliveries stop, and the "
+     "stream closes after the last outstanding result.",
      "type:(ready) ticket:string"},
-    {"due_run", "A run to begin now.", "job:string scheduled:time attempt:integer fence:fence params:object"},
-    {"question", "A question to answer within patience_ms.",
+    {"due_run", "A job run that the worker must start now.",
+     "job:string scheduled:time attempt:integer fence:fence params:object"},
+    {"question", "A request that the handler must reply to within the timeout `patience_ms`.",
      "channel:string sender:string patience_ms:integer body?:string body_hex?:string"},
-    {"work_line", "Something to do: an entry of a queue, a run, a question, or entries of a journal.",
+    {"work_line", "A work item: a queue entry, a job run, a request, or a batch of journal entries.",
      "type:(work) ticket:string entry?:queue_entry run?:due_run question?:question entries?:[journal_entry] "
      "valid_ms?:integer at_ms?:integer"},
-    {"stop_line", "End that work now, and send its result.", "type:(stop) ticket:string"},
-    {"refused_line", "A result in the request's own body was not taken.", "type:(refused) ticket:string error:problem"},
-    {"result", "How work has ended. The message is an answer, or says why it failed.",
-     "ticket:string what:(done|again|failed|back|lost) message?:string message_hex?:string pause_ms?:integer "
+    {"stop_line", "The worker must stop this work item now and report its result.", "type:(stop) ticket:string"},
+    {"refused_line", "The node did not accept a result that was sent in the body of the work request.",
+     "type:(refused) ticket:string error:problem"},
+    {"result",
+     "The outcome of a work item. For a queue entry, `retry` schedules another attempt after the backoff (`pause_ms` "
+     "overrides it), `reject` dead-letters the entry, and `requeue` returns it without counting an attempt. `again`, "
+     "`failed` and `back` are aliases of these three, in that order. `lost` reports interrupted work. `message` is the "
+     "reply or the error. `upto` is the last journal entry that was processed.",
+     "ticket:string what:(done|again|failed|back|lost|retry|reject|requeue) message?:string message_hex?:string "
+     "pause_ms?:integer "
      "upto?:integer"},
 
     // The cluster
-    {"status", "This node, as `coterie status --json` shows it.",
+    {"status", "The status of this node, as `coterie status --json` prints it.",
      "cluster:string cluster_id:string? node:string node_id:string state:string ready:boolean view_id:integer "
      "leader:string? term:integer commit_index:integer applied_index:integer quorum:boolean read_lease_ms:integer "
      "warnings:[string] voters:integer voters_in_contact:integer may_fail:integer? role:string parent:string? "
@@ -136,59 +186,77 @@ constexpr auto all_shapes = std::to_array<shape>({
      "name:string id:string address:string state:string role:string since:time? rtt_ms:number? tags:object "
      "version:string leader:boolean self:boolean passive:boolean log:integer parent:string? depth:integer"},
     {"member_list", "All members.", "items:[member] next:string?"},
-    {"event_list", "The events that this node still has; docs/how-to/scripting.md has their kinds.",
+    {"event_list", "The recent events that this node retains. docs/reference/events.md describes their kinds.",
      "items:[object] next:integer?"},
-    {"event_line", "The next event. Its index counts those of this node since its start.",
+    {"event_line", "The next event. Event indexes are local to this node and restart when it restarts.",
      "type:(event) after:integer event:object"},
-    {"node_patch", "A tag that is null is removed. Runs under way have drain_ms to end.",
+    {"node_patch",
+     "Changes to this node. A null value removes a tag. When the node is passivated, active runs have `drain_ms` "
+     "(default 30000) to finish.",
      "active?:boolean drain_ms?:integer tags?:object"},
-    {"cluster_patch", "Who is to lead; whether this node keeps the cluster at its feature level.",
+    {"cluster_patch",
+     "Changes to the cluster. `leader` names the next Raft leader. `hold_level` makes this node prevent the feature "
+     "level from rising.",
      "leader?:string hold_level?:boolean"},
-    {"token_order", "A token to make. With names it reaches only what begins with one of them.",
+    {"token_order",
+     "A token to create. `names` limits it to names with one of these prefixes, and `ends` is its expiry time.",
      "role:(read|write|operate) names?:[string] ends?:time"},
-    {"token", "A token. Only the answer that makes it has the token itself.",
+    {"token",
+     "An API token, with its prefixes (`names`) and expiry time (`ends`). The secret (`token`) is returned only on "
+     "creation.",
      "id:string role:(read|write|operate) names:[string] ends:time? token?:string"},
     {"token_list", "All tokens.", "items:[token] next:string?"},
 });
 
 constexpr auto all_options = std::to_array<option>({
-    {"after", "string", "where to go on: the `next` of a page, or the `after` of a line; for streams also `now`"},
-    {"at_a_time", "integer", "so many entries are worked on at once [1]"},
-    {"batch", "boolean", "the body is JSON with several entries"},
-    {"beats", "boolean", "the answer begins at once, and beats come while it waits"},
-    {"consumer", "string", "whose position on this node counts"},
+    {"after", "string",
+     "The position to resume from: `next` of the previous page, or `after` of a stream line. Key-value watches and "
+     "journals also accept `now`."},
+    {"at_a_time", "integer",
+     "The worker's concurrency: the maximum number of entries that it processes at once. The default is 1."},
+    {"batch", "boolean", "Treat the body as a JSON batch of entries."},
+    {"beats", "boolean", "Start the response immediately, and send heartbeats while waiting."},
+    {"consumer", "string", "The name under which this node stores the journal position. Required."},
     {"delay_ms", "integer",
-     "a lock: after its owner is gone without DELETE nobody gets it for so long; an entry: it "
-     "is due after so long"},
-    {"expires_ms", "integer", "the entry is dropped when it was not begun within so long"},
-    {"fence", "fence", "as the first line of the hold had it"},
-    {"group", "string", "entries of one group are done one after the other"},
-    {"id", "integer", "of the entry"},
-    {"key", "string", "only this key"},
-    {"keys_only", "boolean", "without the values"},
-    {"label", "string", "what the owner calls itself"},
-    {"limit", "integer", "at most so many, 1 to 10 000 [100]"},
-    {"lock", "string", "only while this lock is held by `fence`"},
-    {"mark", "string", "only the entries with this mark"},
-    {"max_age_ms", "integer", "as `stale`, but refused when that may be older"},
-    {"name", "string", "in place of the name in the path, which can't carry `..` or `//` through every client"},
-    {"node", "string", "only this node is asked"},
-    {"permits", "integer", "it is a semaphore with so many"},
-    {"prefix", "string", "keys that begin like that"},
-    {"priority", "integer", "0 to 9, the highest first [4]"},
-    {"remote", "boolean", "only what was published at other nodes"},
-    {"runner", "string", "only jobs of this runner"},
-    {"shared", "boolean", "beside others who share it"},
-    {"stale", "boolean", "as this node has it, without a majority"},
-    {"timeout_ms", "integer", "how long the call may wait for a majority [the node's call-timeout]"},
-    {"ttl_ms", "integer", "the value ends after so long"},
-    {"type", "string", "of the entry"},
-    {"wait", "boolean", "answered when all live nodes have done it"},
-    {"wait_ms", "integer", "how long to wait for it; 0 only tries [for ever]"},
-    {"watch", "boolean", "the answer is a stream"},
-    {"Idempotency-Key", "string", "a repetition with the same key adds nothing, and gets the same ids"},
-    {"If-Match", "string", "only while the key has this revision, as the ETag gave it"},
-    {"If-None-Match", "(*)", "only when it is not there; a job that is there is kept without an error"},
+     "For a lock, how long it stays unavailable after its holder disconnects without DELETE. For a queue entry, the "
+     "delay before it becomes ready."},
+    {"expires_ms", "integer", "Drop the entry if it has not been delivered within this time."},
+    {"fence", "fence", "The fencing token from the `held` or `leading` line."},
+    {"group", "string", "The entry's group. Entries of the same group are processed one at a time."},
+    {"id", "integer", "The ID of the queue entry. Required."},
+    {"key", "string", "Invalidate only this key."},
+    {"keys_only", "boolean", "Omit the values from the response."},
+    {"label", "string", "A description of the holder, shown in lock listings."},
+    {"limit", "integer", "The maximum number of items in a page or batch, from 1 to 10000. The default is 100."},
+    {"lock", "string", "Apply the write only if this lock is still held with the fencing token `fence`."},
+    {"mark", "string", "Invalidate only the entries that have this cache tag."},
+    {"max_age_ms", "integer", "Read as with `stale`, but fail if the data may be older than this."},
+    {"name", "string",
+     "The resource name, as an alternative to the path. Use it for names with `..` or `//`, which some clients "
+     "normalize."},
+    {"node", "string", "Send the request only to this node."},
+    {"permits", "integer", "Acquire one permit of a semaphore that has this many permits."},
+    {"prefix", "string", "Include only keys that begin with this prefix."},
+    {"priority", "integer", "The entry's priority, from 0 (lowest) to 9 (highest). The default is 4."},
+    {"remote", "boolean", "Receive only messages that were published on other nodes."},
+    {"runner", "string", "List only the jobs of this runner."},
+    {"shared", "boolean", "Acquire the lock in shared mode."},
+    {"stale", "boolean", "Read this node's local state without contacting a quorum. The data may be out of date."},
+    {"timeout_ms", "integer",
+     "How long the request may wait for a quorum. The default is the node's call-timeout setting."},
+    {"ttl_ms", "integer", "The key's TTL. Without it, the key does not expire."},
+    {"type", "string", "The application-defined type of the entry."},
+    {"wait", "boolean", "Respond only after all live nodes have applied the invalidation."},
+    {"wait_ms", "integer",
+     "How long to wait for the lock or leadership. With 0, the request tries once. By default, it waits indefinitely."},
+    {"watch", "boolean", "Stream changes instead of returning a single response."},
+    {"Idempotency-Key", "string",
+     "A key that makes retries safe: a request with the same key adds nothing and returns the original IDs."},
+    {"If-Match", "string",
+     "Apply the change only if the key has this revision (its ETag). With `*`, the key only has to exist."},
+    {"If-None-Match", "(*)",
+     "Create the key or job only if it does not exist. An existing key causes status 412. An existing job is kept "
+     "without an error."},
 });
 
 }  // namespace

@@ -120,7 +120,8 @@ void serve::add_token(exchange& x) {
   const machine::token_record record{x.name, secure::hash_of_token(token),
                                      a.word<role>("role", {"read", "write", "operate"}), a.texts("names"),
                                      a.time("ends").value_or(wall_time())};
-  if (a.has("ends") && record.ends <= x.all.node.now().wall) refuse(errc::bad_argument, "'ends' has passed");
+  if (a.has("ends") && record.ends <= x.all.node.now().wall)
+    refuse(errc::bad_argument, "'ends' is in the past: specify a future expiry time, or omit it");
   auto shown = http::to_json(record);
   shown["token"] = token;
   x.ask<wire::done>(wire::add_token{record}, [&x, shown = std::move(shown)](const wire::done&) { x.reply(shown); });
@@ -134,7 +135,7 @@ void serve::describe(exchange& x) { x.reply("application/json", openapi(), ""); 
 
 void serve::explain(exchange& x) {
   const auto* kind = find_problem_kind(x.name);
-  if (kind == nullptr) refuse(errc::not_found, "no problem has that code");
+  if (kind == nullptr) refuse(errc::not_found, "unknown error code: x-problems in /v1/openapi.json lists all codes");
   x.reply(document_of(*kind));
 }
 

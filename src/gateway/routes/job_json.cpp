@@ -16,13 +16,13 @@ machine::job_param param_from(const std::string& name, const json& v) {
   if (v.is_number_integer() && !too_large) return v.get<std::int64_t>();
   refuse(
       errc::bad_argument,
-      fmt::format("the parameter '{}' has to be a text, a number of 64 bits, true, false, or a list of these", name));
+      fmt::format("the job parameter '{}' must be a string, a 64-bit number, a boolean, or an array of these", name));
 }
 
 machine::job_params params_from(const json* all) {
   machine::job_params out;
   if (all == nullptr) return out;
-  if (!all->is_object()) refuse(errc::bad_argument, "'params' has to be an object");
+  if (!all->is_object()) refuse(errc::bad_argument, "'params' must be an object");
   for (const auto& [name, v] : all->items()) {
     std::vector<machine::job_param> list;
     if (v.is_array())
@@ -38,11 +38,11 @@ machine::job_params params_from(const json* all) {
 calendar::schedule schedule_from(const arguments& a) {
   const bool is_cron = a.has("cron"), repeats = a.has("every_ms");
   if (const auto n = int(is_cron) + int(repeats) + int(a.has("at")); n > 1 || (n == 0 && !a.has("after")))
-    refuse(errc::bad_argument, "a job needs one of cron, every_ms and at, or after");
+    refuse(errc::bad_argument, "invalid schedule: specify exactly one of 'cron', 'every_ms' and 'at', or only 'after'");
   if (!is_cron && (a.has("zone") || a.has("dst_gap") || a.has("dst_overlap")))
-    refuse(errc::bad_argument, "zone, dst_gap and dst_overlap belong to cron");
+    refuse(errc::bad_argument, "'zone', 'dst_gap' and 'dst_overlap' can be used only with 'cron'");
   if (!is_cron && !repeats && (a.has("begin") || a.has("end")))
-    refuse(errc::bad_argument, "begin and end belong to cron and every_ms");
+    refuse(errc::bad_argument, "'begin' and 'end' can be used only with 'cron' or 'every_ms'");
   if (repeats) return calendar::interval_schedule{*a.span("every_ms"), a.time("begin"), {{}, a.time("end"), {}}};
   if (a.has("at")) return calendar::once_schedule{a.time("at")};
   if (!is_cron) return machine::job_config().when;

@@ -43,7 +43,7 @@ void serve::show_job(exchange& x) {
 }
 
 void serve::put_job(exchange& x) {
-  if (x.asked.if_none_match.value_or("*") != "*") refuse(errc::bad_argument, "If-None-Match is * here");
+  if (x.asked.if_none_match.value_or("*") != "*") refuse(errc::bad_argument, "If-None-Match must be * on this route");
   wire::add_job a;
   a.job.id = x.name;
   a.job.config = job_config_of(x.body("job_order"));

@@ -25,7 +25,7 @@ class hold final : public activity {
 
   /// By DELETE. The lock is given back by who asked for that.
   void end(bool by_its_owner) {
-    by_its_owner ? x.end() : x.fail(problem{"lock_lost", x.name + " was taken away from its owner"});
+    by_its_owner ? x.end() : x.fail(problem{"lock_lost", x.name + " was taken away from its holder by an operator"});
   }
 
  private:
@@ -153,7 +153,8 @@ void serve::show_lock(exchange& x) {
 void serve::own_lock(exchange& x) {
   const auto& q = x.query;
   const auto permits = q.number<std::uint32_t>("permits");
-  if (q.has("permits") && permits == 0) refuse(errc::bad_argument, "a semaphore has at least one permit");
+  if (q.has("permits") && permits == 0)
+    refuse(errc::bad_argument, "'permits' must be at least 1: omit it to acquire an ordinary lock");
   x.start<hold>(wire::acquire_lock{x.name, label_or_caller(x, q.text("label")), q.span("wait_ms"), false,
                                    q.flag("shared") || permits != 0, permits, q.span("delay_ms").value_or(0ms)},
                 "held");
@@ -175,7 +176,7 @@ void serve::free_lock(exchange& x) {
   const bool is_own = other && x.has_caller_of(*other);
   if (!is_own && x.who.may < role::operate)
     refuse(other ? errc::not_owner : errc::lock_lost,
-           fmt::format("this caller has no hold of {} by fence {} at this node", x.name, fence));
+           fmt::format("this caller does not hold '{}' with fencing token {} on this node", x.name, fence));
   if (!other) return x.ask<wire::done>(wire::break_lock{x.name, fence}, done);
   static_cast<hold*>(other->doing())->end(is_own);
   x.ask<wire::done>(wire::release_lock{x.name, fence}, done);

@@ -85,7 +85,8 @@ void serve::ask(exchange& x) {
 void serve::follow_cache(exchange& x) { x.start<cache_lines>(); }
 
 void serve::invalidate(exchange& x) {
-  if (x.query.has("mark") && x.query.text("mark").empty()) refuse(errc::bad_name, "the mark is empty");
+  if (x.query.has("mark") && x.query.text("mark").empty())
+    refuse(errc::bad_name, "'mark' is empty: specify a cache tag");
   x.ask<wire::done>(
       wire::invalidate_cache{
           .cache = x.name, .key = x.query.bytes("key"), .wait = x.query.flag("wait"), .mark = x.query.text("mark")},

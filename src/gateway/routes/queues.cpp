@@ -21,7 +21,9 @@ machine::queue_item item_of(const arguments& a, std::string message, std::string
 /// The key of the request is one for each entry that has none.
 std::vector<machine::queue_item> batch_of(const exchange& x) {
   for (const auto* option : {"type", "group", "priority", "delay_ms", "expires_ms"})
-    if (x.query.has(option)) refuse(errc::bad_argument, fmt::format("in a batch each entry has its own '{}'", option));
+    if (x.query.has(option))
+      refuse(errc::bad_argument,
+             fmt::format("the query parameter '{}' cannot be combined with batch=true: set it on each entry", option));
   std::vector<machine::queue_item> all;
   for (const auto& e : x.body("queue_batch").list("entries", "new_queue_entry")) {
     e.need({"message"});

@@ -12,7 +12,9 @@ class value_watch final : public activity {
  public:
   value_watch(exchange& of, std::string key, bool is_prefix)
       : activity(of), key_(std::move(key)), is_prefix_(is_prefix) {
-    if (!slot_) throw x.all.overloaded_by("this token has its share of the node's watches: close some");
+    if (!slot_)
+      throw x.all.overloaded_by(
+          "this token has reached its quota of key-value watches on this node: close unused watches");
     if (!x.query.has("after")) {
       list();
       return;

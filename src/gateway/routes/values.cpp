@@ -14,7 +14,7 @@ namespace {
 /// As the ETag had it, or without its quotes; 0: the key is not to be there.
 std::optional<std::uint64_t> expected_by(const request& r) {
   if (r.if_none_match && (r.if_match || *r.if_none_match != "*"))
-    refuse(errc::bad_argument, "If-None-Match is *, and stands without If-Match");
+    refuse(errc::bad_argument, "If-None-Match must be * on a write, and cannot be combined with If-Match");
   if (!r.if_match) return r.if_none_match ? std::optional<std::uint64_t>(0) : std::nullopt;
   std::string_view text = *r.if_match;
   if (text.starts_with("W/")) text.remove_prefix(2);  // proxies that compress add it
@@ -22,7 +22,7 @@ std::optional<std::uint64_t> expected_by(const request& r) {
   std::uint64_t n = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), n);
   if (error != std::errc() || end != text.data() + text.size())
-    refuse(errc::bad_argument, "If-Match is one revision, as the ETag had it");
+    refuse(errc::bad_argument, "If-Match must be * or a single revision, as returned in the ETag header");
   return n;
 }
 
@@ -32,10 +32,12 @@ bool matches_revision(std::string_view tags, std::uint64_t revision) {
 }
 
 [[noreturn]] void has_other_revision(const std::string& key, std::uint64_t revision) {
-  throw problem{"other_revision",
-                revision == 0 ? fmt::format("'{}' is not there: nothing was done", key)
-                              : fmt::format("'{}' has revision {}: nothing was done", key, revision),
-                {{"key", key}, {"revision", revision}}};
+  throw problem{
+      "other_revision",
+      revision == 0
+          ? fmt::format("revision mismatch: the key '{}' does not exist, so nothing was changed", key)
+          : fmt::format("revision mismatch: the key '{}' has revision {}, so nothing was changed", key, revision),
+      {{"key", key}, {"revision", revision}}};
 }
 
 [[noreturn]] void has_no_value(const std::string& key) {
@@ -85,7 +87,7 @@ bool needs_existing(const request& r) { return r.if_match == "*" && !r.if_none_m
 /// To the node 0 means for ever.
 milliseconds ttl_in(const arguments& a) {
   const auto ttl = a.span("ttl_ms");
-  if (ttl == 0ms) refuse(errc::bad_argument, "'ttl_ms' has to be at least 1: without it the value stays");
+  if (ttl == 0ms) refuse(errc::bad_argument, "'ttl_ms' must be at least 1: omit it for a key that never expires");
   return ttl.value_or(0ms);
 }
 
@@ -95,8 +97,10 @@ machine::kv_op op_of(const arguments& a) {
   const auto what = std::array{put, remove, remove_all, add, touch}.at(
       a.word<std::size_t>("op", {"put", "remove", "remove_prefix", "add", "touch"}));
   auto value = a.bytes("value");
-  if (value.has_value() != (what == put)) refuse(errc::bad_argument, "a put has a value, and no other change has");
-  if (a.has("amount") && what != add) refuse(errc::bad_argument, "only an add has an amount");
+  if (value.has_value() != (what == put))
+    refuse(errc::bad_argument,
+           "'value' or 'value_hex' is required for the operation 'put', and is not allowed for other operations");
+  if (a.has("amount") && what != add) refuse(errc::bad_argument, "'amount' is allowed only for the operation 'add'");
   return {what, a.text("key"), std::move(value).value_or(""), what == add ? a.integer("amount", 1) : 0, ttl_in(a)};
 }
 

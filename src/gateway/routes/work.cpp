@@ -18,14 +18,30 @@ std::pair<std::string_view, std::uint64_t> parts_of_ticket(std::string_view tick
   std::uint64_t n = 0;
   const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), n);
   if (!ticket.starts_with('w') || dot == ticket.npos || error != std::errc() || end != digits.data() + digits.size())
-    refuse(errc::bad_argument, "that is no ticket: take it from a line of the stream");
+    refuse(errc::bad_argument, "'ticket' is malformed: copy it from a work or ready line of the stream");
   return {ticket.substr(0, dot), n};
 }
 
-problem node_is_passive() { return {"passive", "this node is passive, and has no such work to give"}; }
+/// `again`, `failed` and `back` are the names that 0.3.0 released.
+work_result::kind result_kind_named(std::string_view name) {
+  if (name == "done") return work_result::kind::done;
+  if (name == "retry" || name == "again") return work_result::kind::retry;
+  if (name == "reject" || name == "failed") return work_result::kind::reject;
+  if (name == "requeue" || name == "back") return work_result::kind::requeue;
+  if (name == "lost") return work_result::kind::lost;
+  refuse(errc::bad_argument,
+         fmt::format("unknown outcome '{}': 'what' must be one of done, retry, reject, requeue, lost",
+                     name.substr(0, 64)));
+}
+
+problem node_is_passive() {
+  return {"passive", "this node is passive and does not deliver queue entries or job runs: use another node"};
+}
 
 [[noreturn]] void is_not_out() {
-  refuse(errc::lock_lost, "this node has no such work out: it has ended, or its stream has, or another node gave it");
+  refuse(errc::lock_lost,
+         "the ticket is not active on this node: the work has already finished, its stream has closed, or another node "
+         "issued it");
 }
 
 }  // namespace
@@ -35,7 +51,9 @@ work::work(exchange& of, bool needs_activity)
       tickets_begin_(fmt::format("w{:x}-{}", x.all.options.nonce, ++x.all.last_worker)),
       needs_activity_(needs_activity),
       renewal_(x.all, x.guarded([this] { beat(); })) {
-  if (!x.asked.body.empty()) refuse(errc::bad_argument, "results in the body need Transfer-Encoding: chunked");
+  if (!x.asked.body.empty())
+    refuse(errc::bad_argument,
+           "sending results in the request body requires Transfer-Encoding: chunked; otherwise use POST /v1/results");
   if (needs_activity_ && x.all.is_passive()) throw node_is_passive();
   x.be_named(tickets_begin_);
 }
@@ -88,10 +106,10 @@ void work::beat() {
 
 std::optional<wire::request> work::settle(std::uint64_t number, const arguments& a) {
   a.need({"what"});
-  work_result r{a.word<work_result::kind>("what", {"done", "again", "failed", "back", "lost"}),
-                a.bytes("message").value_or(""), a.span("pause_ms")};
+  const auto outcome_name = lowered(a.text("what"));
+  work_result r{result_kind_named(outcome_name), a.bytes("message").value_or(""), a.span("pause_ms")};
   if (a.has("upto")) r.upto = a.number("upto");
-  r.has_hex_message = a.has("message_hex");
+  r.is_back_with_hex = outcome_name == "back" && a.has("message_hex");
   if (number == 0) {
     if (!std::exchange(has_enough_, true)) on_enough();
     return std::nullopt;
@@ -150,7 +168,9 @@ void serve::take_result(exchange& x) {
   const auto found = x.all.named.find(stream);
   if (found == x.all.named.end()) is_not_out();
   const auto giver = found->second->shared_from_this();
-  if (!x.has_caller_of(*giver)) refuse(errc::not_owner, "that work was given to another caller");
+  if (!x.has_caller_of(*giver))
+    refuse(errc::not_owner,
+           "the ticket was issued to another caller: send the result with the token or user that opened the stream");
   auto& w = *static_cast<work*>(giver->doing());
   if (auto word = w.settle(number, a))
     x.ask<wire::done>(std::move(*word), [&x](const wire::done&) { x.reply(); });

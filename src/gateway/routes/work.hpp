@@ -13,12 +13,12 @@ namespace coterie::gateway {
 
 /// How a client says that work has ended.
 struct work_result {
-  enum class kind : std::uint8_t { done, again, failed, back, lost };
+  enum class kind : std::uint8_t { done, retry, reject, requeue, lost };
   kind what = kind::done;
   std::string message{};
   std::optional<milliseconds> pause{};
   std::optional<std::uint64_t> upto{};
-  bool has_hex_message = false;
+  bool is_back_with_hex = false;  ///< The outcome was spelled `back` and came with `message_hex`.
 };
 
 class work : public activity {

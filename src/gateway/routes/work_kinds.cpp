@@ -12,6 +12,22 @@ namespace {
 
 using result_kind = work_result::kind;
 
+machine::work_outcome queue_outcome_of(result_kind kind) {
+  switch (kind) {
+    case result_kind::done:
+      return machine::work_outcome::done;
+    case result_kind::retry:
+      return machine::work_outcome::failed;
+    case result_kind::reject:
+      return machine::work_outcome::refused;
+    case result_kind::requeue:
+      return machine::work_outcome::handed_back;
+    case result_kind::lost:
+      break;
+  }
+  return machine::work_outcome::lost;
+}
+
 class queue_worker final : public work {
  public:
   explicit queue_worker(exchange& of) : work(of, true) {
@@ -47,8 +63,7 @@ class queue_worker final : public work {
   }
 
   wire::request on_result(std::uint64_t fence, const piece&, const work_result& r) override {
-    using enum machine::work_outcome;
-    auto e = ended(fence, std::array{done, failed, refused, handed_back, lost}.at(static_cast<std::size_t>(r.what)));
+    auto e = ended(fence, queue_outcome_of(r.what));
     e.end.error = r.message;
     e.end.pause = r.pause;
     return e;
@@ -83,7 +98,7 @@ class job_runner final : public work {
     const auto& run = due->run;
     if (!x.has_client() || has_enough())
       return x.all.tell(on_result(run.fence, {.of = run.job, .began = x.all.node.now().wall},
-                                  {result_kind::back, "the runner went away"}));
+                                  {result_kind::requeue, "the runner went away"}));
     give(run.fence, {.of = run.job}, "run",
          {{"job", run.job},
           {"scheduled", rfc3339(run.scheduled)},
@@ -96,12 +111,11 @@ class job_runner final : public work {
   wire::request on_result(std::uint64_t fence, const piece& p, const work_result& r) override {
     using enum machine::outcome;
     // The TypeScript client 0.3.0 sends `back` for a handler that close() interrupted, with its error as message_hex.
-    const bool is_lost =
-        r.what == result_kind::lost || (r.what == result_kind::back && has_enough() && r.has_hex_message);
-    const auto what = r.what == result_kind::done   ? success
-                      : p.is_stopped || is_lost     ? aborted
-                      : r.what == result_kind::back ? unavailable
-                                                    : failed;
+    const bool is_lost = r.what == result_kind::lost || (r.is_back_with_hex && has_enough());
+    const auto what = r.what == result_kind::done      ? success
+                      : p.is_stopped || is_lost        ? aborted
+                      : r.what == result_kind::requeue ? unavailable
+                                                       : failed;
     const auto took = std::max(x.all.node.now().wall - p.began, 0ms);
     return wire::finish_job{{p.of, fence, what, r.message, p.began, took, {}, is_lost}};
   }
@@ -121,7 +135,7 @@ class job_runner final : public work {
   void give_up() {
     for (auto& [fence, p] : std::exchange(out_, {})) {
       p.is_stopped = true;
-      x.all.tell(on_result(fence, p, {result_kind::failed, "the runner went away"}));
+      x.all.tell(on_result(fence, p, {result_kind::reject, "the runner went away"}));
     }
     end_if_over();
   }
@@ -145,7 +159,8 @@ class answerer final : public work {
   void on_question(const wire::question_out& q) {
     constexpr std::size_t most_unanswered = 10'000;
     if (x.is_slow() || is_ended_)
-      return x.all.tell(wire::answer_question{q.question, true, "who answers here takes no more"});
+      return x.all.tell(
+          wire::answer_question{q.question, true, "the handler on this node is overloaded or shutting down"});
     if (out_.size() >= most_unanswered) out_.erase(out_.begin());
     json what{{"channel", q.channel}, {"sender", q.sender}, {"patience_ms", q.patience.count()}};
     http::put_bytes(what, "body", q.body);
@@ -173,7 +188,7 @@ class journal_consumer final : public work {
         most_(x.limit()),
         pause_(x.all, x.guarded([this] { begin(); })) {
     x.query.need({"consumer"});
-    if (consumer_.empty()) refuse(errc::bad_name, "the consumer's name is empty");
+    if (consumer_.empty()) refuse(errc::bad_name, "'consumer' is empty: specify a consumer name");
     x.follow(wire::watch_journal{x.name, consumer_}, [this](const wire::response& r, bool) {
       if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
       if (std::holds_alternative<wire::done>(r)) return say_ready();

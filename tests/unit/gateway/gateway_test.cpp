@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "catch.hpp"
+#include "gateway/routes.hpp"
 #include "secure/tokens.hpp"
 #include "unit/gateway/stage.hpp"
 
@@ -222,7 +223,7 @@ TEST_CASE("api: a runner that wants no more still hears that its run is to stop"
 TEST_CASE("api: an interrupted run is cut off, and only an unstarted one is handed back") {
   stage s;
   const player c(s, asking("POST /v1/work/jobs/r"));
-  for (std::uint64_t fence = 1; fence <= 3; ++fence) give_run(s, fence);
+  for (std::uint64_t fence = 1; fence <= 6; ++fence) give_run(s, fence);
   const auto report = [&](const std::string& body) {
     const player result(s, asking("POST /v1/results", body));
     const auto run = s.asked<wire::finish_job>().run;
@@ -233,6 +234,37 @@ TEST_CASE("api: an interrupted run is cut off, and only an unstarted one is hand
   const player enough(s, result_for(0));
   CHECK(report(R"({"ticket":"w0-1.2","what":"back","message":"closing"})") == std::tuple(2U, unavailable, false));
   CHECK(report(R"({"ticket":"w0-1.3","what":"back","message_hex":"41"})") == std::tuple(3U, aborted, true));
+  CHECK(report(R"({"ticket":"w0-1.4","what":"requeue","message_hex":"41"})") == std::tuple(4U, unavailable, false));
+  CHECK(report(R"({"ticket":"w0-1.5","what":"retry"})") == std::tuple(5U, failed, false));
+  CHECK(report(R"({"ticket":"w0-1.6","what":"reject"})") == std::tuple(6U, failed, false));
+}
+
+TEST_CASE("api: the standard and the released outcome names have the same effect on a queue entry") {
+  using enum machine::work_outcome;
+  const std::map<std::string, machine::work_outcome> outcomes{
+      {"done", done},      {"retry", failed},        {"again", failed},     {"reject", refused},
+      {"failed", refused}, {"requeue", handed_back}, {"back", handed_back}, {"lost", lost}};
+  for (const auto& outcome : outcomes) {
+    CAPTURE(outcome.first);
+    stage s;
+    const player worker(s, asking("POST /v1/work/queues/q"));
+    wire::entry_given given;
+    given.entry.fence = 9;
+    s.answer<wire::work_queue>(given);
+    const player misspelled(s, asking("POST /v1/results", R"({"ticket":"w0-1.9","what":"refuse"})"));
+    CHECK(misspelled.has("unknown outcome 'refuse'"));
+    const player report(s,
+                        asking("POST /v1/results", fmt::format(R"({{"ticket":"w0-1.9","what":"{}"}})", outcome.first)));
+    CHECK(s.asked<wire::end_entry>().end.what == outcome.second);
+  }
+}
+
+TEST_CASE("api: OpenAPI declares the statuses 304, 413 and 431 where they occur") {
+  const auto value = gateway::json::parse(gateway::openapi()).at("paths").at("/v1/values/{name}");
+  CHECK(value.at("get").at("responses").contains("304"));
+  CHECK(value.at("get").at("responses").contains("431"));
+  CHECK(value.at("put").at("responses").contains("413"));
+  CHECK_FALSE(value.at("put").at("responses").contains("304"));
 }
 
 TEST_CASE("api: a request that ends another's hold does not serve that one's next request") {
