@@ -98,13 +98,13 @@ def calm(b, at):
 def killed(b, server):
     server.start = time.time()
     show(b, f"{server.address}/killed/")
-    check("after a kill the first line says who is gone and who leads", text(b, "#verdict") == "b is unreachable; d leads", text(b, "#verdict"))
-    check("so does the title", "b is unreachable; d leads" in b.run("document.title"), b.run("document.title"))
+    check("after a kill the first line says who is gone and who leads", text(b, "#verdict") == "b is unreachable; d is the leader", text(b, "#verdict"))
+    check("so does the title", "b is unreachable; d is the leader" in b.run("document.title"), b.run("document.title"))
     check("and the next one since when", "d was elected at " in text(b, "#more"), text(b, "#more"))
     check("its row says so", "unreachable" in rows(b, "members")["b"], rows(b, "members"))
     events = text(b, "#events")
-    check("events tell how it went, the last one first", 0 < events.find("Session of b expired") < events.find("b is unreachable") < events.find("d leads in term 5")
-          < events.find("No leader"), events)
+    check("events tell how it went, the last one first", 0 < events.find("Session of b expired") < events.find("b is unreachable")
+          < events.find("d is the leader in term 5") < events.find("No leader"), events)
     check("what the dead node said of its journals has an age", " s ago" in text(b, "#journals thead"), text(b, "#journals thead"))
     show(b, f"{server.address}/no_quorum/")
     check("without a majority the first line says that", text(b, "#verdict") == "No quorum: 2 of 5 voters in contact", text(b, "#verdict"))
@@ -115,7 +115,7 @@ def silent(b, server):
     """The node of the page itself goes, and comes back."""
     show(b, f"{server.address}/calm/")
     server.silent = True
-    check("a node that is gone is named", eventually(lambda: text(b, "#verdict") == "a does not answer"), text(b, "#verdict"))
+    check("a node that is gone is named", eventually(lambda: text(b, "#verdict") == "a is not responding"), text(b, "#verdict"))
     check("with the time of its last word", text(b, "#more").startswith("Since ") and "no connection" in text(b, "#more"), text(b, "#more"))
     check("what it said stays, in grey", len(rows(b, "members")) == 5 and "grayscale" in b.run("getComputedStyle(document.querySelector('main')).filter"))
     asked = server.asked
@@ -172,7 +172,7 @@ def incomplete(b, server):
     check("a document with missing or new parts is shown", not wrong, wrong)
     server.document = None
     b.open(f"{server.address}/given/")
-    check("an answer that is none is named", eventually(lambda: "it does not tell how the cluster is" in text(b, "#more")), text(b, "#more"))
+    check("an answer that is none is named", eventually(lambda: "not a valid cluster status" in text(b, "#more")), text(b, "#more"))
     server.document = whole
     check("until there is one", eventually(lambda: text(b, "#verdict") == "All 5 members are alive"), text(b, "#verdict"))
 
@@ -181,7 +181,7 @@ def keyboard(b, at):
     show(b, f"{at}/calm/")
     focus = "document.activeElement.textContent"
     b.press("Tab")
-    check("the first stop of the keyboard leads past the top", b.run(focus) == "To the members", b.run(focus))
+    check("the first stop of the keyboard leads past the top", b.run(focus) == "Skip to members", b.run(focus))
     seen = []
     while len(seen) < 30 and (not seen or seen[-1] != "By node"):
         b.press("Tab")
@@ -254,10 +254,10 @@ def a_real_one(b):
             check("it is well", eventually(lambda: text(b, "#verdict") == "All 5 members are alive", 20), text(b, "#verdict"))
             check("another node's lag is shown", eventually(lambda: "4" in rows(b, "journals").get("shop.orders", []), 20), rows(b, "journals"))
             c.kill(leader)
-            check("a kill is seen on the page", eventually(lambda: text(b, "#verdict").startswith((f"{leader} is unreachable; ", f"{leader} is gone; ")), 20),
+            check("a kill is seen on the page", eventually(lambda: text(b, "#verdict").startswith((f"{leader} is unreachable; ", f"{leader} is down; ")), 20),
                   text(b, "#verdict"))
             new = c.leader()
-            check("with the new leader", eventually(lambda: f"{new} leads" in text(b, "#verdict"), 20), (new, text(b, "#verdict")))
+            check("with the new leader", eventually(lambda: f"{new} is the leader" in text(b, "#verdict"), 20), (new, text(b, "#verdict")))
         finally:
             c.end()
 
