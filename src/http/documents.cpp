@@ -80,9 +80,9 @@ std::vector<std::string> names_of_counter(std::string_view counted) {
   std::string name(counted);
   std::ranges::replace_if(
       name, [](unsigned char c) { return std::isalnum(c) == 0; }, '_');
-  const auto* const bare = std::ranges::find(bare_counter_names, counted, [](const auto& b) { return b.second; });
-  if (bare == bare_counter_names.end()) return {name};
-  return {fmt::format("{}_{}", bare->first, name), name};
+  const auto* const known = std::ranges::find(known_counters, counted, &counter_info::name);
+  if (known == known_counters.end() || known->prefix.empty()) return {name};
+  return {fmt::format("{}_{}", known->prefix, name), name};
 }
 
 json to_json(const wire::member_info& m) {

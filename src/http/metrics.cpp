@@ -32,13 +32,13 @@ class families {
     add(std::string("coterie_") + name + "_total", help, MetricType::Counter, std::move(l)).counter.value =
         static_cast<double>(n);
   }
-  /// Names that mean the same in plain letters are one counter.
-  void counter(std::string_view counted, std::uint64_t n) {
+  /// Adds `n` to a counter and its alias. The first call for a counter sets its help text.
+  void counter(std::string_view counted, std::string_view description, std::uint64_t n) {
     const auto names = names_of_counter(counted);
     for (const auto& name : names) {
       auto& [help, sum] = counters_["coterie_" + name + "_total"];
-      help = name == names.front() ? "How often this happened since the start: " + std::string(counted)
-                                   : "The former name of coterie_" + names.front() + "_total";
+      if (help.empty())
+        help = name == names.front() ? std::string(description) : "Alias of coterie_" + names.front() + "_total";
       sum += n;
     }
   }
@@ -70,31 +70,33 @@ double number(std::uint64_t n) { return static_cast<double>(n); }
 
 void add_queue(families& f, const wire::queue_info& q) {
   const labels l{{"queue", q.name}};
-  f.gauge("queue_length", "Entries that wait: due, behind and later", number(q.length()), l);
-  f.gauge("queue_due", "Entries that wait for nothing but a worker", number(q.due), l);
-  f.gauge("queue_behind", "Entries that wait for an earlier one of their group", number(q.behind), l);
-  f.gauge("queue_later", "Entries that wait for their time, or their retry", number(q.later), l);
-  f.gauge("queue_taken", "Entries that a worker has", number(q.taken), l);
-  f.gauge("queue_aside", "Entries that wait for a person: see coterie queue show", number(q.aside), l);
-  f.gauge("queue_bytes", "The size of all entries", number(q.bytes), l);
-  f.gauge("queue_places", "Entries that all workers together do at a time", number(q.places), l);
-  f.gauge("queue_oldest_seconds", "For how long an entry has been due, at most",
+  f.gauge("queue_length", "Queue entries that are waiting: ready, blocked or delayed", number(q.length()), l);
+  f.gauge("queue_due", "Queue entries that are ready for a worker", number(q.due), l);
+  f.gauge("queue_behind", "Queue entries that are blocked by an earlier entry of their group", number(q.behind), l);
+  f.gauge("queue_later", "Queue entries that are waiting for their delay or retry backoff", number(q.later), l);
+  f.gauge("queue_taken", "Queue entries that workers are processing", number(q.taken), l);
+  f.gauge("queue_aside", "Dead-lettered queue entries; coterie queue show lists them", number(q.aside), l);
+  f.gauge("queue_bytes", "Size of all entries of the queue, including dead letters", number(q.bytes), l);
+  f.gauge("queue_places", "Combined concurrency of all workers of the queue", number(q.places), l);
+  f.gauge("queue_oldest_seconds", "Time for which the oldest ready entry has been waiting",
           std::chrono::duration<double>(q.oldest).count(), l);
-  f.gauge("queue_warning", "Whether the queue is longer or older than its options allow", q.warning.empty() ? 0 : 1, l);
-  f.total("queue_added", "Entries that were added since the queue was made", q.totals.added, l);
-  f.total("queue_done", "Entries that were done", q.totals.done, l);
-  f.total("queue_failed", "Attempts that failed", q.totals.failed, l);
-  f.total("queue_expired", "Entries whose turn came after their end", q.totals.expired, l);
+  f.gauge("queue_warning", "1 if the queue has a warning, such as for its length or age, otherwise 0",
+          q.warning.empty() ? 0 : 1, l);
+  f.total("queue_added", "Entries added since the queue was created", q.totals.added, l);
+  f.total("queue_done", "Queue entries completed successfully", q.totals.done, l);
+  f.total("queue_failed", "Failed attempts to process a queue entry", q.totals.failed, l);
+  f.total("queue_expired", "Queue entries dropped because they expired before delivery", q.totals.expired, l);
 }
 
 // Prometheus has a label `job` of its own.
 void add_job(families& f, const wire::job_success& j) {
   using seconds = std::chrono::duration<double>;
   const labels l{{"job_id", j.id}};
-  f.gauge("job_last_success_timestamp_seconds", "When a run last ended well; 0 = none did",
+  f.gauge("job_last_success_timestamp_seconds", "Unix time of the job's last successful run, or 0 if none succeeded",
           seconds(j.last.time_since_epoch()).count(), l);
-  f.gauge("job_last_success_age_seconds", "How long that is ago, or else since the job was made",
-          seconds(j.age).count(), l);
+  f.gauge("job_last_success_age_seconds",
+          "Time since the job's last successful run, or since its creation if none succeeded", seconds(j.age).count(),
+          l);
 }
 
 // Among the counters of the status, though they fall as well.
@@ -112,33 +114,38 @@ constexpr auto gauges_among_counters = std::to_array<std::string_view>(
 std::string metrics(const wire::status_info& s, const wire::member_list& all,
                     const std::vector<wire::queue_info>& queues, const std::vector<wire::job_success>& jobs) {
   families f;
-  f.gauge("node_info", "Always 1; the labels say which node this is", 1,
+  f.gauge("node_info", "Always 1; the labels identify the node, its cluster and its version", 1,
           {{"node", s.node}, {"cluster", s.cluster}, {"version", s.version}});
-  f.gauge("node_state", "1 for the state that the node is in", 1, {{"state", std::string(to_string(s.state))}});
-  f.gauge("ready", "Whether the node is active, has a quorum in contact and has caught up", s.ready ? 1 : 0);
-  f.gauge("quorum", "Whether a majority of the voters is in contact", s.quorum ? 1 : 0);
-  f.gauge("leads", "Whether this node leads", !s.leader.empty() && s.leader == s.node ? 1 : 0);
-  f.gauge("voters", "Nodes that vote", number(s.quorum_size));
-  f.gauge("voters_in_contact", "Of those, the ones that this node hears", number(s.quorum_alive));
-  if (s.may_fail) f.gauge("may_fail", "So many voters can fail now, and a majority is left", number(*s.may_fail));
-  f.gauge("term", "The present term of the log", number(s.term));
-  f.gauge("commit_index", "Up to where the log is committed, as far as this node knows", number(s.commit));
-  f.gauge("applied_index", "Up to where this node has applied it", number(s.applied));
-  f.gauge("feature_level", "The level of the cluster", number(s.level.now));
-  f.gauge("other_clusters", "Clusters of the same name that this node heard of, and is not in: see coterie status",
+  f.gauge("node_state", "Always 1; the label is the current state of this node", 1,
+          {{"state", std::string(to_string(s.state))}});
+  f.gauge("ready", "1 if this node is active, is in contact with a quorum and has caught up, otherwise 0",
+          s.ready ? 1 : 0);
+  f.gauge("quorum", "1 if a majority of the voters is in contact, otherwise 0", s.quorum ? 1 : 0);
+  f.gauge("leads", "1 if this node is the Raft leader, otherwise 0", !s.leader.empty() && s.leader == s.node ? 1 : 0);
+  f.gauge("voters", "Number of voting members", number(s.quorum_size));
+  f.gauge("voters_in_contact", "Number of voters that this node is in contact with", number(s.quorum_alive));
+  if (s.may_fail)
+    f.gauge("may_fail", "Number of additional voters that can fail without loss of quorum", number(*s.may_fail));
+  f.gauge("term", "Current Raft term", number(s.term));
+  f.gauge("commit_index", "Highest Raft log index that this node knows to be committed", number(s.commit));
+  f.gauge("applied_index", "Highest Raft log index that this node has applied", number(s.applied));
+  f.gauge("feature_level", "Feature level of the cluster", number(s.level.now));
+  f.gauge("other_clusters", "Other clusters with the same name that this node has detected; coterie status lists them",
           number(s.other_clusters.size()));
-  f.gauge("warnings", "Warnings of this node: see coterie status", number(s.warnings.size()));
+  f.gauge("warnings", "Current warnings of this node; coterie status lists them", number(s.warnings.size()));
   const auto present = [&](const char* name) {
     const auto n = s.counters.find(name);
     return n == s.counters.end() ? 0 : number(n->second);
   };
-  f.gauge("nodes_with_other_plugins", "Living nodes whose plugins are not those of this one", present(other_plugins));
-  f.gauge("nodes_with_other_shared_home", "Living nodes that see another directory there", present(other_home));
+  f.gauge("nodes_with_other_plugins", "Live nodes whose plugins differ from this node's", present(other_plugins));
+  f.gauge("nodes_with_other_shared_home", "Live nodes whose shared directory is not the one that this node sees",
+          present(other_home));
   std::map<std::string, double> states;
   for (const auto state : wire::names_of<wire::member_standing>) states[std::string(state)] = 0;
   states.erase(std::string(to_string(wire::member_standing::unknown)));
   for (const auto& m : all.members) ++states[std::string(to_string(m.state))];
-  for (const auto& [state, n] : states) f.gauge("members", "Members, as this node sees them", n, {{"state", state}});
+  for (const auto& [state, n] : states)
+    f.gauge("members", "Members in each state, as this node sees them", n, {{"state", state}});
   f.gauge("passive_members", "Members that take no work until they are activated", number(s.passive.size()));
   // A dead node and its successor have one name.
   std::map<std::string, const wire::member_info*> measured;
@@ -148,17 +155,18 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all,
     if (m.state == wire::member_standing::alive) known = &m;
   }
   for (const auto& [name, m] : measured)
-    f.gauge("round_trip_seconds", "To another member, measured", *m->rtt_ms / 1e3, {{"member", name}});
-  f.gauge("longest_turn_seconds", "The longest turn of the node's loop", present(longest_turn) / 1e6);
+    f.gauge("round_trip_seconds", "Measured round-trip time to another member", *m->rtt_ms / 1e3, {{"member", name}});
+  f.gauge("longest_turn_seconds", "Longest event loop iteration since the node started, or 0 if none took 20 ms",
+          present(longest_turn) / 1e6);
   f.gauge("budget_limit_bytes", "The memory budget for requests, responses and watches", present(budget_limit));
   f.gauge("budget_used_bytes", "The part of the memory budget that is reserved or in use", present(budget_used));
   f.gauge("budget_waiting", "Requests that are waiting for the memory budget", present(budget_waiting));
   for (const auto& q : queues) add_queue(f, q);
   for (const auto& j : jobs) add_job(f, j);
-  for (const auto name : counter_names) f.counter(name, 0);
-  for (const auto& [part, name] : bare_counter_names) f.counter(name, 0);
+  for (const auto& c : known_counters) f.counter(c.name, c.help, 0);
   for (const auto& [name, n] : s.counters)
-    if (std::ranges::count(gauges_among_counters, std::string_view(name)) == 0) f.counter(name, n);
+    if (std::ranges::count(gauges_among_counters, std::string_view(name)) == 0)
+      f.counter(name, "Internal counter " + name, n);
   return f.text();
 }
 

@@ -1,5 +1,9 @@
 // What HTTP clients and `--json` read of a node.
 #include "http/documents.hpp"
+
+#include <set>
+#include <sstream>
+
 #include "catch.hpp"
 #include "http/cluster.hpp"
 #include "http/metrics.hpp"
@@ -81,6 +85,27 @@ TEST_CASE("an alert sees the first event: what is counted is there before, as 0"
   CHECK_THAT(text, Contains("\ncoterie_probes_total 0\n"));
   CHECK_THAT(text, Contains("\ncoterie_members{state=\"failed\"} 0\n"));
   CHECK_THAT(text, Contains("\ncoterie_longest_turn_seconds 0\n"));
+}
+
+TEST_CASE("every metric has a help text that no other metric shares") {
+  auto s = status();
+  s.may_fail = 1;
+  wire::member_list all;
+  all.members.emplace_back().rtt_ms = 1;
+  const auto text = http::metrics(s, all, std::vector<wire::queue_info>(1), std::vector<wire::job_success>(1));
+  CHECK_THAT(text, Contains("# HELP coterie_raft_elections_won_total Raft elections that this node won\n"));
+  CHECK_THAT(text, Contains("# HELP coterie_probes_total Alias of coterie_gossip_probes_total\n"));
+
+  constexpr std::string_view marker = "# HELP ";
+  std::set<std::string> help_texts;
+  std::size_t metric_count = 0;
+  std::istringstream lines(text);
+  for (std::string line; std::getline(lines, line);) {
+    CAPTURE(line);
+    if (line.starts_with("# TYPE ")) ++metric_count;
+    if (line.starts_with(marker)) CHECK(help_texts.insert(line.substr(line.find(' ', marker.size()))).second);
+  }
+  CHECK(help_texts.size() == metric_count);
 }
 
 TEST_CASE("a dead member and its successor of the same name are one series, by the living one") {
