@@ -38,6 +38,7 @@ final class Services {
       threadLocks(a, b);
       values(a, b);
       watches(a, b);
+      standardNames(a);
       queues(a, b);
       journals(a, b);
       messages(a, b);
@@ -196,6 +197,49 @@ final class Services {
         seen.add("complete");
       }
     };
+  }
+
+  private static void standardNames(Coterie a) {
+    var soon = Duration.ofMillis(10);
+    test("retry counts an attempt, requeue does not, and reject dead-letters", () ->
+        outcomes(a.queue("names.standard"),
+            Result.retry("1"), Result.retry("2", soon), Result.requeue(), Result.reject("never")));
+    test("again, back and failed keep their meanings", () ->
+        outcomes(a.queue("names.released"),
+            Result.again("1"), Result.again("2", soon), Result.back(), Result.failed("never")));
+    test("maxEntries and maxBytes limit a queue, and keys expire after dedupWindow", () -> {
+      var queue = a.queue("names.limits");
+      queue.configure(new QueueOptions().maxEntries(2).maxBytes(1000).dedupWindow(soon));
+      fails("limit", () -> queue.add("x".repeat(2000)));
+      long first = queue.add(new QueueItem("entry").key("k"));
+      eventually(() -> queue.add(new QueueItem("entry").key("k")) != first);
+      fails("limit", () -> queue.add("third"));
+    });
+    test("campaign elects one leader, and invalidateTagged sends its tag", () -> {
+      var election = a.election("names");
+      var seen = new LinkedBlockingQueue<Invalidation>();
+      try (var term = election.campaign("me");
+          var watch = a.caches().watch("names").listen(seen::add)) {
+        same(election.leader().orElseThrow().label(), "me");
+        same(election.tryCampaign("other", Duration.ZERO), Optional.empty());
+        a.caches().invalidateTagged("names", "red");
+        eventually(() -> seen.stream()
+            .anyMatch(one -> one.kind() == Invalidation.Kind.MARK && one.text().equals("red")));
+      }
+    });
+  }
+
+  private static void outcomes(WorkQueue queue, Result... results) throws Exception {
+    queue.configure(new QueueOptions().attempts(9).backoff(Duration.ofMillis(10), LONG));
+    queue.add("entry");
+    var attempts = new LinkedBlockingQueue<Integer>();
+    try (var worker = queue.work(1, work -> {
+      attempts.add(work.entry().attempt());
+      return results[attempts.size() - 1];
+    })) {
+      eventually(() -> queue.deadLetters().anyMatch(e -> e.error().equals(Optional.of("never"))));
+    }
+    same(List.copyOf(attempts), List.of(1, 2, 3, 3));
   }
 
   private static void queues(Coterie a, Coterie b) {

@@ -108,6 +108,35 @@ def case_queues(nodes):
         raises(coterie.NotFound, queue.info)
 
 
+def case_standard_names_of_outcomes_and_their_aliases(nodes):
+    with nodes.connect() as cluster:
+        for retry, reject, requeue, backoff, concurrency in (
+                ("retry", "reject", "requeue", "backoff", "concurrency"),
+                ("again", "failed", "back", "pause", "at_a_time")):
+            queue = cluster.queue("names." + retry)
+            queue.configure(coterie.QueueOptions(attempts=5, pause=3600))
+            queue.add("entry")
+            with queue.work(**{concurrency: 3}) as worker:
+                until(lambda: queue.info().places == 3)
+                getattr(take(worker), retry)("not yet", **{backoff: 0.01})
+                getattr(take(worker), requeue)()
+                task = take(worker)
+                equal((task.attempt, task.error), (2, "not yet"))
+                getattr(task, reject)("never")
+                until(lambda: [entry.error for entry in queue.dead_letters()] == ["never"])
+
+
+def case_standard_names_of_elections_and_cache_tags(nodes):
+    with nodes.connect() as cluster:
+        with cluster.campaign("names", label="me"):
+            equal(cluster.leader("names").label, "me")
+            raises(coterie.Busy, cluster.lead, "names", wait=0)
+        with cluster.cache("names").watch() as watch:
+            for option in ("tag", "mark"):
+                cluster.cache("names").invalidate(**{option: option})
+                until(lambda: take(watch) == coterie.Invalidated(mark=option))
+
+
 def case_closing_a_worker_finishes_what_has_begun_and_hands_back_the_rest(nodes):
     with nodes.connect() as cluster:
         queue = cluster.queue("closing")

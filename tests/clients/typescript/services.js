@@ -169,6 +169,29 @@ await test("queues: done, again, aside", async (use) => {
   await assert.rejects(queue.info(), { code: "not_found" });
 });
 
+await test("standard names and their aliases have the same effect", async (use) => {
+  for (const option of ["concurrency", "atATime"]) {
+    const queue = cluster.queue(`names.${option.toLowerCase()}`);
+    await queue.add("entry");
+    use(await queue.work(({ attempt }) => {
+      throw attempt === 1 ? new Retry("not yet", { pauseMs: 1 }) : new Reject(`attempt ${attempt}`);
+    }, { [option]: 3 }));
+    await eventually(async () => (await queue.info()).places === 3);
+    const dead = await eventually(async () => (await all(queue.deadLetters()))[0]);
+    assert.equal(dead.error, "attempt 2");
+  }
+  const election = cluster.election("names");
+  use(await election.campaign({ label: "me" }));
+  assert.equal((await election.leader()).label, "me");
+  await assert.rejects(election.lead({ waitMs: 0 }), { code: "held" });
+  const feed = use(cluster.cache("names").follow());
+  await feed.ready;
+  for (const option of ["tag", "mark"]) {
+    await cluster.cache("names").invalidate({ [option]: option });
+    await eventually(async () => (await feed.next()).value.mark === option);
+  }
+});
+
 await test("a worker that closes finishes its entry, or hands it back", async () => {
   const queue = cluster.queue("closing");
   await queue.addAll(["first", "second"]);

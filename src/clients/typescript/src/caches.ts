@@ -8,6 +8,8 @@ export interface InvalidateOptions extends CallOptions {
   /** Only this key. With neither key nor mark everything is forgotten. */
   key?: string | undefined;
   /** Only the entries with this mark. */
+  tag?: string | undefined;
+  /** Alias of `tag`. */
   mark?: string | undefined;
   /** Returns when all live nodes have passed it on. */
   wait?: boolean | undefined;
@@ -40,7 +42,7 @@ export class Cache {
 
   async invalidate(options: InvalidateOptions = {}): Promise<void> {
     const { name } = this;
-    const query = { key: options.key, mark: options.mark, wait: options.wait };
+    const query = { key: options.key, mark: options.tag ?? options.mark, wait: options.wait };
     const request = { method: "DELETE", path: "caches", name, query, isIdempotent: true } as const;
     await this.#transport.send(request, options);
   }

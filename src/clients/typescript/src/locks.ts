@@ -108,10 +108,15 @@ export class Election {
   }
 
   /** Stands, and returns when this caller leads. */
-  lead(options: WaitOptions = {}): Promise<Hold> {
+  campaign(options: WaitOptions = {}): Promise<Hold> {
     const { name } = this;
     const request = { method: "POST", path: "elections", name, body: options.label } as const;
     return acquire(this.#transport, request, options);
+  }
+
+  /** Alias of `campaign`. */
+  lead(options: WaitOptions = {}): Promise<Hold> {
+    return this.campaign(options);
   }
 
   leader(options: ReadOptions = {}): Promise<Leader> {

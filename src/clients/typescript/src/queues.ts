@@ -68,6 +68,8 @@ export interface QueueInfo {
 
 export interface QueueWorkerOptions extends WorkerOptions {
   /** So many entries are worked on at once [1]. */
+  concurrency?: number | undefined;
+  /** Alias of `concurrency`. */
   atATime?: number | undefined;
 }
 
@@ -110,8 +112,9 @@ export class Queue {
     handler: (entry: QueueEntry, context: WorkContext) => unknown,
     options: QueueWorkerOptions = {},
   ): Promise<Worker> {
+    const atATime = options.concurrency ?? options.atATime;
     return Worker.start<{ entry: QueueEntry }>(this.#transport, options, {
-      request: { path: "work/queues", name: this.name, query: { atATime: options.atATime } },
+      request: { path: "work/queues", name: this.name, query: { atATime } },
       async perform({ entry }, { signal }) {
         await handler(entry, { signal });
       },
@@ -132,8 +135,13 @@ export class Queue {
   }
 
   /** The entries that were put aside. */
-  aside(options: CallOptions = {}): AsyncIterableIterator<QueueEntry> {
+  deadLetters(options: CallOptions = {}): AsyncIterableIterator<QueueEntry> {
     return this.#transport.list({ path: "aside", name: this.name }, options);
+  }
+
+  /** Alias of `deadLetters`. */
+  aside(options: CallOptions = {}): AsyncIterableIterator<QueueEntry> {
+    return this.deadLetters(options);
   }
 
   /** Tries an entry again that was put aside. Gives whether there was one. */

@@ -47,7 +47,8 @@ class Queue(Facade[aio.Queue]):
     work = working(aio.Queue.work, Task)
     info = call(aio.Queue.info)
     configure = call(aio.Queue.configure)
-    aside = listing(aio.Queue.aside)
+    dead_letters = listing(aio.Queue.dead_letters)
+    aside = dead_letters
     retry = call(aio.Queue.retry)
     remove = call(aio.Queue.remove)
     drop = call(aio.Queue.drop)
@@ -97,7 +98,8 @@ class Cluster(Facade[aio.Cluster]):
     lock = holding(aio.Cluster.lock)
     lock_info = call(aio.Cluster.lock_info)
     locks = listing(aio.Cluster.locks)
-    lead = holding(aio.Cluster.lead)
+    campaign = holding(aio.Cluster.campaign)
+    lead = campaign
     leader = call(aio.Cluster.leader)
     watch_leader = watching(aio.Cluster.watch_leader)
     queues = listing(aio.Cluster.queues)

@@ -37,9 +37,12 @@ class Work(Facade[aio.Work]):
         return self._piece.stop.for_threads
 
     done = call(aio.Work.done)
+    retry = call(aio.Work.retry)
+    reject = call(aio.Work.reject)
+    requeue = call(aio.Work.requeue)
     again = call(aio.Work.again)
-    failed = call(aio.Work.failed)
-    back = call(aio.Work.back)
+    failed = reject
+    back = requeue
 
     def __enter__(self: S) -> S:
         async def begin() -> None:

@@ -45,9 +45,12 @@ class Cluster:
         query = {"shared": shared, "permits": permits, "label": label, "delay_ms": ms(delay)}
         return self._hold(Request("POST", "locks", name, query), wait)
 
-    def lead(self, election: str, *, label: str = "", wait: float | None = None) -> Opening[Hold]:
+    def campaign(self, election: str, *, label: str = "",
+                 wait: float | None = None) -> Opening[Hold]:
         """Stands, and waits until it leads. All see the label: an address, say."""
         return self._hold(Request("POST", "elections", election, body=as_bytes(label)), wait)
+
+    lead = campaign
 
     def _hold(self, request: Request, wait: float | None) -> Opening[Hold]:
         async def make() -> Hold:

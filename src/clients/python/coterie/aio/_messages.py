@@ -47,10 +47,10 @@ class Cache:
         self._client = client
         self.name = name
 
-    async def invalidate(self, key: str | None = None, *, mark: str | None = None,
-                         wait: bool = False) -> None:
+    async def invalidate(self, key: str | None = None, *, tag: str | None = None,
+                         wait: bool = False, mark: str | None = None) -> None:
         """A key, all entries with a mark, or everything. `wait`: until all live nodes have it."""
-        query = {"key": key, "mark": mark, "wait": wait}
+        query = {"key": key, "mark": mark if tag is None else tag, "wait": wait}
         await self._client.call(Request("DELETE", "caches", self.name, query, is_idempotent=True))
 
     def watch(self) -> Watch[Invalidation]:

@@ -41,9 +41,10 @@ class Queue:
         request = Request("POST", "queues", self.name, {"batch": True}, body, key=key_or_new(key))
         return list((await self._client.json(request))["ids"])
 
-    def work(self, at_a_time: int = 1) -> Worker[Task]:
+    def work(self, concurrency: int = 1, *, at_a_time: int | None = None) -> Worker[Task]:
         """So many entries are out at once."""
-        request = Request("POST", "work/queues", self.name, {"at_a_time": at_a_time})
+        query = {"at_a_time": concurrency if at_a_time is None else at_a_time}
+        request = Request("POST", "work/queues", self.name, query)
         return Worker(WorkFeed(self._client, request), Task)
 
     async def info(self) -> QueueInfo:
@@ -54,9 +55,11 @@ class Queue:
         request = Request("PUT", "queues", self.name, body=encoded(json_of(options)))
         return parse(QueueOptions, await self._client.json(request))
 
-    def aside(self) -> AsyncIterator[QueueEntry]:
+    def dead_letters(self) -> AsyncIterator[QueueEntry]:
         """What has failed for good."""
         return self._client.items(QueueEntry, Request("GET", "aside", self.name))
+
+    aside = dead_letters
 
     async def retry(self, id: int) -> bool:
         """Whether that entry was aside. It has all its attempts again."""

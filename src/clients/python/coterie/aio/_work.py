@@ -29,17 +29,24 @@ class Work:
         """The message is the answer to a question, or stands in a job's history."""
         await self._piece.settle("done", message)
 
-    async def again(self, message: str = "", *, pause: float | None = None) -> None:
+    async def retry(self, message: str = "", *, backoff: float | None = None) -> None:
         """It has failed, and is to be repeated, as far as its queue or job allows that."""
-        await self._piece.settle("again", message, pause)
+        await self._piece.settle("again", message, backoff)
 
-    async def failed(self, message: str = "") -> None:
+    async def reject(self, message: str = "") -> None:
         """It has failed. An entry of a queue is put aside at once."""
         await self._piece.settle("failed", message)
 
-    async def back(self) -> None:
+    async def requeue(self) -> None:
         """It was not attempted: another may do it."""
         await self._piece.settle("back")
+
+    async def again(self, message: str = "", *, pause: float | None = None) -> None:
+        """Alias of `retry`, with `pause` in place of `backoff`."""
+        await self.retry(message, backoff=pause)
+
+    failed = reject
+    back = requeue
 
     async def __aenter__(self: S) -> S:
         self._piece.begin()

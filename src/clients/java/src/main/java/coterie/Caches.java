@@ -51,8 +51,13 @@ public final class Caches {
   }
 
   /** A {@link Cache} has no marks, and forgets everything. */
-  public void invalidateMarked(String cache, String mark) {
-    tell(cache, null, Objects.requireNonNull(mark, "mark"), false);
+  public void invalidateTagged(String cache, String tag) {
+    tell(cache, null, Objects.requireNonNull(tag, "tag"), false);
+  }
+
+  /** Alias of {@link #invalidateTagged}. */
+  public void invalidateMarked(String cache, String tag) {
+    invalidateTagged(cache, tag);
   }
 
   public void invalidateAll(String cache) {

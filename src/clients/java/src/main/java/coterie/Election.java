@@ -25,17 +25,27 @@ public final class Election {
   }
 
   /** Returns when the caller leads. The label is shown to all: an address, say. */
-  public Hold stand(String label) throws InterruptedException {
+  public Hold campaign(String label) throws InterruptedException {
     return standing(label, null).acquire();
   }
 
+  /** Alias of {@link #campaign}. */
+  public Hold stand(String label) throws InterruptedException {
+    return campaign(label);
+  }
+
   /** Empty when another still leads after so long. */
-  public Optional<Hold> tryStand(String label, Duration wait) throws InterruptedException {
+  public Optional<Hold> tryCampaign(String label, Duration wait) throws InterruptedException {
     try {
       return Optional.of(standing(label, wait).acquire());
     } catch (CoterieException e) {
       return Holding.emptyIfHeld(e);
     }
+  }
+
+  /** Alias of {@link #tryCampaign}. */
+  public Optional<Hold> tryStand(String label, Duration wait) throws InterruptedException {
+    return tryCampaign(label, wait);
   }
 
   public Optional<Leader> leader() {

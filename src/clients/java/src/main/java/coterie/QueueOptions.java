@@ -14,21 +14,41 @@ public final class QueueOptions {
   }
 
   /** Pauses between attempts double from the one to the other. */
-  public QueueOptions pauses(Duration first, Duration longest) {
+  public QueueOptions backoff(Duration first, Duration longest) {
     return with("pause_ms", first).with("longest_pause_ms", longest);
   }
 
+  /** Alias of {@link #backoff}. */
+  public QueueOptions pauses(Duration first, Duration longest) {
+    return backoff(first, longest);
+  }
+
   /** For how long a key is remembered. */
-  public QueueOptions keyWindow(Duration span) {
+  public QueueOptions dedupWindow(Duration span) {
     return with("key_window_ms", span);
   }
 
-  public QueueOptions mostEntries(long count) {
+  /** Alias of {@link #dedupWindow}. */
+  public QueueOptions keyWindow(Duration span) {
+    return dedupWindow(span);
+  }
+
+  public QueueOptions maxEntries(long count) {
     return with("most_entries", count);
   }
 
-  public QueueOptions mostBytes(long count) {
+  /** Alias of {@link #maxEntries}. */
+  public QueueOptions mostEntries(long count) {
+    return maxEntries(count);
+  }
+
+  public QueueOptions maxBytes(long count) {
     return with("most_bytes", count);
+  }
+
+  /** Alias of {@link #maxBytes}. */
+  public QueueOptions mostBytes(long count) {
+    return maxBytes(count);
   }
 
   /** A longer queue, or an entry that is due for longer, is a warning of the cluster. */

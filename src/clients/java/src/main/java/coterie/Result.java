@@ -28,22 +28,42 @@ public final class Result {
   }
 
   /** An entry comes again after a pause, and so does a journal's batch. A run has failed. */
-  public static Result again(String why) {
+  public static Result retry(String why) {
     return new Result("again", Map.of("message", shortened(why)));
   }
 
-  public static Result again(String why, Duration pause) {
-    return new Result("again", Map.of("message", shortened(why), "pause_ms", checked(pause)));
+  /** Alias of {@link #retry(String)}. */
+  public static Result again(String why) {
+    return retry(why);
+  }
+
+  public static Result retry(String why, Duration backoff) {
+    return new Result("again", Map.of("message", shortened(why), "pause_ms", checked(backoff)));
+  }
+
+  /** Alias of {@link #retry(String, Duration)}. */
+  public static Result again(String why, Duration backoff) {
+    return retry(why, backoff);
   }
 
   /** An entry of a queue is put aside. Anything else takes it as again. */
-  public static Result failed(String why) {
+  public static Result reject(String why) {
     return new Result("failed", Map.of("message", shortened(why)));
   }
 
+  /** Alias of {@link #reject}. */
+  public static Result failed(String why) {
+    return reject(why);
+  }
+
   /** Hands the work back without counting an attempt. A run that was told to stop is lost. */
-  public static Result back() {
+  public static Result requeue() {
     return new Result("back", Map.of());
+  }
+
+  /** Alias of {@link #requeue}. */
+  public static Result back() {
+    return requeue();
   }
 
   /** Of a journal's batch: it is done up to the entry with this id, and the rest comes again. */

@@ -69,10 +69,10 @@ public final class WorkQueue {
   }
 
   /** Returns when a node has the worker. It does so many entries at a time. */
-  public Subscription work(int atATime, Handler<Work> handler) {
+  public Subscription work(int concurrency, Handler<Work> handler) {
     Objects.requireNonNull(handler);
-    var request = new Request("POST", "work/queues", name).option("at_a_time", atATime);
-    return Worker.start(client, null, request, atATime,
+    var request = new Request("POST", "work/queues", name).option("at_a_time", concurrency);
+    return Worker.start(client, null, request, concurrency,
         (line, stop) -> handler.handle(new Work(Entry.of(line.object("entry")), stop)));
   }
 
@@ -88,8 +88,13 @@ public final class WorkQueue {
   }
 
   /** What has failed for good, and waits for a person. */
-  public Stream<Entry> aside() {
+  public Stream<Entry> deadLetters() {
     return transport.items(Request.get("aside", name), Entry::of);
+  }
+
+  /** Alias of {@link #deadLetters}. */
+  public Stream<Entry> aside() {
+    return deadLetters();
   }
 
   /** False when that entry is not aside. */

@@ -268,7 +268,7 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
       }
       waitingBytes -= waiting.remove().length;
       if (goesBack) {
-        report(piece, Result.back());
+        report(piece, Result.requeue());
       } else {
         running.add(piece);
         transport.threads().execute(() -> run(piece));
@@ -286,14 +286,15 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
   }
 
   private void run(Piece piece) {
-    var result = Result.again("the handler has failed");
+    var result = Result.retry("the handler has failed");
     piece.runsOn(Thread.currentThread());
     boolean begins = piece.lease.isValid() || !piece.line.has("ticket");
     try {
       result = Objects.requireNonNull(
-          begins ? task.run(piece.line, piece.lease.lost()) : Result.back(), "a handler's result");
+          begins ? task.run(piece.line, piece.lease.lost()) : Result.requeue(),
+          "a handler's result");
     } catch (Exception e) {
-      result = Result.again(e.toString());
+      result = Result.retry(e.toString());
       if (!piece.line.has("ticket")) {
         var why = e instanceof CoterieException known ? known
             : new CoterieException("retention_gap", "a gap was not dealt with", e);
@@ -322,9 +323,9 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
   /** A started run is never handed back, because another node would start it again. */
   private static Result resultOfInterruption(Piece piece) {
     if (!piece.line.has("run")) {
-      return Result.back();
+      return Result.requeue();
     }
-    return piece.stoppedByNode ? Result.failed("") : Result.lost();
+    return piece.stoppedByNode ? Result.reject("") : Result.lost();
   }
 
   private void report(Piece piece, Result result) {
