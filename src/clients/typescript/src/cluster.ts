@@ -12,7 +12,7 @@ import { acquire, Election, Locks, type LockOptions } from "./locks.js";
 import { Channel } from "./messages.js";
 import { Queue } from "./queues.js";
 import { Transport } from "./transport.js";
-import type { CallOptions } from "./types.js";
+import type { CallOptions, Status } from "./types.js";
 import { Values } from "./values.js";
 
 export interface ConnectOptions {
@@ -29,39 +29,6 @@ export interface ConnectOptions {
   timeoutMs?: number | undefined;
   /** Ends `connect` itself. */
   signal?: AbortSignal | undefined;
-}
-
-/** Of the node that has answered. */
-export interface Status {
-  cluster: string;
-  clusterId: string | null;
-  node: string;
-  nodeId: string;
-  state: string;
-  ready: boolean;
-  viewId: number;
-  leader: string | null;
-  term: number;
-  commitIndex: number;
-  appliedIndex: number;
-  quorum: boolean;
-  readLeaseMs: number;
-  warnings: string[];
-  voters: number;
-  votersInContact: number;
-  mayFail: number | null;
-  role: string;
-  parent: string | null;
-  depth: number;
-  children: number;
-  boot: number;
-  version: string;
-  passive: string[];
-  counters: Record<string, number>;
-  level: number;
-  levelSupported: number;
-  levelWaitsFor: string[];
-  otherClusters: Record<string, unknown>[];
 }
 
 export interface Member {

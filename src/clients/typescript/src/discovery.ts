@@ -2,9 +2,9 @@
 import { lstatSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { basename, isAbsolute, join } from "node:path";
 
-import type { Status } from "./cluster.js";
 import { Door } from "./door.js";
 import { CoterieError } from "./errors.js";
+import type { Status } from "./types.js";
 import { Scope } from "./waiting.js";
 import { fromJson } from "./wire.js";
 

@@ -4,7 +4,7 @@ export { connect } from "./cluster.js";
 export { CoterieError, Reject, Retry } from "./errors.js";
 
 export type { Cache, CacheEvent, InvalidateOptions } from "./caches.js";
-export type { Cluster, ConnectOptions, Member, Status } from "./cluster.js";
+export type { Cluster, ConnectOptions, Member } from "./cluster.js";
 export type { ErrorCode, Repeat } from "./errors.js";
 export type { Feed } from "./feed.js";
 export type { Hold } from "./hold.js";

@@ -38,3 +38,36 @@ export interface FeedOptions {
   /** Ends the feed: its loop throws the signal's reason. */
   signal?: AbortSignal | undefined;
 }
+
+/** Of the node that has answered. */
+export interface Status {
+  cluster: string;
+  clusterId: string | null;
+  node: string;
+  nodeId: string;
+  state: string;
+  ready: boolean;
+  viewId: number;
+  leader: string | null;
+  term: number;
+  commitIndex: number;
+  appliedIndex: number;
+  quorum: boolean;
+  readLeaseMs: number;
+  warnings: string[];
+  voters: number;
+  votersInContact: number;
+  mayFail: number | null;
+  role: string;
+  parent: string | null;
+  depth: number;
+  children: number;
+  boot: number;
+  version: string;
+  passive: string[];
+  counters: Record<string, number>;
+  level: number;
+  levelSupported: number;
+  levelWaitsFor: string[];
+  otherClusters: Record<string, unknown>[];
+}
