@@ -51,7 +51,7 @@ std::optional<std::string> refused(const setting& s, const T& value) {
 std::string allowed(const setting& s) {
   if (const auto* only = std::get_if<one_of>(&s.may)) {
     const auto words = only->list();
-    return words.size() == 1 ? words.front() + ", or not given" : either(words);
+    return words.size() == 1 ? words.front() + " or unset" : either(words);
   }
   const auto* r = std::get_if<range>(&s.may);
   if (r == nullptr) return {};
@@ -69,7 +69,8 @@ std::string allowed(const setting& s) {
 result<void> check(const values& all) {
   for (const auto& s : table())
     if (const auto wrong = with_value(s, all, [&](const auto& value) { return refused(s, value); }))
-      return fail(errc::bad_argument, fmt::format("{} is {}, not {}", name_for(reader_of(all), s), allowed(s), *wrong));
+      return fail(errc::bad_argument,
+                  fmt::format("{} must be {}, not {}", name_for(reader_of(all), s), allowed(s), *wrong));
   return {};
 }
 

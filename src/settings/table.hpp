@@ -50,14 +50,19 @@ struct setting {
   std::string_view for_hosts;  ///< as "node_options::seeds"; empty = only the command has it
   member where;
   std::variant<std::monostate, range, one_of, or_text> may;
-  std::string_view since;      ///< the release that brought it
-  std::string_view help;       ///< one line, for --help and the sample file
-  std::string_view example{};  ///< a TOML value for the sample file; empty = the default
-  std::string_view more{};     ///< sentences that only the sample file and its manual page have
+  std::string_view since;        ///< the release that brought it
+  std::string_view heading;      ///< its section in --help
+  std::string_view placeholder;  ///< for its value in --help; empty for flags, numbers and durations
+  std::string_view help;         ///< one line, for --help and the sample file
+  std::string_view example{};    ///< a TOML value for the sample file; empty = the default
+  std::string_view more{};       ///< sentences that only the sample file and its manual page have
 };
 
 /// In the order in which people read them.
 std::span<const setting> table() noexcept;
+/// Returns the name that the setting had before 0.4.0. It remains an alias, and JSON output still uses it.
+std::string_view released_name(const setting&) noexcept;
+/// Returns the setting with this name or released name, or null.
 const setting* find(std::string_view name) noexcept;
 
 /// Calls `f` with that member of `all`.

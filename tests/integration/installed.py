@@ -214,7 +214,7 @@ def as_service(root):
     sample = root.path / "etc/coterie/coterie.toml"
     before = sample.read_text()
     sample.write_text(re.sub(r"^#(?! )", "", before, flags=re.M))
-    files = ("node.pem", "node.key", "authority.pem", "api.pem", "api.key")
+    files = ("node.pem", "node.key", "ca.pem", "api.pem", "api.key")
     secrets = [root.path / "var/lib/coterie/cluster.key", *(root.path / "etc/coterie" / n for n in files)]
     run(COTERIE, "key", "generate", secrets[0])
     ours = authority(root.path / "home/user/authority")
@@ -237,9 +237,9 @@ def as_service(root):
 def told(path=()):
     """Command -> the names that its --help lists: commands, options."""
     out = must(COTERIE, *path, "--help")
-    part = re.search(r"^Subcommands:\n((?:  .*\n)*)", out, re.M)
-    commands = re.findall(r"^  ([\w-]+)", part[1], re.M) if part else []
-    found = {path: (commands, re.findall(r"^  (?:-h,)?(--[\w-]+)", out, re.M))}
+    listed = "".join(re.findall(r"^(?:Commands|\w+ commands):\n((?:  .*\n)*)", out, re.M))
+    commands = re.findall(r"^  ([\w-]+)", listed, re.M)
+    found = {path: (commands, re.findall(r"^  (?:-h, )?(--[\w-]+)", out, re.M))}
     for name in commands:
         found |= told((*path, name))
     return found
@@ -254,7 +254,7 @@ def pages(root):
     missing += [f"{' '.join(path)} {o}" for path, (below, options) in commands.items() if not below for o in options
                 if o != "--help" and f"\\fB{o}\\fR" not in sections.get(" ".join(path), "")]
     check("coterie(1) has each command and option", not missing, missing)
-    check("a switch that excludes another takes no value there", "\\fB--ready\\fR\nsays nothing" in manual, sections.get("status"))
+    check("a switch that excludes another takes no value there", "\\fB--ready\\fR\nCheck readiness" in manual, sections.get("status"))
     sample = (root.path / "etc/coterie/coterie.toml").read_text()
     settings = [o[2:] for o in commands[("run",)][1] if o not in ("--help", "--config")]
     missing = [s for s in settings if not re.search(rf"^#?{s} = ", sample, re.M)]

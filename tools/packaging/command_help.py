@@ -1,4 +1,4 @@
-"""What the coterie command says of itself: its --help, and that of each of its commands, as data."""
+"""Parses the --help of the coterie CLI and all its commands. tools/coterie/words/help_formatter.hpp defines the layout."""
 
 import dataclasses
 import re
@@ -7,79 +7,77 @@ import subprocess
 
 @dataclasses.dataclass
 class Word:
-    """An option, or an argument that stands by its place."""
+    """An option or a positional argument."""
     name: str  # "--config", "NAME"
-    value: str  # what follows an option: "TEXT", "DURATION"; empty = nothing
-    choices: list[str]  # the only values; empty = any
-    default: str
-    required: bool
+    value: str  # the placeholder for an option's value, e.g. "FILE"; empty for a flag
     text: str
+    notes: dict[str, str]  # "[default: 5s] [required]" becomes {"default": "5s", "required": ""}
+    heading: str
+
+    @property
+    def choices(self) -> list[str]:
+        """The allowed values, or an empty list if they are not enumerated."""
+        return self.notes["values"].split(", ") if "values" in self.notes else []
+
+    def sentences(self) -> str:
+        """Returns the description, followed by each note as a sentence."""
+        notes = [kind.capitalize() + (f": {value}" if value else "") for kind, value in self.notes.items()]
+        return ". ".join([self.text, *notes]) + "."
 
 
 @dataclasses.dataclass
 class Command:
-    path: list[str]  # ["job", "add"]; empty = coterie itself
+    path: list[str]  # ["job", "add"]; empty for coterie itself
     text: str
     usage: str
     options: list[Word] = dataclasses.field(default_factory=list)
     arguments: list[Word] = dataclasses.field(default_factory=list)
     commands: list[str] = dataclasses.field(default_factory=list)
-    footer: str = ""
+    paragraphs: list[str] = dataclasses.field(default_factory=list)
+    examples: list[str] = dataclasses.field(default_factory=list)
 
 
-LINE = re.compile(r"  (\S.*?)(?: {2,}(.*))?$")
-RELATIONS = re.compile(r"(?: (?:Needs|Excludes):(?: --[\w-]+)+)+")  # other options: no value of this one
+NOTE = re.compile(r" \[(default|values|range|required|requires|conflicts with)(?:: (.*?))?\]")
 
 
-def word_of(left: str, text: str) -> Word:
-    names, _, value = left.partition(" ")
-    required = value.endswith("REQUIRED")
-    value = value.removesuffix("REQUIRED").strip()
-    choices = re.search(r":\{(.*?)\}", value)
-    default = re.search(r"=(\S+)", value)
-    return Word(names.split(",")[-1], re.split(r":[{A-Z]|=", value)[0].strip(), choices[1].split(",") if choices else [],
-                default[1] if default else "", required, text)
+def word_of(row: str, heading: str) -> Word:
+    match = re.fullmatch(r"  (?:-\w, )?(\S+)(?: (\S.*?))? {2,}(\S.*)", row)
+    if match is None:
+        raise ValueError(f"expected a name and a description under '{heading}' in --help, but found: {row}")
+    return Word(match[1], match[2] or "", NOTE.sub("", match[3]), dict(NOTE.findall(match[3])), heading)
 
 
-def parse(path: list[str], told: str) -> Command:
-    """A page of --help. What it does not understand is an error, so that nothing is lost unseen."""
-    lines = told.rstrip().split("\n")
-    start = next(i for i, line in enumerate(lines) if line.startswith("Usage:"))
-    usage = lines[start].removeprefix("Usage: coterie").strip().removeprefix(" ".join(path)).strip()
-    command = Command(path, " ".join(lines[:start]), usage)
-    part, left = "", ""
-    for i, line in enumerate(lines[start + 1:], start + 1):
-        if line.startswith("Example") or (line and part and not line.startswith(" ") and not line.endswith(":")):
-            command.footer = "\n".join(lines[i:])
-            break
-        if not line:
-            continue
-        if not line.startswith(" "):
-            part = line.removesuffix(":")
-            continue
-        if line.startswith(" " * 10):  # the text of the line before, which was too long
-            found = [left, line.strip()]
-        elif match := LINE.match(RELATIONS.sub(" ", line).rstrip()):
-            found = [match[1], (match[2] or "").strip()]
-        else:
-            raise ValueError(f"coterie {' '.join(path)} --help: what is this line: {line}")
-        if not found[1] and i + 1 < len(lines) and lines[i + 1].startswith(" " * 10):
-            left = found[0]
-        elif part == "Subcommands":
-            command.commands.append(found[0])
-        elif part == "Positionals":
-            command.arguments.append(word_of(*found))
-        else:
-            command.options.append(word_of(*found))
+def parse(path: list[str], page: str) -> Command:
+    """Parses one help page. Raises ValueError for an unknown section or a row without a description."""
+    text, usage, *blocks = page.rstrip().split("\n\n")
+    command = Command(path, text, usage.removeprefix(" ".join(["Usage: coterie", *path])).strip())
+    for block in blocks:
+        heading, *rows = re.sub(r"\n {3,}", " ", block).split("\n")
+        heading = heading.removesuffix(":")
+        if "\n  " not in block:
+            command.paragraphs.append(block.replace("\n", " "))
+        elif heading == "Examples":
+            command.examples = [row.strip() for row in rows]
+        elif heading == "Arguments":
+            command.arguments = [word_of(row, heading) for row in rows]
+        elif heading.lower().endswith("commands"):
+            command.commands += [word_of(row, heading).name for row in rows]
+        elif not heading.lower().endswith("options"):
+            raise ValueError(f"coterie {' '.join(path)} --help has an unknown section: {heading}")
+        elif heading != "Global options":
+            command.options += [word_of(row, heading) for row in rows]
     return command
 
 
+def output(program: str, *arguments: str) -> str:
+    return subprocess.run([program, *arguments], capture_output=True, text=True, check=True).stdout
+
+
 def ask(program: str, path: list[str]) -> list[Command]:
-    """This command and all below it."""
-    told = subprocess.run([program, *path, "--help"], capture_output=True, text=True, check=True).stdout
-    command = parse(path, told)
+    """Returns the command at `path`, followed by all commands below it."""
+    command = parse(path, output(program, *path, "--help"))
     return [command] + [below for name in command.commands for below in ask(program, [*path, name])]
 
 
 def version(program: str) -> str:
-    return subprocess.run([program, "--version"], capture_output=True, text=True, check=True).stdout.split()[-1]
+    return output(program, "--version").split()[-1]

@@ -4,6 +4,8 @@ All three walk along the words typed so far: a command leads into the next table
 next word, and what stands behind -- is a command of the user's own.
 """
 
+import re
+
 from command_help import Command, Word
 
 BASH = """# bash completion for coterie, made from its --help.
@@ -162,7 +164,7 @@ def options_of(command: Command, commands: list[Command]) -> list[Word]:
 
 
 def short(option: Word) -> str:
-    return option.text.split(";")[0]
+    return re.split(r";|\. (?=[A-Z])|, e\.g\.", option.text)[0]
 
 
 def bash(commands: list[Command]) -> str:

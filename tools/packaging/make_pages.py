@@ -1,11 +1,10 @@
 #!/usr/bin/env python3
 """Writes the completions, sample settings and manual pages of a built coterie command.
 
-usage: make_pages.py COTERIE COMMAND.md DIRECTORY
+usage: make_pages.py COTERIE SCRIPTING.md DIRECTORY
 """
 
 import pathlib
-import subprocess
 import sys
 
 import command_help
@@ -16,7 +15,7 @@ import man_pages
 def main(program: str, scripts: str, directory: str) -> None:
     commands = command_help.ask(program, [])
     version = command_help.version(program)
-    sample = subprocess.run([program, "config", "--sample"], capture_output=True, text=True, check=True).stdout
+    sample = command_help.output(program, "config", "--sample")
     pages = {
         "coterie": completions.bash(commands),
         "_coterie": completions.zsh(commands),

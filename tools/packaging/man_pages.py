@@ -1,5 +1,6 @@
 """The manual pages: coterie(1) from what the command says of itself, coterie.toml(5) from the sample file."""
 
+import itertools
 import re
 
 from command_help import Command, Word
@@ -11,35 +12,34 @@ def roff(text: str) -> str:
 
 
 def word(w: Word) -> str:
-    value = " ".join(part for part in (w.value, "{" + ",".join(w.choices) + "}" if w.choices else "") if part)
-    notes = [f"Default: {w.default}."] if w.default else []
-    notes += ["Required."] if w.required else []
-    text = w.text + ("." if w.text and notes else "")
-    return "\n".join([".TP", f"\\fB{roff(w.name)}\\fR {roff(value)}".rstrip(), roff(" ".join([text, *notes]).strip()) or "\\&"])
+    return "\n".join([".TP", f"\\fB{roff(w.name)}\\fR {roff(w.value)}".rstrip(), roff(w.sentences())])
 
 
 def section(command: Command) -> list[str]:
-    lines = [f'.SS "coterie {roff(" ".join(command.path))} {roff(command.usage)}"', roff(command.text) + "."]
-    lines += [word(w) for w in command.arguments + [o for o in command.options if o.name != "--help"]]
-    if command.footer:
-        lines += [".PP", ".nf", roff(command.footer), ".fi"]
+    lines = [f'.SS "coterie {roff(" ".join(command.path))} {roff(command.usage)}"', roff(command.text) + ".", *map(roff, command.paragraphs)]
+    for heading, words in itertools.groupby(command.arguments + command.options, lambda w: w.heading):
+        if heading.endswith(" options"):
+            lines += [".PP", f"\\fI{roff(heading)}\\fR"]
+        lines += [word(w) for w in words if w.name != "--help"]
+    if command.examples:
+        lines += [".PP", "Examples:", ".nf", *(roff(line).replace("'", "\\(aq") for line in command.examples), ".fi"]
     return lines
 
 
 def exit_statuses(scripts: str) -> list[str]:
-    """The table of docs/how-to/scripting.md."""
-    table = re.search(r"^## Exit statuses\n\n(\|.*)\n.*\n(\|.*)\n", scripts, re.M)
-    if table is None:
+    """Converts the tables under "Exit statuses" in docs/how-to/scripting.md."""
+    text = scripts.partition("\n## Exit statuses\n")[2].partition("\n## ")[0]
+    rows = re.findall(r"^\| (\d.*?) \| (.*) \|$", text.replace("`", ""), re.M)
+    if not rows:
         raise ValueError("docs/how-to/scripting.md has no table of exit statuses")
-    numbers, meanings = ([cell.strip() for cell in row.strip("|").split("|")] for row in table.groups())
-    return [line for n, m in zip(numbers, meanings) for line in (".TP", n, roff(m))]
+    return [line for status, meaning in rows for line in (".TP", status, roff(meaning))]
 
 
 def command_page(commands: list[Command], version: str, scripts: str) -> str:
     top = commands[0]
     lines = [f'.TH COTERIE 1 "" "coterie {version}" "User Commands"', ".SH NAME",
              "coterie \\- " + roff(top.text.partition(": ")[2]), ".SH SYNOPSIS", f"\\fBcoterie\\fR {roff(top.usage)}",
-             ".SH OPTIONS", "Each command takes these as well.", *[word(o) for o in top.options], ".SH COMMANDS"]
+             ".SH OPTIONS", "These global options apply to every command.", *[word(o) for o in top.options], ".SH COMMANDS"]
     for command in commands[1:]:
         if not command.commands:
             lines += section(command)
@@ -50,7 +50,7 @@ def command_page(commands: list[Command], version: str, scripts: str) -> str:
 def settings_page(sample: str, version: str) -> str:
     """Each paragraph of the sample: its comments as text, its settings as they stand there."""
     lines = [f'.TH COTERIE.TOML 5 "" "coterie {version}" "File Formats"', ".SH NAME",
-             "coterie.toml \\- settings of a coterie node", ".SH DESCRIPTION"]
+             "coterie.toml \\- configuration file of a coterie node", ".SH DESCRIPTION"]
     for number, paragraph in enumerate(sample.strip().split("\n\n")):
         if number == 1:
             lines.append(".SH SETTINGS")

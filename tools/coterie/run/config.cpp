@@ -31,18 +31,19 @@ struct entry {
   }
   [[noreturn]] void unknown(const std::vector<std::string>& known) const {
     const auto meant = nearest(key.substr(key.rfind('.') + 1), known);
-    wrong(" is not known: " + (meant ? "did you mean " + *meant + "?" : "see coterie run --help"));
+    wrong(" is not a known setting: " +
+          (meant ? "did you mean " + *meant + "?" : "coterie config --sample lists all settings"));
   }
 };
 
 std::string text(const entry& e) {
   if (const auto s = e.value.value_exact<std::string>()) return *s;
-  e.wrong(" must be a text, in quotes");
+  e.wrong(" must be a string in quotes");
 }
 
 unsigned number(const entry& e) {
   const auto v = e.value.value_exact<std::int64_t>();
-  if (!v || *v < 0 || *v > 1'000'000) e.wrong(" must be a whole number");
+  if (!v || *v < 0 || *v > 1'000'000) e.wrong(" must be a whole number from 0 to 1000000");
   return static_cast<unsigned>(*v);
 }
 bool flag(const entry& e) {
@@ -52,7 +53,7 @@ bool flag(const entry& e) {
 
 ms duration_in(const entry& e) {
   const auto d = e.value.is_string() ? parse_duration(text(e)) : std::nullopt;
-  if (!d) e.wrong(" must be a duration, as \"5s\" or \"10m\"");
+  if (!d) e.wrong(" must be a duration in quotes, e.g. \"5s\" or \"10m\"");
   return *d;
 }
 
@@ -62,12 +63,12 @@ std::vector<std::string> texts(const entry& e) {
     for (const auto& x : *a) r.push_back(text({x, e.file, e.key}));
     return r;
   }
-  e.wrong(" must be a list of texts, as [\"a\", \"b\"]");
+  e.wrong(" must be a list of strings, e.g. [\"a\", \"b\"]");
 }
 
 runner_options runner_of(const entry& e) {
   const auto* t = e.value.as_table();
-  if (t == nullptr) e.wrong(fmt::format(" must be a table, as [{}]", e.key));
+  if (t == nullptr) e.wrong(fmt::format(" must be a table, e.g. [{}]", e.key));
   runner_options r;
   for (const auto& [k, v] : *t) {
     const std::string key(k.str());
@@ -90,14 +91,14 @@ runner_options runner_of(const entry& e) {
     } else if (key == "grace") {
       r.grace = duration_in(x);
     } else if (key == "env") {
-      if (!v.is_table()) x.wrong(" must be a table, as env = {TARGET = \"/srv\"}");
+      if (!v.is_table()) x.wrong(" must be a table, e.g. env = {TARGET = \"/srv\"}");
       for (const auto& [ek, ev] : *v.as_table())
         r.environment.emplace_back(std::string(ek.str()), text({ev, e.file, x.key}));
     } else {
       x.unknown({"command", "user", "directory", "timeout", "grace", "env"});
     }
   }
-  if (r.command.empty()) e.wrong(" needs a command, as command = [\"/usr/bin/backup\"]");
+  if (r.command.empty()) e.wrong(" needs a command, e.g. command = [\"/usr/bin/backup\"]");
   return r;
 }
 
@@ -109,7 +110,7 @@ std::string word_in(const entry& e, const settings::setting& s) {
   if (only == nullptr) return word;
   const auto known = only->list();
   if (std::find(known.begin(), known.end(), word) != known.end()) return word;
-  e.wrong(known.size() == 1 ? fmt::format(" can be \"{}\" only", known.front()) : " is " + allowed(s));
+  e.wrong(fmt::format(" must be {}, not '{}'", allowed(s), word));
 }
 
 bool switch_in(const entry& e, const settings::setting& s, run_options& o) {
@@ -121,7 +122,7 @@ bool switch_in(const entry& e, const settings::setting& s, run_options& o) {
 }
 
 settings::pairs pairs_in(const entry& e, const settings::setting& s) {
-  if (!e.value.is_table()) e.wrong(fmt::format(" must be a table, as {} = {}", s.name, s.example));
+  if (!e.value.is_table()) e.wrong(fmt::format(" must be a table, e.g. {} = {}", s.name, s.example));
   settings::pairs all;
   for (const auto& [k, x] : *e.value.as_table()) all.emplace(std::string(k.str()), text({x, e.file, e.key}));
   return all;
@@ -155,20 +156,24 @@ run_options configured(const run_options& said) {
     const auto place = [&](const toml::node& n) { return fmt::format("{}:{}", o.config, n.source().begin.line); };
     try {
       const auto t = toml::parse(read_text(expand_home(o.config)), o.config);
+      std::map<std::string, std::string> keys_used;  // by the name of their setting
       for (const auto& [k, v] : t) {
         std::string key(k.str());
         std::replace(key.begin(), key.end(), '_', '-');
         const entry e{v, o.config, key};
+        const auto setting_name = standard_name(key);
+        if (const auto& first = keys_used.emplace(setting_name, key).first->second; first != key)
+          e.wrong(fmt::format(" and {} are two names for the same setting: keep only {}", first, setting_name));
         if (key == "runner") {
-          if (!v.is_table()) e.wrong(" must be a table, as [runner.backup]");
+          if (!v.is_table()) e.wrong(" must be a table, e.g. [runner.backup]");
           for (const auto& [name, r] : *v.as_table()) {
             const std::string n(name.str());
             o.runners[n] = runner_of({r, o.config, "runner." + n});
             o.from["runner." + n] = place(r);
           }
-        } else if (std::find(o.given.begin(), o.given.end(), key) == o.given.end()) {
+        } else if (std::find(o.given.begin(), o.given.end(), setting_name) == o.given.end()) {
           take(o, e);
-          o.from[key] = place(v);
+          o.from[setting_name] = place(v);
         }
       }
     } catch (const toml::parse_error& e) {

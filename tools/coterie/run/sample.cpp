@@ -1,5 +1,4 @@
 // The sample of a file for --config. Packages install it, and coterie.toml(5) is made from it.
-#include <cctype>
 #include <sstream>
 
 #include <fmt/format.h>
@@ -12,26 +11,29 @@ namespace coterie::command {
 namespace {
 
 constexpr std::string_view sample_head = R"(
-# Settings of the node that `coterie run --config FILE` starts; the service reads /etc/coterie/coterie.toml.
-# As they stand they make a cluster of one that only this machine reaches. It can grow: see docs/how-to/add-and-replace-nodes.md.
-# Take the # away before a setting to use it. An option on the command line wins over its setting here.
-# SIGHUP (systemctl reload coterie) reads `log` and the runners again; all else needs a restart.
+# This file configures the node that `coterie run --config FILE` starts. The systemd service reads
+# /etc/coterie/coterie.toml. Unchanged, it creates a single-node cluster that only this machine can
+# reach. To add nodes, see docs/how-to/add-and-replace-nodes.md.
+# Uncomment a setting to use it. Command-line options override the settings in this file.
+# SIGHUP (systemctl reload coterie) reloads `log` and the runners. Other changes need a restart.
 )";
 
 constexpr std::string_view sample_runner = R"(
-# A runner is a command that jobs start, here by `coterie job add nightly --cron '0 30 2 * * ?' --runner backup`.
+# A runner is a named command that jobs execute. To schedule this one, run
+# `coterie job add nightly --cron '0 30 2 * * ?' --runner backup`.
 #[runner.backup]
-# The program and its arguments. No shell reads them.
+# Run this program with these arguments. They are not interpreted by a shell.
 #command = ["/usr/local/bin/backup", "--full"]
-# Whose rights, groups and HOME it has, instead of the node's. Only a node of root can give it another user's.
+# Run with this user's permissions, groups and HOME. Default: the node's user. Only a node that runs
+# as root can switch to another user.
 #user = "coterie"
-# Where it starts; ~ is the user's own directory. Without it: where the node was started.
+# Start in this directory; ~ is the user's home directory. Default: the node's working directory.
 #directory = "/srv"
-# After this time it gets SIGTERM ...
+# Send SIGTERM if the command runs for longer than this. Default: no timeout.
 #timeout = "1h"
-# ... and SIGKILL so much later.
+# Send SIGKILL this long after SIGTERM. Default: 5s.
 #grace = "5s"
-# Variables of its environment.
+# Set these environment variables.
 #env = {TARGET = "/srv"}
 )";
 
@@ -45,13 +47,16 @@ std::string as_comment(const std::string& text) {
 }
 
 std::string described(const settings::setting& s) {
-  const auto bracket = s.help.rfind(" [");
-  std::string text(s.help.substr(0, bracket));
-  text.front() = static_cast<char>(std::toupper(text.front()));
-  if (const auto may = allowed(s); !may.empty() && s.example.empty()) text += fmt::format(" ({})", may);
-  if (bracket != s.help.npos)
-    text += fmt::format(". Without it: {}", s.help.substr(bracket + 2, s.help.size() - bracket - 3));
-  return fmt::format("{}. {} Since {}.", text, s.more, s.since);
+  constexpr std::string_view marker = " [default: ";
+  const auto bracket = s.help.rfind(marker);
+  auto text = fmt::format("{}. {}", s.help.substr(0, bracket), s.more);
+  if (const auto may = allowed(s); !may.empty()) text += fmt::format(" Allowed values: {}.", may);
+  if (bracket != s.help.npos) {
+    const auto value = s.help.substr(bracket + marker.size());
+    text += fmt::format(" Default: {}.", value.substr(0, value.size() - 1));
+  }
+  return fmt::format("{} Since {}{}.", text, s.since,
+                     released_name(s) == s.name ? "" : ", and under this name since 0.4.0");
 }
 
 }  // namespace

@@ -140,6 +140,11 @@ json value_of(const settings::setting& s, const settings::values& all) {
   return value.get<bool>() ? json(only->list().front()) : json(nullptr);
 }
 
+std::string standard_name(const std::string& name) {
+  const auto* s = settings::find(name);
+  return s == nullptr ? name : std::string(s->name);
+}
+
 run_options in_force(run_options o) {
   if (o.name.empty()) o.name = host_name();
   if (o.bind.empty()) o.bind = "127.0.0.1";
@@ -154,11 +159,11 @@ run_options in_force(run_options o) {
 json to_json(const run_options& o) {
   json all = json::array();
   const auto add = [&](const std::string& name, json value) {
-    const auto from = o.from.find(name);
+    const auto from = o.from.find(standard_name(name));
     all.push_back(
         {{"name", name}, {"value", std::move(value)}, {"from", from == o.from.end() ? "default" : from->second}});
   };
-  for (const auto& s : settings::table()) add(std::string(s.name), value_of(s, o));
+  for (const auto& s : settings::table()) add(std::string(released_name(s)), value_of(s, o));
   for (const auto& [name, r] : o.runners) add("runner." + name, value_of(r));
   return all;
 }
@@ -166,7 +171,7 @@ json to_json(const run_options& o) {
 run_options options_from(const json& all) {
   run_options o;
   for (const auto& s : all) {
-    const auto name = s.at("name").get<std::string>();
+    const auto name = standard_name(s.at("name").get<std::string>());
     const auto& value = s.at("value");
     if (const auto from = s.at("from").get<std::string>(); from != "default") o.from[name] = from;
     if (const auto* known = settings::find(name)) with_value(*known, o, [&](auto& to) { read(value, to); });
@@ -211,8 +216,8 @@ int show_config(const common& c, const run_options& said) {
   const auto l = look_at(c, said);
   const bool of_node = said.given.empty() && !l.socket.empty();
   if (of_node && !l.noted)
-    throw command_error(failed, fmt::format("{} has no notes of its settings, as hosts and nodes without --data have "
-                                            "none: name the options, as in coterie config --config FILE",
+    throw command_error(failed, fmt::format("{} has not recorded its settings (embedded nodes and nodes without --data "
+                                            "never do): pass the options instead, e.g. coterie config --config FILE",
                                             l.node.empty() ? l.home.string() : l.node));
   if (!of_node) refuse_what_cannot_run(l.options);
   const auto all = to_json(in_force(l.options));
@@ -221,11 +226,12 @@ int show_config(const common& c, const run_options& said) {
     return ok;
   }
   table t({"SETTING", "VALUE", "FROM"});
-  for (const auto& s : all) t.add({s["name"].get<std::string>(), words(s["value"]), s["from"].get<std::string>()});
+  for (const auto& s : all)
+    t.add({standard_name(s["name"].get<std::string>()), words(s["value"]), s["from"].get<std::string>()});
   print_text(t.text());
   if (of_node)
-    print_text(fmt::format("so {} {}; what a file says now: coterie config --config FILE\n", l.options.name,
-                           l.node.empty() ? "ran last" : "runs"));
+    print_text(fmt::format("node {} {} with these settings; to check a file, run coterie config --config FILE\n",
+                           l.options.name, l.node.empty() ? "last ran" : "is running"));
   return ok;
 }
 

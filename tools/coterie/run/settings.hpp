@@ -18,6 +18,8 @@ namespace coterie::command {
 
 /// As people write it in a file; null = not set.
 json value_of(const settings::setting&, const settings::values&);
+/// Returns the name of the setting if `name` is an alias, or else `name` itself.
+std::string standard_name(const std::string& name);
 /// With what stands for a setting that nobody made: the machine's name, the address that is listened on.
 run_options in_force(run_options);
 /// A list of {name, value, from}; of runners' environments only the names of the variables.

@@ -16,83 +16,97 @@ class bench_words : word_group {
   }
 
   void benches() {
-    auto* g = add_group("bench", "measure a throw-away cluster on this machine, and the machine's floor");
+    auto* g = add_group("bench", "Benchmark a temporary cluster on this machine");
     const auto add_bench = [&](const std::string& name, const std::string& help) {
       auto* b = add(g, name, help, [this, name] {
         bench_.what = name;
         return bench(c, bench_);
       });
-      b->add_option("--data", bench_.data, "keep the nodes' data here [a temporary directory, removed at the end]");
-      b->add_option("--size", bench_.size, "bytes of an entry")->check(CLI::Range(1, 65'536))->capture_default_str();
+      b->add_option("--data", bench_.data,
+                    "Keep the nodes' data in this directory [default: a temporary directory, removed on exit]")
+          ->type_name("DIR");
+      b->add_option("--size", bench_.size, "Set the size of each entry, in bytes")
+          ->check(CLI::Range(1, 65'536))
+          ->capture_default_str();
       return b;
     };
-    auto* reads = add_bench("read", "linearizable reads at a follower");
-    reads->add_option("--nodes", bench_.nodes, "how many")->check(CLI::Range(2, 9))->capture_default_str();
+    auto* reads = add_bench("read", "Measure linearizable reads on a follower");
+    reads->add_option("--nodes", bench_.nodes, "Start this many nodes")->check(CLI::Range(2, 9))->capture_default_str();
     add_duration(
         reads, "--read-lease", [this](ms d) { bench_.read_lease = d; },
-        "at the leader as well, and all again with read leases of that length");
-    auto* appends = add_bench("append", "durable appends to a journal, acknowledged by a majority");
-    appends->add_flag("--key", bench_.keyed, "the same by nodes with a key as well, in turns");
-    auto* kv = add_bench("kv", "values put, durable on a majority, and read at a follower");
-    kv->add_option("--keys", bench_.keys, "how many are used in turns")
+        "Measure reads on the leader too, then repeat all measurements with a read lease of this duration");
+    auto* appends = add_bench("append", "Measure durable journal appends, acknowledged by a quorum");
+    appends->add_flag("--key", bench_.keyed, "Measure an encrypted cluster too, for comparison");
+    auto* kv = add_bench("kv", "Measure durable key-value writes, and reads on a follower");
+    kv->add_option("--keys", bench_.keys, "Cycle through this many keys")
         ->check(CLI::Range(1, 1'000'000))
         ->capture_default_str();
-    auto* gone = add_bench("invalidate", "from a client that invalidates a key to one of another node that hears it");
-    auto* queue = add_bench("queue", "entries added, taken and done; how soon a free worker has one, beside an append");
+    auto* gone = add_bench("invalidate", "Measure how long a cache invalidation takes to reach another node's client");
+    auto* queue = add_bench("queue", "Measure queue throughput and the latency of delivery to an idle worker");
     for (auto* b : {appends, reads, kv, gone, queue}) {
-      b->add_option("--in-flight", bench_.in_flight, "requests under way at a time, several with commas")
+      b->add_option("--in-flight", bench_.in_flight,
+                    "Keep this many requests in flight; give a comma-separated list to measure several values")
           ->delimiter(',')
           ->check(CLI::Range(1, 4'096))
           ->capture_default_str();
-      add_lasts(b, bench_.lasts, "how long each is measured [5s]");
+      add_lasts(b, bench_.lasts, "Run each measurement for this long [default: 5s]");
       if (b == appends || b == reads)
-        b->add_flag("--host", bench_.hosted, "by threads of a host with a node in its process, instead of a client");
+        b->add_flag("--host", bench_.hosted, "Send the requests through an embedded node instead of a client");
     }
-    add_bench("failover", "from a leader's end (killed, stopped, asked) to the next acknowledged append")
-        ->add_option("--times", bench_.times, "how often each")
+    add_bench("failover", "Measure how long writes pause when the leader is killed, stopped or changed")
+        ->add_option("--times", bench_.times, "Repeat each kind of failover this many times")
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
-    auto* lock = add_bench("lock", "a lock taken and given back by one client, then wanted by several on all nodes");
-    add_lasts(lock, bench_.lasts, "how long each is measured [5s]");
-    lock->add_option("--clients", bench_.contenders, "how many want it")
+    auto* lock = add_bench("lock", "Measure acquiring and releasing a lock, with and without contention");
+    add_lasts(lock, bench_.lasts, "Run each measurement for this long [default: 5s]");
+    lock->add_option("--clients", bench_.contenders, "Make this many clients contend for the lock")
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
-    auto* job = add_bench("job", "how late jobs begin: one by one, and many that are due at once");
-    add_lasts(job, bench_.lasts, "how long single ones are measured [5s]");
-    job->add_option("--jobs", bench_.jobs, "due at once")->check(CLI::Range(1, 90'000))->capture_default_str();
-    add_bench("grow", "from one voter to three, to five, and back, while a client appends");
-    auto* catchup = add_bench("catchup", "an empty node joins a cluster with state, while a client appends");
-    add_lasts(catchup, bench_.lasts, "how long appends are measured before [5s]");
-    catchup->add_option("--state", bench_.state_mib, "MiB of journal entries that it has to get")
+    auto* job = add_bench("job", "Measure how late jobs start, both singly and when many are due at once");
+    add_lasts(job, bench_.lasts, "Measure single jobs for this long [default: 5s]");
+    job->add_option("--jobs", bench_.jobs, "Schedule this many jobs for the same time")
+        ->check(CLI::Range(1, 90'000))
+        ->capture_default_str();
+    add_bench("grow", "Measure appends while the cluster grows from one voter to five and shrinks again");
+    auto* catchup = add_bench("catchup", "Measure how quickly a new node catches up while a client appends");
+    add_lasts(catchup, bench_.lasts, "Measure appends for this long before the node joins [default: 5s]");
+    catchup->add_option("--state", bench_.state_mib, "Make the new node copy this many MiB of journal entries")
         ->check(CLI::Range(1, 65'536))
         ->capture_default_str();
     without_log(g);
   }
 
   void without_log(CLI::App* g) {
-    auto* m = add(g, "membership", "agents of gossip alone: how soon they know of each other, and what they cost",
+    auto* m = add(g, "membership", "Measure the convergence time and resource usage of gossip-only nodes",
                   [this] { return bench_membership(c, membership_); });
-    m->add_option("--nodes", membership_.nodes, "how many agents")->check(CLI::Range(2, 500))->capture_default_str();
-    m->add_option("--peer", membership_.peer, "measure as many agents of this system too: serf")
+    m->add_option("--nodes", membership_.nodes, "Start this many nodes")
+        ->check(CLI::Range(2, 500))
+        ->capture_default_str();
+    m->add_option("--peer", membership_.peer, "Measure this system too, with the same number of nodes")
+        ->type_name("NAME")
         ->check(CLI::IsMember({"serf"}));
-    m->add_flag("--key", membership_.keyed, "measure as many agents with a key too");
-    m->add_option("--rounds", membership_.rounds, "starts, kills and stops; the median counts")
+    m->add_flag("--key", membership_.keyed, "Measure an encrypted cluster too, for comparison");
+    m->add_option("--rounds", membership_.rounds, "Start, kill and stop nodes this many times, and report the median")
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
-    add_lasts(m, membership_.lasts, "how long they are watched while nothing happens [20s]");
-    auto* k = add(g, "cache", "values that a node's cache has: how soon threads get them, and how often they are there",
+    add_lasts(m, membership_.lasts, "Observe the idle cluster for this long [default: 20s]");
+    auto* k = add(g, "cache", "Measure the read speed and hit rate of an in-process cache",
                   [this] { return bench_cache(c, cache_); });
-    k->add_option("--entries", cache_.entries, "how many")->check(CLI::Range(100, 100'000))->capture_default_str();
-    k->add_option("--threads", cache_.threads, "how many get at a time, several with commas")
+    k->add_option("--entries", cache_.entries, "Fill the cache with this many entries")
+        ->check(CLI::Range(100, 100'000))
+        ->capture_default_str();
+    k->add_option("--threads", cache_.threads,
+                  "Read with this many threads; give a comma-separated list to measure several values")
         ->delimiter(',')
         ->check(CLI::Range(1, 1'024))
         ->capture_default_str();
-    k->add_option("--peer", cache_.peer, "measure this library with the same keys too: caffeine")
+    k->add_option("--peer", cache_.peer, "Measure this library too, with the same keys")
+        ->type_name("NAME")
         ->check(CLI::IsMember({"caffeine"}));
-    k->add_option("--rounds", cache_.rounds, "measurements of each, in turns; the median counts")
+    k->add_option("--rounds", cache_.rounds, "Repeat each measurement this many times, and report the median")
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
-    add_lasts(k, cache_.lasts, "how long each takes [500ms]");
+    add_lasts(k, cache_.lasts, "Run each measurement for this long [default: 500ms]");
   }
 
   bench_options bench_;
@@ -102,6 +116,9 @@ class bench_words : word_group {
 
 }  // namespace
 
-void add_bench_words(grammar& g) { g.groups.push_back(std::make_shared<bench_words>(g)); }
+void add_bench_words(grammar& g) {
+  g.groups.push_back(std::make_shared<bench_words>(g));
+  g.add_example("bench append", "coterie bench append --in-flight 1,64");
+}
 
 }  // namespace coterie::command

@@ -19,140 +19,157 @@ class cluster_words : word_group {
 
  private:
   void of_members() {
-    auto* m = add(&app, "members", "who is in the cluster", [this] { return members(c, watch_, wait_); });
-    m->add_flag("--watch", watch_, "again every second");
-    m->add_option("--wait", wait_, "until the cluster is formed and N members are alive in every member's view");
-    auto* status = add(&app, "status", "this node and its cluster, with warnings and their remedy", [this] {
-      return ready_ ? show_ready(c) : replaceable_ ? show_replaceable(c, gate_wait_) : show_status(c);
-    });
-    auto* ready = status->add_flag(
-        "--ready", ready_, "says nothing, and ends with 0 when it is ready, 1 when not, 3 when no node answers");
+    auto* m = add(&app, "members", "List the members of the cluster", [this] { return members(c, watch_, wait_); });
+    m->add_flag("--watch", watch_, "Print the list again every second");
+    m->add_option("--wait", wait_,
+                  "Wait, for up to --timeout, until the cluster has formed and every member sees N members alive");
+    auto* status =
+        add(&app, "status", "Show the health of the node and the cluster, with warnings and their fixes", [this] {
+          return ready_ ? show_ready(c) : replaceable_ ? show_replaceable(c, gate_wait_) : show_status(c);
+        });
+    auto* ready = status->add_flag("--ready", ready_,
+                                   "Check readiness without printing anything. Exit with 0 if the node is ready, 1 if "
+                                   "it is not, or 3 if it does not respond");
     status
         ->add_flag("--replaceable", replaceable_,
-                   "ends with 0 when any one machine may go now, 1 when not, and says why, 3 when no node answers, 4 "
-                   "without a majority")
+                   "Check whether it is safe to take any one node down now. Exit with 0 if it is, 1 if it is not (and "
+                   "print why), 3 if the node does not respond, or 4 without a quorum")
         ->excludes(ready);
     add_duration(
-        status, "--wait", [this](ms d) { gate_wait_ = d; }, "wait so long for that, where three or more vote [0s]")
+        status, "--wait", [this](ms d) { gate_wait_ = d; },
+        "Wait up to this long for the --replaceable check to pass, if at least three nodes can vote [default: 0s]")
         ->needs("--replaceable");
-    auto* e = add(&app, "events", "a stream of what happens", [this] { return events(c, since_); });
-    e->add_option("--since", since_, "after this index")->capture_default_str();
-    add(&app, "why", "the evidence behind the last changes of a member, as this node saw them",
+    auto* e = add(&app, "events", "Stream cluster events, such as membership changes and job runs",
+                  [this] { return events(c, since_); });
+    e->add_option("--since", since_, "Start after the event with this index")->capture_default_str();
+    add(&app, "why", "Explain a member's recent state changes, as this node observed them",
         [this] { return why(c, name_); })
-        ->add_option("NODE", name_, "its name, or the beginning of its id")
+        ->add_option("NODE", name_, "The member's name, or a prefix of its ID")
         ->required();
-    add(&app, "rtt", "the round trip between two members, estimated, and measured where this node is one of them",
-        [this] { return rtt(c, names_); })
-        ->add_option("NODES", names_, "[A] B: from this node unless A is given")
+    add(&app, "rtt", "Show the network round-trip time between two members", [this] { return rtt(c, names_); })
+        ->add_option("NODES", names_, "Two members, or one member to show the time from this node")
         ->expected(1, 2)
-        ->option_text("TEXT [TEXT]")
         ->required();
-    add(&app, "remove", "give up the place of a member that is gone for good",
-        [this] { return remove_member(c, name_); })
-        ->add_option("NODE", name_, "its name, or the beginning of its id")
+    add(&app, "remove", "Remove a dead member from the cluster permanently", [this] { return remove_member(c, name_); })
+        ->add_option("NODE", name_, "The member's name, or a prefix of its ID")
         ->required();
-    add(&app, "leave", "give up the node's place in the cluster, for good", [this] { return leave(c); });
-    add(&app, "activate", "the node takes locks and runs again", [this] { return activate(c); });
-    auto* p = add(&app, "passivate", "for maintenance: the node keeps its place, and gets no locks and no runs",
-                  [this] { return passivate(c, drain_); });
+    add(&app, "leave", "Make this node leave the cluster permanently", [this] { return leave(c); });
+    add(&app, "activate", "Return a passive node to service", [this] { return activate(c); });
+    auto* p = add(&app, "passivate", "Drain this node for maintenance", [this] { return passivate(c, drain_); });
     add_duration(
-        p, "--drain", [this](ms d) { drain_ = d; }, "how long runs under way may take to end by themselves [30s]");
-    auto* t = add(&app, "tag", "the node's tags; what is set here lasts until the node ends",
-                  [this] { return tag(c, tag_); });
-    t->add_option("TAGS", tag_.set, "KEY=VALUE, any number");
-    t->add_option("--remove", tag_.remove, "a KEY; any number of times")->allow_extra_args(false);
+        p, "--drain", [this](ms d) { drain_ = d; },
+        "Give running jobs this long to finish before they are asked to stop [default: 30s]");
+    auto* t =
+        add(&app, "tag", "Show this node's tags, or change them until it restarts", [this] { return tag(c, tag_); });
+    t->add_option("TAGS", tag_.set, "The tags to set, each as KEY=VALUE");
+    t->add_option("--remove", tag_.remove, "Remove the tag with this key; can be repeated")
+        ->type_name("KEY")
+        ->allow_extra_args(false);
   }
 
   void of_keys() {
-    auto* keys = add_group("key", "the keys that nodes trust each other by");
-    auto* made = add(keys, "generate", "a new key, as a file for --key", [this] { return key_generate(c, text_); });
-    made->add_option("FILE", text_, "a new file [standard output]");
-    made->footer(
-        "coterie key generate cluster.key\n"
-        "The file goes to every node, by a way that is safe. Who has it can read and change everything.");
-    add(keys, "list", "which keys the members have, or a file, by their short names", [this] {
+    auto* keys = add_group("key", "Generate and rotate the cluster key, which secures traffic between nodes");
+    keys->group("Security commands");
+    auto* made =
+        add(keys, "generate", "Generate a key file for coterie run --key", [this] { return key_generate(c, text_); });
+    made->add_option("FILE", text_, "The file to create [default: standard output]");
+    add(keys, "list", "List the short names of the keys on the members or in a file", [this] {
       return key_list(c, text_);
-    })->add_option("FILE", text_, "a key file [all members]");
-    auto* more = add(keys, "install", "give all members another key, which they only understand at first",
+    })->add_option("FILE", text_, "A key file to read instead of querying the members");
+    auto* more = add(keys, "install", "Install an additional key on all members, without encrypting with it yet",
                      [this] { return key_install(c, text_); });
-    more->add_option("FILE", text_, "a file with the key, or - for standard input")->required();
-    more->footer(
-        "coterie key generate new.key && coterie key install new.key\n"
-        "Each node adds it to its own key file. Then: coterie key use, and coterie key remove for the old one.");
-    auto* use = add(keys, "use", "let all members encrypt with a key that they have",
+    more->add_option("FILE", text_, "The file that contains the key, or - for standard input")->required();
+    auto* use = add(keys, "use", "Make all members encrypt with an installed key",
                     [this] { return key_use(c, name_, force_); });
-    use->add_option("KEY", name_, "its short name, of coterie key list")->required();
-    use->add_flag("--force", force_, "also when a member lacks it, which is cut off then");
-    add(keys, "remove", "take a key from all members that none encrypts with", [this] { return key_remove(c, name_); })
-        ->add_option("KEY", name_, "its short name, of coterie key list")
+    use->add_option("KEY", name_, "The key's short name, as shown by coterie key list")->required();
+    use->add_flag("--force", force_, "Switch even if a member lacks the key, which disconnects that member");
+    add(keys, "remove", "Remove a key that is no longer used for encryption from all members",
+        [this] { return key_remove(c, name_); })
+        ->add_option("KEY", name_, "The key's short name, as shown by coterie key list")
         ->required();
   }
 
   void of_cluster() {
-    auto* g = add_group("cluster", "what keeps the cluster together");
-    auto* i = add(g, "init", "form a cluster that can't form by itself, when you know what it can't",
+    auto* g = add_group("cluster", "Manage Raft leadership, feature levels, backups and disaster recovery");
+    auto* i = add(g, "init", "Unblock a new cluster that cannot form automatically",
                   [this] { return cluster_init(c, init_); });
     i->add_option("--without", init_.without,
-                  "go on without these seeds, of which you know that they never return with their data and that all "
-                  "others still have theirs; at one of the others")
+                  "Form the cluster without these seeds. This is safe only if they will never return with their data "
+                  "and no other seed has lost its data. Run it on one of the remaining seeds")
         ->type_name("SEED,...")
         ->delimiter(',')
         ->allow_extra_args(false);
     i->add_option("--discard", init_.discard,
-                  "erase this accepted record, of which you know that it never became a cluster; at each node that "
-                  "holds it (see status)")
+                  "Erase the record of an unfinished attempt to form the cluster, as named by coterie status. This is "
+                  "safe only if no cluster was formed from it. Run it on each node that holds the record")
         ->type_name("RECORD");
-    add(g, "voters", "who votes, and who may", [this] { return cluster_voters(c); });
-    add(g, "transfer", "let another voter lead, for an hour at least", [this] { return cluster_transfer(c, name_); })
-        ->add_option("NODE", name_)
+    add(g, "voters", "List the Raft voters and the nodes that can become voters", [this] { return cluster_voters(c); });
+    add(g, "transfer", "Transfer Raft leadership to another voter, and prefer it for an hour",
+        [this] { return cluster_transfer(c, name_); })
+        ->add_option("NODE", name_, "The name of the voter that should become the leader")
         ->required();
-    auto* from = add(g, "lead-from", "let a voter of this zone lead while one is fit; shows what is set",
+    auto* from = add(g, "lead-from", "Show or set the preferred zone for the Raft leader",
                      [this] { return cluster_lead_from(c, lead_zone_); });
     auto* zone = from->add_option_function<std::string>(
-        "ZONE", [this](const std::string& s) { lead_zone_ = s; }, "as members have it in their tag zone");
+        "ZONE", [this](const std::string& s) { lead_zone_ = s; },
+        "A value of the members' zone tag. A voter in this zone leads whenever a healthy one is available");
     from->add_flag_callback(
-            "--anywhere", [this] { lead_zone_.emplace(); }, "no zone any more: the nearest voter leads")
+            "--anywhere", [this] { lead_zone_.emplace(); },
+            "Clear the preference, so that the voter nearest to the other members leads")
         ->excludes(zone);
-    add(g, "read-lease", "let leaders read without a quorum, by leases of 50ms to 1s, or not (off); shows what is set",
+    add(g, "read-lease", "Show or set the lease that lets the leader serve reads without a quorum round trip",
         [this] { return cluster_read_lease(c, read_lease_); })
-        ->add_option_function<std::string>("LEASE", [this](const std::string& s) {
-          read_lease_ = s == "off" ? ms(0) : parse_duration(s);
-          if (!read_lease_)
-            throw CLI::ValidationError("LEASE", fmt::format("'{}' is no lease: write 500ms, or off", s));
-        });
-    add(g, "level",
-        "the feature level that all nodes go by; 'hold' keeps it, so that earlier versions can still return",
+        ->add_option_function<std::string>(
+            "LEASE",
+            [this](const std::string& s) {
+              read_lease_ = s == "off" ? ms(0) : parse_duration(s);
+              if (!read_lease_)
+                throw CLI::ValidationError(
+                    "LEASE", fmt::format("'{}' is not a valid lease: use a duration such as 500ms, or off", s));
+            },
+            "A duration from 50ms to 1s, or off to disable read leases");
+    add(g, "level", "Show the cluster's feature level, or hold it so that an upgrade can be rolled back",
         [this] { return cluster_level(c, hold_level_); })
         ->add_option_function<std::string>(
-            "CHANGE", [this](const std::string& s) { hold_level_ = s == "hold"; }, "hold, or release")
+            "CHANGE", [this](const std::string& s) { hold_level_ = s == "hold"; },
+            "Use hold to keep the current level, or release to let it rise again")
         ->check(CLI::IsMember({"hold", "release"}));
-    auto* s =
-        add(g, "snapshot", "the whole state of the cluster as a file", [this] { return cluster_snapshot(c, backup_); });
-    s->add_option("FILE", backup_.file, "a new file")->required();
-    s->add_flag("--stale", backup_.stale, "as this node has it, without a majority");
+    auto* s = add(g, "snapshot", "Back up the cluster's replicated state to a snapshot file",
+                  [this] { return cluster_snapshot(c, backup_); });
+    s->add_option("FILE", backup_.file, "The snapshot file to create")->required();
+    s->add_flag("--stale", backup_.stale, "Back up this node's copy, which needs no quorum but may be out of date");
     const auto add_new_home = [&](CLI::App* r) {
-      r->add_option("--data", backup_.data, "the directory of the new cluster's first node")->required();
-      r->add_option("--name", backup_.name, "what people call it")->required();
-      r->add_option("--bind", backup_.bind, "HOST:PORT where it will be reached")->capture_default_str();
-      r->add_option("--cluster", backup_.cluster, "name of the new cluster [that of the old one]");
+      r->add_option("--data", backup_.data, "Create the data directory of the new cluster's first node here")
+          ->type_name("DIR")
+          ->required();
+      r->add_option("--name", backup_.name, "Set the name of the new node")->type_name("NAME")->required();
+      r->add_option("--bind", backup_.bind, "Set the address at which the new node will be reachable")
+          ->type_name("HOST:PORT")
+          ->capture_default_str();
+      r->add_option("--cluster", backup_.cluster, "Set the name of the new cluster [default: the old cluster's name]")
+          ->type_name("NAME");
     };
-    auto* r = add(g, "restore", "a new cluster from a snapshot", [this] { return cluster_restore(c, backup_); });
-    r->add_option("FILE", backup_.file)->required();
+    auto* r =
+        add(g, "restore", "Create a new cluster from a snapshot file", [this] { return cluster_restore(c, backup_); });
+    r->add_option("FILE", backup_.file, "The snapshot file, created by coterie cluster snapshot")->required();
     add_new_home(r);
-    auto* x = add(g, "recover", "a new cluster from one member's directory, when the majority is lost for good",
+    auto* x = add(g, "recover", "Create a new cluster from one member's data after a permanent loss of quorum",
                   [this] { return cluster_recover(c, backup_); });
-    x->add_option("--from", backup_.from, "the directory of a member that is stopped")->required();
+    x->add_option("--from", backup_.from, "Read the state from this data directory, whose node must be stopped")
+        ->type_name("DIR")
+        ->required();
     add_new_home(x);
   }
 
   void of_homes() {
-    add(&app, "home", "the node's directory, and the shared home where it has one", [this] { return home(c); });
-    auto* l = add_group("plugin", "what the hosts are made of");
-    add(l, "list", "plugins by version, and the nodes that have them", [this] { return plugin_list(c); });
-    auto* k = add(l, "check", "what is wrong with manifests, and what differs between the nodes",
+    add(&app, "home", "Show the node's data directory and its shared directory, if it has one",
+        [this] { return home(c); });
+    auto* l = add_group("plugin", "Compare the versions of your application's plugins across nodes");
+    add(l, "list", "List each plugin version and the nodes that have it", [this] { return plugin_list(c); });
+    auto* k = add(l, "check", "Report invalid plugin manifests and differences between nodes",
                   [this] { return plugin_check(c, text_); });
-    k->add_option("SHARED_HOME", text_, "look at its manifests alone; needs no node");
-    k->footer("Ends with 0 when there is nothing to say, with 1 when there is.");
+    k->add_option("SHARED_HOME", text_,
+                  "A shared directory. If given, only its manifests are checked, and no running node is needed");
   }
 
   backup_options backup_;
@@ -171,6 +188,32 @@ class cluster_words : word_group {
 
 }  // namespace
 
-void add_cluster_words(grammar& g) { g.groups.push_back(std::make_shared<cluster_words>(g)); }
+void add_cluster_words(grammar& g) {
+  g.groups.push_back(std::make_shared<cluster_words>(g));
+  g.add_example("members", "coterie members --wait 3 --timeout 30s");
+  g.add_example("status", "coterie status");
+  g.add_example("status", "coterie status --replaceable --wait 60s");
+  g.add_example("events", "coterie events --json --since 120");
+  g.add_note("rtt", "The time is an estimate. If this node is one of the two members, the measured time is shown too.");
+  g.add_note(
+      "remove",
+      "The removed node can return only with coterie run --rejoin. To remove a running node, use coterie leave.");
+  g.add_note("passivate",
+             "A passive node still replicates and votes, but gets no locks, job runs or queue entries. It stays "
+             "passive, even across restarts, until you run coterie activate.");
+  g.add_example("passivate", "coterie --node b passivate --drain 1m");
+  g.add_example("tag", "coterie tag zone=frankfurt --remove rack");
+  g.add_note("key generate",
+             "Copy the file to every node over a secure channel. Anyone who has the key can read and change all data.");
+  g.add_example("key generate", "coterie key generate cluster.key");
+  g.add_note("key install",
+             "Each node adds the key to its own key file. To finish the rotation, run coterie key use with the new "
+             "key, then coterie key remove with the old one.");
+  g.add_example("key install", "coterie key install new.key");
+  g.add_example("cluster snapshot", "coterie cluster snapshot backup.snapshot");
+  g.add_example("cluster restore", "coterie cluster restore backup.snapshot --data /var/lib/coterie --name a");
+  g.add_note("plugin check", "The exit status is 0 if no problems were found, and 1 otherwise.");
+  g.add_example("plugin check", "coterie plugin check /mnt/shop");
+}
 
 }  // namespace coterie::command

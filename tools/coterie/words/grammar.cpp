@@ -10,6 +10,7 @@
 #include "node/remote.hpp"
 #include "shell/output.hpp"
 #include "shell/text.hpp"
+#include "words/help_formatter.hpp"
 
 namespace coterie::command {
 
@@ -17,6 +18,7 @@ namespace {
 
 struct group_of_words {
   void (*add)(grammar&);
+  const char* heading;     ///< in --help
   std::string_view names;  ///< of its commands; one that is missing here only starts later
   bool has(const std::string& name) const {
     return fmt::format(" {} ", names).find(fmt::format(" {} ", name)) != std::string::npos;
@@ -25,18 +27,23 @@ struct group_of_words {
 
 /// In the order of --help.
 constexpr std::array all_groups{
-    group_of_words{add_node_words, "run config doctor debug dev"},
-    group_of_words{add_cluster_words,
+    group_of_words{add_node_words, "Node commands", "run config doctor debug dev"},
+    group_of_words{add_bench_words, "Node commands", "bench"},
+    group_of_words{add_lock_words, "Service commands", "lock lead leader"},
+    group_of_words{add_job_words, "Service commands", "job"},
+    group_of_words{add_queue_words, "Service commands", "queue"},
+    group_of_words{add_journal_words, "Service commands", "journal"},
+    group_of_words{add_kv_words, "Service commands", "kv"},
+    group_of_words{add_message_words, "Service commands", "cache send listen ask answer"},
+    group_of_words{add_cluster_words, "Cluster commands",
                    "members status events why rtt remove leave activate passivate tag key cluster home plugin"},
-    group_of_words{add_bench_words, "bench"},
-    group_of_words{add_lock_words, "lock lead leader"},
-    group_of_words{add_job_words, "job"},
-    group_of_words{add_journal_words, "journal"},
-    group_of_words{add_queue_words, "queue"},
-    group_of_words{add_kv_words, "kv"},
-    group_of_words{add_message_words, "cache send listen ask answer"},
-    group_of_words{add_token_words, "token"},
+    group_of_words{add_token_words, "Security commands", "token"},
 };
+
+void append_to_footer(CLI::App* command, const std::string& path, const std::string& line) {
+  for (const auto& name : CLI::detail::split(path, ' ')) command = command->get_subcommand(name);
+  command->footer(command->get_footer() + line + "\n");
+}
 
 /// The first word that is neither an option of all commands nor the value of one; empty when that is no name.
 std::string first_name(const CLI::App& app, const std::vector<std::string>& words) {
@@ -56,30 +63,49 @@ std::string first_name(const CLI::App& app, const std::vector<std::string>& word
 grammar::grammar(const std::vector<std::string>& words) {
   app.require_subcommand(0, 1);
   app.fallthrough();
-  app.set_version_flag("--version", std::string("coterie ") + coterie_version);
-  app.get_formatter()->column_width(34);
+  app.get_help_ptr()->description("Print this help");
+  app.set_version_flag("--version", std::string("coterie ") + coterie_version)->description("Print the version");
+  app.formatter(std::make_shared<help_formatter>(false));
   app.add_option("--node", c.node,
-                 "which node: its name, control socket, directory or address [the only one, or COTERIE_NODE]");
+                 "Connect to this node, given by name, address, data directory or control socket [default: "
+                 "$COTERIE_NODE, or the only node on this machine]")
+      ->type_name("NODE");
   app.add_option_function<std::string>(
          "--cluster-key", [](const std::string& file) { use_cluster_key(expand_home(file)); },
-         "the file with the cluster's keys: --node is a node's --control on another machine then")
+         "Authenticate to a remote node with this cluster key file; --node is then that node's --control address")
       ->type_name("FILE");
-  app.add_flag("--json", c.as_json, "print one JSON document, or one a line for streams");
+  app.add_flag("--json", c.as_json, "Print JSON; streaming commands print one document per line");
   add_duration(
-      &app, "--timeout", [this](ms d) { c.timeout = d; }, "how long to wait for an answer [5s]");
+      &app, "--timeout", [this](ms d) { c.timeout = d; },
+      "Wait this long for a response, e.g. 500ms, 30s or 2m [default: 5s]");
   // To make all groups takes longer than to ask a node. Help and advice need them all.
   const auto name = first_name(app, words);
   const auto named = std::ranges::find_if(all_groups, [&](const group_of_words& g) { return g.has(name); });
-  if (named != all_groups.end())
-    named->add(*this);
-  else
-    for (const auto& g : all_groups) g.add(*this);
+  for (const auto& g : all_groups) {
+    if (named != all_groups.end() && &g != &*named) continue;
+    app.group(g.heading);  // New commands inherit it.
+    g.add(*this);
+  }
   check_all_numbers(app);
+  // Set last, because new commands would inherit it too.
+  app.footer(
+      "Run 'coterie COMMAND --help' for the options and examples of a command.\n"
+      "  coterie dev\n"
+      "  coterie --node a status\n");
 }
+
+void grammar::add_note(const std::string& path, const std::string& text) { append_to_footer(&app, path, text); }
+
+void grammar::add_example(const std::string& path, const std::string& line) {
+  append_to_footer(&app, path, "  " + line);
+}
+
+void show_command_argument(CLI::App* app) { app->formatter(std::make_shared<help_formatter>(true)); }
 
 CLI::App* word_group::add(CLI::App* to, const std::string& name, const std::string& help, action a) {
   auto* s = to->add_subcommand(name, help);
   s->fallthrough();
+  if (to != &app) s->group("Commands");
   s->callback([this, a = std::move(a)] { all_.chosen = a; });
   return s;
 }
@@ -92,13 +118,16 @@ CLI::App* word_group::add_group(const std::string& name, const std::string& help
 }
 
 void word_group::add_stale(CLI::App* to) {
-  to->add_flag("--stale", stale_.stale, "as this node has it, without a majority; says as of when that is");
+  to->add_flag("--stale", stale_.stale,
+               "Read this node's local copy, which needs no quorum, and report how old it may be");
   add_duration(
-      to, "--max-age", [this](ms d) { stale_.max_age = d; }, "so, but fail when that may be older");
+      to, "--max-age", [this](ms d) { stale_.max_age = d; },
+      "Read as with --stale, but fail if the copy may be older than this");
 }
 
 std::vector<std::string> word_group::command_of(const char* what) const {
-  if (all_.behind.empty()) throw command_error(wrong_usage, fmt::format("{} needs a command: write it after --", what));
+  if (all_.behind.empty())
+    throw command_error(wrong_usage, fmt::format("{} needs a command to run: add it after --", what));
   return all_.behind;
 }
 
@@ -107,10 +136,11 @@ CLI::Option* add_duration(CLI::App* app, const std::string& name, std::function<
   return app
       ->add_option_function<std::string>(
           name,
-          [set = std::move(set), name](const std::string& s) {
+          [set = std::move(set), shown = name.substr(0, name.find(','))](const std::string& s) {
             const auto d = parse_duration(s);
             if (!d)
-              throw CLI::ValidationError(name, fmt::format("'{}' is not a duration: write 500ms, 5s, 10m or 1h", s));
+              throw CLI::ValidationError(
+                  shown, fmt::format("'{}' is not a duration: use a number with a unit, e.g. 500ms, 5s, 10m or 1h", s));
             set(*d);
           },
           help)
@@ -118,7 +148,7 @@ CLI::Option* add_duration(CLI::App* app, const std::string& name, std::function<
 }
 
 CLI::Validator not_empty() {
-  return {[](const std::string& s) { return s.empty() ? std::string("it is empty") : ""; }, ""};
+  return {[](const std::string& s) { return s.empty() ? std::string("the value must not be empty") : ""; }, ""};
 }
 
 }  // namespace coterie::command

@@ -1,5 +1,7 @@
 // The words of the command line: which commands there are, with which options. Each group of commands has a file beside
 // this one. Knows no node.
+//
+// An option declared as "--name,--alias" accepts both names, but help and errors show only the first.
 #pragma once
 
 #include <functional>
@@ -18,7 +20,12 @@ using action = std::function<int()>;
 struct grammar {
   /// With the commands that these words may mean.
   explicit grammar(const std::vector<std::string>& words);
-  CLI::App app{"coterie: one cluster out of identical processes", "coterie"};
+  /// Adds a paragraph to the help of a command, e.g. "kv put".
+  void add_note(const std::string& path, const std::string& text);
+  /// Adds a command line to the help of a command. The help of its parent repeats the first one.
+  void add_example(const std::string& path, const std::string& line);
+
+  CLI::App app{"coterie: distributed locks, jobs, queues and shared state for a cluster of processes", "coterie"};
   common c;
   std::vector<std::string> behind;            ///< the words behind --
   action chosen;                              ///< parsing sets it
@@ -44,7 +51,9 @@ class word_group {
   grammar& all_;
 };
 
-/// The caller names the default in `help`.
+/// Shows `-- COMMAND` in the help of a command that runs a program.
+void show_command_argument(CLI::App*);
+/// The caller ends `help` with "[default: ...]" if there is one.
 CLI::Option* add_duration(CLI::App*, const std::string& name, std::function<void(ms)> set, const std::string& help);
 /// For an option that changes what a command may do: an empty variable of a script must not be taken for none.
 CLI::Validator not_empty();

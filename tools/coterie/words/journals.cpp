@@ -11,57 +11,71 @@ class journal_words : word_group {
 
  private:
   void journals() {
-    auto* g = add_group("journal", "journals of the cluster");
-    auto* a = add(g, "append", "add an entry, durable on a majority; prints its id",
+    auto* g = add_group("journal", "Append to and consume journals, which are durable, ordered event logs");
+    auto* a = add(g, "append", "Append an entry, and print its ID once a quorum has stored it",
                   [this] { return journal_append(c, name_, type_, text_, key_, lock_, fence_); });
-    a->add_option("NAME", name_)->required();
-    a->add_option("TYPE", type_)->required();
-    a->add_option("MESSAGE", text_, "the message, or - for one entry a line of standard input")->required();
-    a->add_option("--key", key_, "makes repeating it safe");
-    auto* lock = a->add_option("--lock", lock_, "only while this lock is held by that fence")->check(not_empty());
-    auto* fence =
-        a->add_option("--fence", fence_, "as lock exec gives it to its command: $COTERIE_FENCE")->check(not_empty());
+    a->add_option("NAME", name_, "The name of the journal")->required();
+    a->add_option("TYPE", type_, "An application-defined entry type, e.g. created")->required();
+    a->add_option("MESSAGE", text_, "The message, or - to append one entry for each line of standard input")
+        ->required();
+    a->add_option("--idempotency-key,--key", key_,
+                  "Deduplicate by this key, so that retrying the command does not append twice")
+        ->type_name("KEY");
+    auto* lock =
+        a->add_option("--lock", lock_, "Append only if this lock is still held with the fencing token in --fence")
+            ->type_name("NAME")
+            ->check(not_empty());
+    auto* fence = a->add_option("--fence", fence_,
+                                "Pass the lock's fencing token, which coterie lock exec provides as $COTERIE_FENCE")
+                      ->check(not_empty());
     lock->needs(fence);
     fence->needs(lock);
-    auto* p = add(g, "peek", "what this node has still to process",
+    auto* p = add(g, "peek", "Show the entries that this node has not processed, without moving its cursor",
                   [this] { return journal_peek(c, name_, max_, stale_, consumer_); });
-    p->add_option("NAME", name_)->required();
+    p->add_option("NAME", name_, "The name of the journal")->required();
     add_consumer(p, consumer_);
     add_stale(p);
-    p->add_option("--max", max_, "so many")->check(CLI::Range(1, 10'000))->capture_default_str();
-    auto* x = add(g, "process", "give entries to a command as JSON lines: journal process NAME -- CMD...", [this] {
+    p->add_option("--max", max_, "Show at most this many entries")->check(CLI::Range(1, 10'000))->capture_default_str();
+    auto* x = add(g, "process", "Pipe unprocessed entries to a command, and advance the cursor if it succeeds", [this] {
       process_.command = command_of("journal process");
       return journal_process(c, process_);
     });
-    x->add_option("NAME", process_.name)->required();
-    x->add_option("--max", process_.max, "entries a batch")->check(CLI::Range(1, 10'000))->capture_default_str();
-    x->add_flag("--follow", process_.follow, "go on with what comes");
+    show_command_argument(x);
+    x->add_option("NAME", process_.name, "The name of the journal")->required();
+    x->add_option("--max", process_.max, "Pass at most this many entries in each batch")
+        ->check(CLI::Range(1, 10'000))
+        ->capture_default_str();
+    x->add_flag("--follow", process_.follow, "Keep running, and process new entries as they arrive");
     add_consumer(x, process_.consumer);
-    auto* n = add(g, "count", "entries that this node has still to process",
+    auto* n = add(g, "count", "Count the entries that this node has not processed",
                   [this] { return journal_count(c, name_, stale_, consumer_); });
-    n->add_option("NAME", name_)->required();
+    n->add_option("NAME", name_, "The name of the journal")->required();
     add_stale(n);
     add_consumer(n, consumer_);
-    auto* r = add(g, "reset", "skip what is there", [this] { return journal_reset(c, name_, consumer_); });
-    r->add_option("NAME", name_)->required();
+    auto* r = add(g, "reset", "Skip all unprocessed entries by moving the cursor to the end",
+                  [this] { return journal_reset(c, name_, consumer_); });
+    r->add_option("NAME", name_, "The name of the journal")->required();
     add_consumer(r, consumer_);
-    auto* f = add(g, "follow", "show entries as they come, until Ctrl-C; moves no cursor",
+    auto* f = add(g, "follow", "Print new entries until interrupted, without moving any cursor",
                   [this] { return journal_follow(c, name_, all_ ? 0 : after_); });
-    f->add_option("NAME", name_)->required();
-    auto* after = f->add_option("--after", after_, "first those after this id");
-    f->add_flag("--all", all_, "first all that are kept")->excludes(after);
-    auto* o = add(g, "consumers", "the consumers that have a cursor of their own on this node",
+    f->add_option("NAME", name_, "The name of the journal")->required();
+    auto* after = f->add_option("--after", after_, "Start after the entry with this ID");
+    f->add_flag("--all", all_, "Start with the oldest retained entry")->excludes(after);
+    auto* o = add(g, "consumers", "List the named consumers that have a cursor on this node",
                   [this] { return journal_consumers(c, name_, consumer_); });
-    o->add_option("NAME", name_)->required();
-    o->add_option("--remove", consumer_, "forget that one's cursor")->check(not_empty());
-    auto* l = add(g, "allow", "let messages be longer than 2047 characters",
+    o->add_option("NAME", name_, "The name of the journal")->required();
+    o->add_option("--remove", consumer_, "Delete this consumer's cursor")->type_name("CONSUMER")->check(not_empty());
+    auto* l = add(g, "allow", "Set a journal's maximum message length, which is 2047 characters by default",
                   [this] { return journal_allow(c, name_, characters_); });
-    l->add_option("NAME", name_)->required();
-    l->add_option("CHARACTERS", characters_, "2047 to 1048576")->required();
+    l->add_option("NAME", name_, "The name of the journal")->required();
+    l->add_option("CHARACTERS", characters_, "The maximum length of a message, from 2047 to 1048576 characters")
+        ->required();
   }
 
   static void add_consumer(CLI::App* to, std::string& name) {
-    to->add_option("--consumer", name, "by the cursor of this consumer instead of the node's")->check(not_empty());
+    to->add_option("--consumer", name, "Use this named consumer's cursor instead of the node's default cursor")
+        ->type_name("NAME")
+        ->check(not_empty());
   }
 
   std::string lock_, name_, type_, text_, key_, consumer_;
@@ -73,6 +87,14 @@ class journal_words : word_group {
 
 }  // namespace
 
-void add_journal_words(grammar& g) { g.groups.push_back(std::make_shared<journal_words>(g)); }
+void add_journal_words(grammar& g) {
+  g.groups.push_back(std::make_shared<journal_words>(g));
+  g.add_example("journal append", "coterie journal append orders created 'order 17' --idempotency-key order-17");
+  g.add_note("journal process",
+             "The command reads one JSON object per line from standard input. Entries are delivered again after a "
+             "failure or a crash, so the command must be idempotent.");
+  g.add_example("journal process", "coterie journal process orders --consumer mail --follow -- ./send.py");
+  g.add_example("journal follow", "coterie journal follow orders --all");
+}
 
 }  // namespace coterie::command

@@ -8,28 +8,33 @@ namespace {
 class kv_words : word_group {
  public:
   explicit kv_words(grammar& all) : word_group(all) {
-    auto* g = add_group("kv", "values that all nodes share");
-    auto* r = add(g, "get", "the value of a key, as it stands now", [this] { return kv_get(c, key_, stale_); });
-    r->add_option("KEY", key_)->required();
+    auto* g = add_group("kv", "Read, write and watch the replicated key-value store");
+    auto* r = add(g, "get", "Print the current value of a key", [this] { return kv_get(c, key_, stale_); });
+    r->add_option("KEY", key_, "The key to read")->required();
     add_stale(r);
     changes(g);
-    step(g);
+    add_transaction(g, "txn");
+    add_transaction(g, "step")->group("");  // The released name, hidden from the help.
     lists(g);
   }
 
  private:
   void add_lock(CLI::App* to) {
     auto* lock =
-        to->add_option("--lock", value_.lock, "only while this lock is held by that fence")->check(not_empty());
-    auto* fence = to->add_option("--fence", value_.fence, "as lock exec gives it to its command: $COTERIE_FENCE")
+        to->add_option("--lock", value_.lock, "Write only if this lock is still held with the fencing token in --fence")
+            ->type_name("NAME")
+            ->check(not_empty());
+    auto* fence = to->add_option("--fence", value_.fence,
+                                 "Pass the lock's fencing token, which coterie lock exec provides as $COTERIE_FENCE")
                       ->check(not_empty());
     lock->needs(fence);
     fence->needs(lock);
   }
   CLI::Option* add_conditions(CLI::App* to) {
-    auto* revision = to->add_option("--if-revision", value_.revision,
-                                    "only while the key has this revision; 0: only when it is not there")
-                         ->check(not_empty());
+    auto* revision =
+        to->add_option("--if-revision", value_.revision,
+                       "Write only if the key has this revision (compare-and-set); 0 means that the key must not exist")
+            ->check(not_empty());
     add_lock(to);
     return revision;
   }
@@ -38,63 +43,74 @@ class kv_words : word_group {
   }
 
   void changes(CLI::App* g) {
-    auto* p =
-        add(g, "put", "set the value of a key; prints its revision", [this] { return kv_put(c, key_, text_, value_); });
-    p->add_option("KEY", key_)->required();
-    p->add_option("VALUE", text_, "the value, or - for standard input as it is")->required();
-    add_ttl(p, "it ends after so long, as 10s or 30m [never]");
+    auto* p = add(g, "put", "Set the value of a key, and print the new revision",
+                  [this] { return kv_put(c, key_, text_, value_); });
+    p->add_option("KEY", key_, "The key to write")->required();
+    p->add_option("VALUE", text_, "The value, or - to read it unchanged from standard input")->required();
+    add_ttl(p, "Expire the key after this duration, e.g. 10s or 30m [default: never]");
     add_conditions(p);
-    p->add_flag("--ends-with-node", value_.ends_with_node, "remove it when the node's session ends");
-    auto* t = add(g, "touch", "let a value last for another time", [this] { return kv_touch(c, key_, value_); });
-    t->add_option("KEY", key_)->required();
-    add_ttl(t, "from now on, as 30m; or never")->required();
+    p->add_flag("--ephemeral,--ends-with-node", value_.ends_with_node,
+                "Remove the key when this node's session closes or expires");
+    auto* t =
+        add(g, "touch", "Reset a key's TTL without changing its value", [this] { return kv_touch(c, key_, value_); });
+    t->add_option("KEY", key_, "The key to write")->required();
+    add_ttl(t, "Expire the key this long from now, e.g. 30m; use 'never' to remove the TTL")->required();
     add_conditions(t);
-    auto* a = add(g, "add", "add to a counter; prints the sum", [this] { return kv_add(c, key_, amount_, value_); });
-    a->add_option("KEY", key_)->required();
-    a->add_option("AMOUNT", amount_, "a whole number, also below 0")->check(not_empty())->capture_default_str();
-    add_ttl(a, "a counter that this makes ends after so long [never]");
+    auto* a = add(g, "add", "Increment a counter atomically, and print its new value",
+                  [this] { return kv_add(c, key_, amount_, value_); });
+    a->add_option("KEY", key_, "The key that holds the counter")->required();
+    a->add_option("AMOUNT", amount_, "The integer to add, which may be negative")
+        ->check(not_empty())
+        ->capture_default_str();
+    add_ttl(a, "Expire the counter after this duration, if this command creates it [default: never]");
     add_conditions(a);
-    auto* x = add(g, "remove", "remove a key, or all with a prefix", [this] {
-      if (has_key_->count() == 0 && prefix_.empty()) throw command_error(wrong_usage, "KEY is required, or --prefix");
+    auto* x = add(g, "remove", "Remove a key, or all keys with a prefix", [this] {
+      if (has_key_->count() == 0 && prefix_.empty())
+        throw command_error(wrong_usage, "KEY is required: name the key to remove, or use --prefix");
       return prefix_.empty() ? kv_remove(c, key_, value_) : kv_remove_all(c, prefix_, value_);
     });
-    has_key_ = x->add_option("KEY", key_);
-    x->add_option("--prefix", prefix_, "all keys that begin like that")
+    has_key_ = x->add_option("KEY", key_, "The key to remove");
+    x->add_option("--prefix", prefix_, "Remove all keys that start with this prefix")
+        ->type_name("PREFIX")
         ->check(not_empty())
         ->excludes(has_key_)
         ->excludes(add_conditions(x));
   }
 
-  void step(CLI::App* g) {
-    auto* s = add(g, "step", "change several keys at one moment, or none; prints the revision",
+  CLI::App* add_transaction(CLI::App* g, const char* command_name) {
+    auto* s = add(g, command_name, "Change several keys in one atomic transaction, and print the new revision",
                   [this] { return kv_take_step(c, step_, value_); });
     const auto add_part = [s](const char* name, auto& all, const char* shape, const char* help) {
       return s->add_option(name, all, help)->type_name(shape)->allow_extra_args(false);
     };
-    add_part("--if", step_.conditions, "KEY REVISION", "only while the key has this revision; 0: while it is not there")
+    add_part("--if", step_.conditions, "KEY REVISION",
+             "Commit only if the key has this revision; 0 means that the key must not exist")
         ->transform(unsigned_number().application_index(1));
-    add_part("--remove-prefix", step_.prefixes, "PREFIX", "remove all keys that begin like that, up to 10 000");
-    add_part("--remove", step_.removed, "KEY", "remove the key");
-    add_part("--put", step_.values, "KEY VALUE", "set its value");
-    add_part("--add", step_.amounts, "KEY AMOUNT", "add to a counter")->transform(signed_number().application_index(1));
-    add_ttl(s, "what is put, and counters that this makes, end after so long [never]");
+    add_part("--remove-prefix", step_.prefixes, "PREFIX",
+             "Remove all keys that start with this prefix, up to 10,000 keys");
+    add_part("--remove", step_.removed, "KEY", "Remove a key");
+    add_part("--put", step_.values, "KEY VALUE", "Set the value of a key");
+    add_part("--add", step_.amounts, "KEY AMOUNT", "Add an integer to a counter")
+        ->transform(signed_number().application_index(1));
+    add_ttl(s, "Expire the keys of --put, and any counters that --add creates, after this duration [default: never]");
     add_lock(s);
-    s->footer(
-        "Each of the first five may be given several times. They are done in this order.\n"
-        "Example: coterie kv step --if owner/ann 0 --put owner/ann 17 --put account/17 ann --add accounts 1");
+    return s;
   }
 
   void lists(CLI::App* g) {
-    auto* l = add(g, "list", "keys, by name", [this] { return kv_list(c, key_, with_values_, part_, stale_); });
-    l->add_option("PREFIX", key_, "only those that begin like that");
-    l->add_flag("--values", with_values_, "with their values");
-    l->add_option("--max", part_.max, "a page of at most so many [all]")->check(CLI::Range(1, 10'000));
-    l->add_option("--after", part_.after, "begin behind this key")->type_name("KEY");
+    auto* l =
+        add(g, "list", "List keys in sorted order", [this] { return kv_list(c, key_, with_values_, part_, stale_); });
+    l->add_option("PREFIX", key_, "The prefix of the keys to list [default: all keys]");
+    l->add_flag("--values", with_values_, "Print the values too");
+    l->add_option("--max", part_.max, "List at most this many keys [default: all]")->check(CLI::Range(1, 10'000));
+    l->add_option("--after", part_.after, "Start after this key, to fetch the next page")->type_name("KEY");
     add_stale(l);
-    auto* w = add(g, "watch", "changes as they come", [this] { return kv_watch(c, key_, exact_, revision_); });
-    w->add_option("PREFIX", key_, "only of keys that begin like that");
-    w->add_flag("--exact", exact_, "only of the key PREFIX itself");
-    w->add_option("--after", revision_, "begin with the first change after this revision [from now on]")
+    auto* w = add(g, "watch", "Print changes to keys as they happen",
+                  [this] { return kv_watch(c, key_, exact_, revision_); });
+    w->add_option("PREFIX", key_, "The prefix of the keys to watch [default: all keys]");
+    w->add_flag("--exact", exact_, "Watch only the key that equals PREFIX");
+    w->add_option("--after", revision_,
+                  "Start with the first change after this revision [default: the current revision]")
         ->check(not_empty());
   }
 
@@ -110,6 +126,16 @@ class kv_words : word_group {
 
 }  // namespace
 
-void add_kv_words(grammar& g) { g.groups.push_back(std::make_shared<kv_words>(g)); }
+void add_kv_words(grammar& g) {
+  g.groups.push_back(std::make_shared<kv_words>(g));
+  g.add_example("kv get", "coterie kv get config/mode");
+  g.add_example("kv put", "coterie kv put config/mode fast --ttl 30m");
+  g.add_example("kv put", "coterie kv put workers/a 10.0.0.1 --ephemeral --if-revision 0");
+  g.add_note("kv txn",
+             "The options --if, --remove-prefix, --remove, --put and --add can be repeated, and are applied in that "
+             "order. If a condition fails, nothing changes and the exit status is 6.");
+  g.add_example("kv txn", "coterie kv txn --if owner/ann 0 --put owner/ann 17 --put account/17 ann --add accounts 1");
+  g.add_example("kv watch", "coterie kv watch config/");
+}
 
 }  // namespace coterie::command

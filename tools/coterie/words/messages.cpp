@@ -14,33 +14,37 @@ class message_words : word_group {
 
  private:
   void caches() {
-    auto* g = add_group("cache", "caches of the processes");
-    add(g, "list", "caches of this node", [this] { return cache_list(c); });
-    auto* i = add(g, "invalidate", "remove a key, or everything, on all live nodes", [this] {
+    auto* g = add_group("cache", "Inspect and invalidate your applications' in-process caches");
+    add(g, "list", "List this node's caches with their invalidation counts", [this] { return cache_list(c); });
+    auto* i = add(g, "invalidate", "Invalidate one key, tagged entries or a whole cache on all live nodes", [this] {
       return cache_invalidate(c, name_, has_key_->count() > 0 ? std::optional(key_) : std::nullopt, mark_);
     });
-    i->add_option("NAME", name_)->required();
-    has_key_ = i->add_option("KEY", key_);
-    i->add_option("--mark", mark_, "only the entries with this mark")->check(not_empty())->excludes(has_key_);
+    i->add_option("NAME", name_, "The name of the cache")->required();
+    has_key_ = i->add_option("KEY", key_, "The key to invalidate [default: all keys]");
+    i->add_option("--tag,--mark", mark_, "Invalidate only the entries with this tag")
+        ->type_name("TAG")
+        ->check(not_empty())
+        ->excludes(has_key_);
   }
 
   void messages() {
-    auto* s = add(&app, "send", "a message to whoever listens on the other nodes",
+    auto* s = add(&app, "send", "Publish a message to a channel's subscribers on the other nodes",
                   [this] { return send_message(c, name_, text_); });
-    s->add_option("CHANNEL", name_)->required();
-    s->add_option("BODY", text_)->required();
-    add(&app, "listen", "messages from other nodes", [this] { return listen_to(c, name_); })
-        ->add_option("CHANNEL", name_)
+    s->add_option("CHANNEL", name_, "The name of the channel")->required();
+    s->add_option("BODY", text_, "The content to send")->required();
+    add(&app, "listen", "Subscribe to a channel, and print the messages from other nodes",
+        [this] { return listen_to(c, name_); })
+        ->add_option("CHANNEL", name_, "The name of the channel")
         ->required();
-    auto* q = add(&app, "ask", "a question to whoever answers on all nodes; --timeout is for the answers",
+    auto* q = add(&app, "ask", "Send a request to a channel's responders on all nodes, and print their replies",
                   [this] { return ask_question(c, key_, name_, text_); });
-    q->add_option("CHANNEL", name_)->required();
-    q->add_option("BODY", text_)->required();
-    q->add_option("--of", key_, "this node alone, by name");
-    auto* w = add(&app, "answer", "answer questions: a command gets each on its standard input, and prints the answer",
+    q->add_option("CHANNEL", name_, "The name of the channel")->required();
+    q->add_option("BODY", text_, "The content to send")->required();
+    q->add_option("--of", key_, "Send the request only to the node with this name")->type_name("NODE");
+    auto* w = add(&app, "answer", "Reply to the requests on a channel by running a command",
                   [this] { return answer_questions(c, name_, command_of("answer")); });
-    w->add_option("CHANNEL", name_)->required();
-    w->footer("Example: coterie answer shop.load -- uptime");
+    show_command_argument(w);
+    w->add_option("CHANNEL", name_, "The name of the channel")->required();
   }
 
   CLI::Option* has_key_ = nullptr;
@@ -49,6 +53,19 @@ class message_words : word_group {
 
 }  // namespace
 
-void add_message_words(grammar& g) { g.groups.push_back(std::make_shared<message_words>(g)); }
+void add_message_words(grammar& g) {
+  g.groups.push_back(std::make_shared<message_words>(g));
+  g.add_example("cache invalidate", "coterie cache invalidate prices article-17");
+  g.add_example("cache invalidate", "coterie cache invalidate prices --tag books");
+  g.add_example("send", "coterie --node a send shop.news 'prices changed'");
+  g.add_example("listen", "coterie --node b listen shop.news");
+  g.add_note("ask",
+             "The global option --timeout limits the wait for replies. The exit status is 1 if a node did not reply.");
+  g.add_example("ask", "coterie ask shop.load '' --timeout 2s");
+  g.add_note("answer",
+             "The command runs once for each request. It reads the request from standard input, and writes the reply "
+             "to standard output.");
+  g.add_example("answer", "coterie answer shop.load -- uptime");
+}
 
 }  // namespace coterie::command

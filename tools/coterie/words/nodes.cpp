@@ -16,50 +16,37 @@ class node_words : word_group {
 
  private:
   void nodes() {
-    auto* r = add(&app, "run", "run a node in the foreground until SIGTERM or SIGINT",
+    auto* r = add(&app, "run", "Run a node in the foreground until it receives SIGTERM or SIGINT",
                   [this] { return run(c, said_to(run_command_)); });
     add_settings(r, run_);
-    r->footer(
-        "Examples:\n"
-        "  coterie run --bootstrap single --data ~/coterie               a cluster of one\n"
-        "  coterie run --seeds 10.0.0.1,10.0.0.2,10.0.0.3 --bind 10.0.0.1 --data /var/lib/coterie \\\n"
-        "              --key /var/lib/coterie/cluster.key                    (coterie key generate makes one)\n"
-        "SIGHUP reads the log level and the runners of --config again.");
     run_command_ = r;
-    config_command_ = add(&app, "config", "the settings of a node, and where each comes from",
+    config_command_ = add(&app, "config", "Show or validate a node's settings, with the source of each value",
                           [this] { return sample_ ? show_sample() : show_config(c, said_to(config_command_)); });
     add_settings(config_command_, run_);
-    config_command_->add_flag("--sample", sample_, "print a file for --config that describes every setting");
-    config_command_->footer(
-        "With options, as coterie run takes them, it shows what a node would run with, and refuses what that would\n"
-        "refuse. Without any it shows what the running node has. Values of runners' env are not shown.");
-    doctor_command_ =
-        add(&app, "doctor", "what will make a node fail: disk, clock, limits, ports, seeds, and the remedy",
-            [this] { return doctor(c, said_to(doctor_command_)); });
+    config_command_->add_flag("--sample", sample_, "Print a sample configuration file that describes every setting");
+    doctor_command_ = add(&app, "doctor", "Check the disk, clock, resource limits, ports and seeds, and suggest fixes",
+                          [this] { return doctor(c, said_to(doctor_command_)); });
     add_settings(doctor_command_, run_);
-    doctor_command_->footer(
-        "It looks at what the options say, or without any at the running node, and changes nothing. It connects to\n"
-        "the seeds. Ends with 1 when something is wrong.");
-    debug_command_ = add(&app, "debug", "an archive for whoever is to help with a node, without secrets",
+    debug_command_ = add(&app, "debug", "Collect a node's diagnostics, without secrets, in an archive for a bug report",
                          [this] { return pack_for_support(c, said_to(debug_command_), text_); });
-    debug_command_->add_option("FILE", text_, "a new file [coterie-NODE-TIME.tar.gz]");
+    debug_command_->add_option("FILE", text_, "The archive to create [default: coterie-NODE-TIME.tar.gz]");
     add_settings(debug_command_, run_);
     debug_command_->get_option("--seeds")->allow_extra_args(false);  // what follows is FILE
-    debug_command_->footer(
-        "Also of a node that hangs or is gone: name its directory with --node, or its file with --config.");
-    auto* d = add(&app, "dev", "try it: a small cluster on loopback that shows a job, a lock, a journal and a cache",
+    auto* d = add(&app, "dev", "Start a local demo cluster that exercises a job, a lock, a journal and a cache",
                   [this] { return dev(c, dev_); });
-    d->add_option("--nodes", dev_.nodes, "how many")->check(CLI::Range(1, 9))->capture_default_str();
-    d->add_option("--data", dev_.data, "keep the nodes' data here [a temporary directory, removed at the end]");
-    d->add_flag("--once", dev_.once, "end with 0 as soon as each was observed on another node (at most 60 s)");
+    d->add_option("--nodes", dev_.nodes, "Start this many nodes")->check(CLI::Range(1, 9))->capture_default_str();
+    d->add_option("--data", dev_.data,
+                  "Keep the nodes' data in this directory [default: a temporary directory, removed on exit]")
+        ->type_name("DIR");
+    d->add_flag("--once", dev_.once,
+                "Exit with status 0 once each demo has been observed on another node, waiting at most 60 seconds");
   }
 
   const run_options& said_to(const CLI::App* command) {
     if (is_remote())
-      throw command_error(wrong_usage,
-                          fmt::format("{} is about this machine, and --cluster-key is for nodes elsewhere: "
-                                      "a node's own key file is --key FILE",
-                                      command->get_name()));
+      throw command_error(wrong_usage, fmt::format("{} works only on this machine, but --cluster-key connects to a "
+                                                   "remote node: to set a node's own key file, use --key FILE",
+                                                   command->get_name()));
     for (const auto* o : command->get_options())
       if (o->count() > 0 && o->get_name().starts_with("--")) run_.given.push_back(o->get_name().substr(2));
     return run_;
@@ -74,6 +61,27 @@ class node_words : word_group {
 
 }  // namespace
 
-void add_node_words(grammar& g) { g.groups.push_back(std::make_shared<node_words>(g)); }
+void add_node_words(grammar& g) {
+  g.groups.push_back(std::make_shared<node_words>(g));
+  g.add_note("run",
+             "SIGHUP reloads the log level and the runners from the configuration file. The first example starts a "
+             "single-node cluster. The second starts one of three nodes, with a key from coterie key generate.");
+  g.add_example("run", "coterie run --bootstrap single --data ~/coterie");
+  g.add_example("run",
+                "coterie run --seeds 10.0.0.1,10.0.0.2,10.0.0.3 --bind 10.0.0.1 --data ~/data --key cluster.key");
+  g.add_note("config",
+             "Without options, this command shows the settings of the running node. With the options of coterie run, "
+             "it validates them and shows the resulting settings without starting a node. The values of runners' "
+             "environment variables are never shown.");
+  g.add_example("config", "coterie config --config /etc/coterie/coterie.toml");
+  g.add_note("doctor",
+             "Without options, this command checks the running node. With the options of coterie run, it checks that "
+             "configuration. It connects to the seeds, but changes nothing. The exit status is 1 if a check fails.");
+  g.add_example("doctor", "coterie doctor --config /etc/coterie/coterie.toml");
+  g.add_note("debug",
+             "If the node hangs or is not running, pass its data directory with --node, or its configuration file with "
+             "--config.");
+  g.add_example("debug", "coterie debug --node /var/lib/coterie");
+}
 
 }  // namespace coterie::command

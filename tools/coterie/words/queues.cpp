@@ -11,7 +11,7 @@ namespace {
 class queue_words : word_group {
  public:
   explicit queue_words(grammar& all) : word_group(all) {
-    auto* g = add_group("queue", "work that the nodes share: each entry is done by one at a time");
+    auto* g = add_group("queue", "Add and process entries in work queues, with retries and dead letters");
     adding(g);
     working(g);
     showing(g);
@@ -22,7 +22,7 @@ class queue_words : word_group {
  private:
   CLI::App* add_named(CLI::App* g, const std::string& name, const std::string& help, action a) {
     auto* s = add(g, name, help, std::move(a));
-    s->add_option("NAME", name_)->required()->check(not_empty());
+    s->add_option("NAME", name_, "The name of the queue")->required()->check(not_empty());
     return s;
   }
 
@@ -33,77 +33,100 @@ class queue_words : word_group {
   }
 
   void adding(CLI::App* g) {
-    auto* a = add_named(g, "add", "add an entry, durable on a majority; prints its id", [this] {
+    auto* a = add_named(g, "add", "Enqueue an entry, and print its ID once a quorum has stored it", [this] {
       item_.priority = static_cast<std::uint8_t>(priority_);
       return queue_add(c, name_, item_);
     });
-    a->add_option("TYPE", item_.type)->required();
-    a->add_option("MESSAGE", item_.message, "the message, or - for one entry a line of standard input")->required();
-    a->add_option("--key", item_.key, "makes repeating it safe")->check(not_empty());
-    a->add_option("--group", item_.group, "entries of one group are done one after the other")->check(not_empty());
-    a->add_option("--priority", priority_, "higher ones go first")
+    a->add_option("TYPE", item_.type, "An application-defined entry type, e.g. welcome")->required();
+    a->add_option("MESSAGE", item_.message, "The message, or - to add one entry for each line of standard input")
+        ->required();
+    a->add_option(
+         "--idempotency-key,--key", item_.key,
+         "Deduplicate by this key, so that a retry within the queue's deduplication window does not add a second entry")
+        ->type_name("KEY")
+        ->check(not_empty());
+    a->add_option("--group", item_.group,
+                  "Put the entry in this group; a group's entries are processed one at a time, in order")
+        ->type_name("NAME")
+        ->check(not_empty());
+    a->add_option("--priority", priority_, "Set the priority; entries with a higher priority are delivered first")
         ->check(not_empty())
         ->check(CLI::Range(0, static_cast<int>(machine::priorities) - 1))
         ->capture_default_str();
-    add_span(a, "--delay", item_.delay, "it is not due before that time is over");
-    add_span(a, "--expires", item_.expires, "it is dropped when its turn comes later than that [never]");
+    add_span(a, "--delay", item_.delay, "Delay delivery for this long");
+    add_span(a, "--expires", item_.expires,
+             "Drop the entry instead of delivering it once it is older than this [default: never]");
   }
 
   void working(CLI::App* g) {
-    auto* w = add_named(g, "work", "run a command for each entry: queue work NAME -- CMD...", [this] {
+    auto* w = add_named(g, "work", "Start a worker that runs a command for each entry", [this] {
       work_.name = name_;
       work_.command = command_of("queue work");
       return queue_work(c, work_);
     });
-    w->add_option("--at-a-time", work_.at_a_time, "so many commands side by side")
+    show_command_argument(w);
+    w->add_option("--concurrency,--at-a-time", work_.at_a_time, "Process up to this many entries in parallel")
         ->check(not_empty())
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
-    w->add_flag("--drain", work_.drain, "end when no entry is due or taken");
+    w->add_flag("--drain", work_.drain, "Exit when no entry is ready or being processed on any node");
   }
 
   void showing(CLI::App* g) {
-    add(g, "list", "all queues, with their lengths", [this] { return queue_list(c); });
-    add_named(g, "show", "a queue's numbers and options, what runs on this node, and what is aside",
+    add(g, "list", "List all queues with their lengths", [this] { return queue_list(c); });
+    add_named(g, "show", "Show a queue's statistics, options, dead letters and active entries on this node",
               [this] { return queue_show(c, name_, max_); })
-        ->add_option("--max", max_, "so many of the entries that are aside [all]")
+        ->add_option("--max", max_, "Show at most this many dead letters [default: all]")
         ->check(not_empty());
   }
 
   void ordering(CLI::App* g) {
-    auto* r = add_named(g, "retry", "make entries that are aside due again", [this] {
-      if (ids_.empty() && !all_aside_) throw command_error(wrong_usage, "queue retry needs ids of entries, or --all");
+    auto* r = add_named(g, "retry", "Move dead letters back into the queue", [this] {
+      if (ids_.empty() && !all_aside_)
+        throw command_error(wrong_usage, "queue retry needs the entries to retry: give their IDs, or use --all");
       return queue_order(c, name_, machine::entry_order::retry, ids_);
     });
-    r->add_flag("--all", all_aside_, "all that are aside")->excludes(r->add_option("ID", ids_)->check(not_empty()));
-    auto* x = add_named(g, "remove", "remove entries that no worker has, or a queue", [this] {
+    r->add_flag("--all", all_aside_, "Retry all dead letters")
+        ->excludes(r->add_option("ID", ids_, "The IDs of the dead letters, as shown by coterie queue show")
+                       ->check(not_empty()));
+    auto* x = add_named(g, "remove", "Remove entries that are not being processed, or delete a whole queue", [this] {
       if (whole_) return queue_drop(c, name_);
       if (ids_.empty() && !all_aside_)
-        throw command_error(wrong_usage, "queue remove needs ids of entries, --aside, or --whole-queue");
+        throw command_error(
+            wrong_usage,
+            "queue remove needs the entries to remove: give their IDs, or use --dead-letters or --whole-queue");
       return queue_order(c, name_, machine::entry_order::remove, ids_);
     });
-    auto* ids = x->add_option("ID", ids_)->check(not_empty());
-    auto* aside = x->add_flag("--aside", all_aside_, "all that are aside")->excludes(ids);
-    x->add_flag("--whole-queue", whole_, "the queue with all its entries; it must have no workers")
+    auto* ids = x->add_option("ID", ids_, "The IDs of the entries to remove")->check(not_empty());
+    auto* aside = x->add_flag("--dead-letters,--aside", all_aside_, "Remove all dead letters")->excludes(ids);
+    x->add_flag("--whole-queue", whole_, "Delete the queue and all its entries; this fails while the queue has workers")
         ->excludes(ids, aside);
   }
 
   void setting(CLI::App* g) {
-    auto* s = add_named(g, "set", "make a queue, or change the options that are named",
-                        [this] { return queue_set(c, name_, changes_); });
-    s->add_option("--attempts", changes_.attempts, "an entry that failed so often is put aside [10]")
+    auto* s =
+        add_named(g, "set", "Create a queue or change its options", [this] { return queue_set(c, name_, changes_); });
+    s->add_option("--attempts", changes_.attempts, "Dead-letter an entry after this many failed attempts [default: 10]")
         ->check(not_empty());
-    add_span(s, "--pause", changes_.pause, "after the first failure; it doubles with each [10s]");
-    add_span(s, "--longest-pause", changes_.longest_pause, "up to that [1h]");
-    add_span(s, "--key-window", changes_.key_window, "how long keys are remembered [10m]");
-    s->add_option("--most-entries", changes_.most_entries, "more are refused; those aside count [1000000]")
+    add_span(s, "--backoff,--pause", changes_.pause,
+             "Wait this long before the first retry; the delay doubles with each failure [default: 10s]");
+    add_span(s, "--max-backoff,--longest-pause", changes_.longest_pause,
+             "Limit the delay between retries to this duration [default: 1h]");
+    add_span(s, "--dedup-window,--key-window", changes_.key_window,
+             "Remember idempotency keys for this long [default: 10m]");
+    s->add_option("--max-entries,--most-entries", changes_.most_entries,
+                  "Refuse new entries when the queue holds this many, including dead letters [default: 1000000]")
         ->check(not_empty());
-    s->add_option("--most-bytes", changes_.most_bytes, "of all entries, as 500MB or 2GiB [1GiB]")
+    s->add_option("--max-bytes,--most-bytes", changes_.most_bytes,
+                  "Limit the total size of all entries, e.g. 500MB or 2GiB [default: 1GiB]")
         ->type_name("SIZE")
         ->check(not_empty())
         ->transform(CLI::AsSizeValue(true).description(""));
-    s->add_option("--warn-length", changes_.warn_length, "a longer queue is a warning [100000]")->check(not_empty());
-    add_span(s, "--warn-age", changes_.warn_age, "so is an entry that has been due for longer [1h]");
+    s->add_option("--warn-length", changes_.warn_length,
+                  "Warn when more than this many entries are waiting [default: 100000]")
+        ->check(not_empty());
+    add_span(s, "--warn-age", changes_.warn_age,
+             "Warn when a ready entry has waited for longer than this [default: 1h]");
   }
 
   std::string name_;
@@ -118,6 +141,18 @@ class queue_words : word_group {
 
 }  // namespace
 
-void add_queue_words(grammar& g) { g.groups.push_back(std::make_shared<queue_words>(g)); }
+void add_queue_words(grammar& g) {
+  g.groups.push_back(std::make_shared<queue_words>(g));
+  g.add_example("queue add", "coterie queue add mail welcome ann@example.com --idempotency-key welcome-17");
+  g.add_example("queue add", "coterie queue add mail digest - --priority 2 < addresses.txt");
+  g.add_note("queue work",
+             "The command reads the entry as one line of JSON from standard input. Exit status 0 completes the entry, "
+             "and 65 rejects it, which makes it a dead letter. After any other status, the entry is retried with "
+             "backoff until it has no attempts left. The node must run on the same machine.");
+  g.add_example("queue work", "coterie queue work mail --concurrency 8 -- ./send");
+  g.add_example("queue retry", "coterie queue retry mail --all");
+  g.add_note("queue set", "Options that you omit keep their current values. The defaults apply to a new queue.");
+  g.add_example("queue set", "coterie queue set mail --attempts 5 --backoff 30s --max-backoff 10m");
+}
 
 }  // namespace coterie::command

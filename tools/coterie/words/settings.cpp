@@ -20,9 +20,10 @@ struct option_maker {
   CLI::App* app;
   const settings::setting& row;
   run_options& all;
-  const std::string name = fmt::format("--{}", row.name);
+  const std::string name = released_name(row) == row.name ? fmt::format("--{}", row.name)
+                                                          : fmt::format("--{},--{}", row.name, released_name(row));
   const std::string help = std::holds_alternative<settings::range>(row.may)
-                               ? fmt::format("{} ({})", row.help, allowed(row))
+                               ? fmt::format("{} [range: {}]", row.help, allowed(row))
                                : std::string(row.help);
 
   CLI::Option* text(const std::function<void(const std::string&)>& set) const {
@@ -49,7 +50,7 @@ struct option_maker {
   }
   void operator()(ms& to) const {
     const auto set = [&to](ms d) { to = d; };
-    add_duration(app, name, set, fmt::format("{} [{}]", help, value_of(row, all).get<std::string>()));
+    add_duration(app, name, set, fmt::format("{} [default: {}]", help, value_of(row, all).get<std::string>()));
   }
   void operator()(std::string& to) const {
     text([&to](const std::string& s) { to = s; })->default_str(to);
@@ -65,16 +66,23 @@ struct option_maker {
         to[key] = std::move(value);
       }
     };
-    app->add_option_function<settings::texts>(name, set, help + "; KEY=VALUE, any number of times")
-        ->allow_extra_args(false);
+    app->add_option_function<settings::texts>(name, set, help + "; can be repeated")->allow_extra_args(false);
   }
 };
 
 }  // namespace
 
 void add_settings(CLI::App* app, run_options& to) {
-  app->add_option("--config", to.config, "a TOML file with the same names, and [runner.NAME] tables");
-  for (const auto& s : settings::table()) with_value(s, to, option_maker{app, s, to});
+  app->add_option(
+         "--config", to.config,
+         "Read settings and job runners from this TOML file. Its keys are named like the options, which override them")
+      ->type_name("FILE");
+  for (const auto& s : settings::table()) {
+    with_value(s, to, option_maker{app, s, to});
+    auto* option = app->get_options().back();
+    option->group(std::string(s.heading));
+    if (!s.placeholder.empty()) option->type_name(std::string(s.placeholder));
+  }
 }
 
 }  // namespace coterie::command

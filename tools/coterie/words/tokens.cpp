@@ -8,25 +8,34 @@ namespace {
 class token_words : word_group {
  public:
   explicit token_words(grammar& all) : word_group(all) {
-    auto* g = add_group("token", "who may use the HTTP API over the network");
-    auto* a = add(g, "add", "make a token; it is shown this once", [this] { return token_add(c, token_); });
-    a->add_option("NAME", token_.id, "of a-z, 0-9, . and -")->required();
-    a->add_option("--role", token_.role, "what it may do")
+    auto* g = add_group("token", "Manage the access tokens for the HTTP API");
+    auto* a =
+        add(g, "add", "Create a token and print it; it cannot be shown again", [this] { return token_add(c, token_); });
+    a->add_option("NAME", token_.id, "The name of the token, made of lowercase letters, digits, dots and hyphens")
+        ->required();
+    a->add_option("--role", token_.role, "Grant this role; operate also allows managing nodes and tokens")
+        ->type_name("ROLE")
         ->check(CLI::IsMember({"read", "write", "operate"}))
         ->capture_default_str();
-    a->add_option("--names", token_.names, "only locks, keys, queues and so on that begin with one of these [all]")
+    a->add_option("--prefixes,--names", token_.names,
+                  "Restrict the token to locks, keys, queues and other objects whose names start with one of these "
+                  "prefixes [default: no restriction]")
         ->type_name("PREFIX,...")
         ->delimiter(',')
         ->allow_extra_args(false)
         ->check(not_empty());
     add_duration(
-        a, "--lasts", [this](ms d) { token_.lasts = d; }, "it ends after so long, as 90d [never]");
-    a->add_option("--from", token_.from, "take the token in this file: cot_NAME_ and at least 32 characters")
+        a, "--ttl,--lasts", [this](ms d) { token_.lasts = d; },
+        "Expire the token after this duration, e.g. 90d [default: never]");
+    a->add_option("--from", token_.from,
+                  "Read the token from this file instead of generating one. It must be cot_NAME_ followed by at least "
+                  "32 characters")
         ->type_name("FILE")
         ->check(not_empty());
-    add(g, "list", "the tokens, without their secrets", [this] { return token_list(c); });
-    auto* r = add(g, "remove", "end a token, and what it holds", [this] { return token_remove(c, token_.id); });
-    r->add_option("NAME", token_.id)->required();
+    add(g, "list", "List the tokens, without their secrets", [this] { return token_list(c); });
+    auto* r = add(g, "remove", "Revoke a token, and release the locks and other resources held with it",
+                  [this] { return token_remove(c, token_.id); });
+    r->add_option("NAME", token_.id, "The name of the token")->required();
   }
 
  private:
@@ -35,6 +44,9 @@ class token_words : word_group {
 
 }  // namespace
 
-void add_token_words(grammar& g) { g.groups.push_back(std::make_shared<token_words>(g)); }
+void add_token_words(grammar& g) {
+  g.groups.push_back(std::make_shared<token_words>(g));
+  g.add_example("token add", "coterie token add shop --role write --prefixes shop. --ttl 90d");
+}
 
 }  // namespace coterie::command
