@@ -5,7 +5,7 @@
   <artifactId>coterie-client</artifactId>
   <version>0.4.0</version>
   <name>coterie client</name>
-  <description>Locks, values, queues, journals, messages, caches and jobs of coterie</description>
+  <description>Distributed locks, leader election, key-value store and queues</description>
   <licenses>
     <license>
       <name>Apache-2.0</name>

@@ -1,4 +1,7 @@
-"""A client of a coterie cluster. This one blocks; `coterie.aio` is for asyncio."""
+"""The blocking, thread-safe client for coterie. Start with `connect`.
+
+Use `coterie.aio` with asyncio. All durations are in seconds.
+"""
 
 from . import aio
 from ._blocking.cluster import Cache, Channel, Cluster, Jobs, Journal, Queue, Values, connect

@@ -1,4 +1,4 @@
-"""What a call raises."""
+"""The exceptions that the client raises."""
 
 from __future__ import annotations
 
@@ -6,7 +6,11 @@ from typing import Any, Mapping
 
 
 class Error(Exception):
-    """`code` and `remedy` are those of the API; `problem` is all that the node has said."""
+    """The base class of the client's exceptions.
+
+    `code` is a stable error code, `remedy` suggests a fix (it may be empty), and `problem` contains
+    the node's full error response.
+    """
 
     code = "error"
 
@@ -18,77 +22,82 @@ class Error(Exception):
 
 
 class BadArgument(Error, ValueError):
-    """A name, an option or an address is not usable."""
+    """A name, option or address is invalid."""
 
     code = "bad_argument"
 
 
 class NotAllowed(Error):
-    """The token is missing, has ended, or does not reach that far."""
+    """The API token is missing, expired or revoked, or does not permit this operation."""
 
     code = "not_allowed"
 
 
 class NotFound(Error):
-    """There is nothing of that name."""
+    """The requested object, such as a job or a queue, does not exist."""
 
     code = "not_found"
 
 
 class Exists(Error):
-    """It is there already."""
+    """An object with this name, such as a job runner, already exists."""
 
     code = "exists"
 
 
 class Busy(Error):
-    """Another has it, and the wait is over."""
+    """The lock, leadership or queue entry is held by someone else, and any wait has timed out."""
 
     code = "held"
 
 
 class LockLost(Error):
-    """The hold has ended, or the work was taken back: another may have it by now."""
+    """The caller no longer holds the lock or work item. Another client may hold it now."""
 
     code = "lock_lost"
 
 
 class OtherRevision(Error):
-    """A key has not the revision that was expected. Nothing was changed."""
+    """A conditional write failed because of a revision mismatch. Nothing was changed."""
 
     code = "other_revision"
 
     @property
     def key(self) -> str:
+        """The key whose revision did not match."""
         return str(self.problem["key"])
 
     @property
     def revision(self) -> int:
-        """The one that it has; 0 when it is not there."""
+        """The key's current revision, or 0 if the key does not exist."""
         return int(self.problem["revision"])
 
 
 class Limit(Error):
-    """Something is too large, or there is too much of it. Nothing was done."""
+    """The request exceeds a size or capacity limit. It had no effect."""
 
     code = "limit"
 
 
 class Unavailable(Error):
-    """No node could serve the call in time. Nothing was done."""
+    """No node could serve the call within the timeout. It had no effect and is safe to retry."""
 
     code = "unavailable"
 
 
 class Indeterminate(Error):
-    """Nobody knows whether it was done, or will be yet. Read first, or repeat it with `key`."""
+    """The outcome of a write is unknown: it may have been applied, or may still be applied.
+
+    If `key` is set, it is the call's idempotency key, and you can safely retry with
+    `key=error.key`. Otherwise, read the current state before you retry.
+    """
 
     code = "indeterminate"
     key: str | None = None
 
 
 class Closed(Error):
-    """The client, watch or worker was closed, or belongs to the process before a fork."""
+    """The client, watch or worker has been closed, or was created before this process forked."""
 
     code = "client_closed"
 
@@ -101,7 +110,11 @@ _BY_STATUS: dict[int, type[Error]] = {
 
 
 def error_of(problem: Mapping[str, Any]) -> Error:
-    """Of problem details. A 5xx that does not say `safe` is a proxy's, which can't know."""
+    """Converts an HTTP error response (RFC 9457 problem details) into an exception.
+
+    A 5xx response that is not marked safe to retry becomes Indeterminate, because it may come from
+    a proxy that does not know the outcome.
+    """
     status = problem.get("status", 0)
     kind = _BY_CODE.get(problem.get("code", ""), _BY_STATUS.get(status, Error))
     if kind is Error and status >= 500:

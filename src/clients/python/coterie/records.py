@@ -1,4 +1,4 @@
-"""What calls take and give. Durations are seconds, times are in UTC, fences are integers."""
+"""Frozen data classes for arguments and results. Durations are in seconds and times in UTC."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Any, Optional, Union
 
 @dataclass(frozen=True)
 class Guard:
-    """A change that has it is made only while the lock is held by this fence."""
+    """The condition of a fenced write: `lock` must still be held with the fencing token `fence`."""
 
     lock: str
     fence: int
@@ -19,6 +19,8 @@ class Guard:
 
 @dataclass(frozen=True)
 class Holder:
+    """One holder of a lock, with its node, fencing token and label."""
+
     node: str
     fence: int
     label: str
@@ -26,7 +28,12 @@ class Holder:
 
 @dataclass(frozen=True)
 class LockInfo:
-    """An idle lock is free: its node keeps it for whoever asks next."""
+    """The current state of a lock.
+
+    `mode` is "exclusive", "shared" or "semaphore". `held` and `waiters` count holders and waiting
+    callers. `idle` means that the lock is free, but a node has cached it for its next caller.
+    `delayed` means that the holder is gone and its lock delay has not yet passed.
+    """
 
     name: str
     mode: str
@@ -41,7 +48,7 @@ class LockInfo:
 
 @dataclass(frozen=True)
 class Leader:
-    """Who leads in an election. While nobody does all but `name` is None."""
+    """The leader of an election. If there is no leader, every field except `name` is None."""
 
     name: str
     node: Optional[str]
@@ -56,18 +63,21 @@ class Leader:
 
 @dataclass(frozen=True)
 class Value:
+    """A key with its value and the revision at which it was last written."""
+
     key: str
     value: bytes
     revision: int
 
     @property
     def text(self) -> str:
+        """Returns the value decoded as UTF-8, or raises UnicodeDecodeError."""
         return self.value.decode()
 
 
 @dataclass(frozen=True)
 class Removed:
-    """A key is gone; with `ended` because its time was over."""
+    """A watch event: the key was removed. `ended` is True if it expired."""
 
     key: str
     revision: int
@@ -76,18 +86,20 @@ class Removed:
 
 @dataclass(frozen=True)
 class Reset:
-    """Forget all that this watch has told, or all that the cache has."""
+    """A watch event: discard your local copy of the watched keys, or clear the watched cache."""
 
 
 @dataclass(frozen=True)
 class Listed:
-    """All values were told as they stand at the revision `after`. Changes follow."""
+    """A watch event: the initial listing is complete as of revision `after`. Changes follow."""
 
     after: int
 
 
 @dataclass(frozen=True)
 class Put:
+    """A transaction operation that sets a key, optionally expiring after `ttl` seconds."""
+
     key: str
     value: Union[bytes, str]
     ttl: Optional[float] = None
@@ -95,17 +107,24 @@ class Put:
 
 @dataclass(frozen=True)
 class Remove:
+    """A transaction operation that removes a key."""
+
     key: str
 
 
 @dataclass(frozen=True)
 class RemovePrefix:
+    """A transaction operation that removes all keys that start with `key`."""
+
     key: str
 
 
 @dataclass(frozen=True)
 class Add:
-    """Counts a decimal number up. A key that is not there counts as 0."""
+    """A transaction operation that adds `amount` to a counter stored as a decimal integer.
+
+    A missing key counts as 0. `ttl` applies only if this operation creates the key.
+    """
 
     key: str
     amount: int = 1
@@ -114,7 +133,7 @@ class Add:
 
 @dataclass(frozen=True)
 class Touch:
-    """Gives a value a new time to live."""
+    """A transaction operation that makes a key expire `ttl` seconds from now (None: never)."""
 
     key: str
     ttl: Optional[float] = None
@@ -122,7 +141,11 @@ class Touch:
 
 @dataclass(frozen=True)
 class Committed:
-    """`result` is what the last step gives: a sum, or how many keys it met."""
+    """The result of a transaction that was committed at `revision`.
+
+    `result` describes the last operation: the counter's new value for Add, and otherwise the number
+    of keys affected.
+    """
 
     revision: int
     result: int
@@ -136,7 +159,7 @@ Change = Union[Value, Removed, Reset, Listed]
 
 @dataclass(frozen=True)
 class NewTask:
-    """An entry to add to a queue. One with a `key` that the queue knows is not added again."""
+    """An entry for `Queue.add_all`. Its fields match the arguments of `Queue.add`."""
 
     message: str
     type: Optional[str] = None
@@ -149,6 +172,13 @@ class NewTask:
 
 @dataclass(frozen=True)
 class QueueEntry:
+    """An entry of a work queue.
+
+    `attempt` starts at 1 and increases after each failure. `error` is the reason for the last
+    failure. `fence` is a fencing token that increases with each delivery; it is None while no
+    worker has the entry. `key` is the idempotency key.
+    """
+
     id: int
     queue: str
     created: datetime
@@ -164,7 +194,16 @@ class QueueEntry:
 
 @dataclass(frozen=True)
 class QueueOptions:
-    """What is None gets its default."""
+    """The cluster-wide options of a queue. A field left as None uses its default.
+
+    An entry is dead-lettered after `attempts` failures (default: 10). The retry backoff doubles
+    from `pause` (10 s) up to `longest_pause` (1 h). `key_window` is the deduplication window for
+    idempotency keys (10 min).
+
+    `most_entries` (1,000,000) and `most_bytes` (1 GiB) are the queue's maximum size. The cluster
+    reports a warning if the queue is longer than `warn_length` (100,000) or an entry has been ready
+    for longer than `warn_age` (1 h).
+    """
 
     attempts: Optional[int] = None
     pause: Optional[float] = None
@@ -178,7 +217,13 @@ class QueueOptions:
 
 @dataclass(frozen=True)
 class QueueInfo:
-    """`length` is the sum of `due`, `behind` (another of their group) and `later`."""
+    """The statistics and options of a queue.
+
+    `length` counts waiting entries: those that are ready (`due`), blocked by another entry of their
+    group (`behind`), or delayed (`later`). `taken` counts entries being processed, and `aside`
+    counts dead letters. `places` is the total concurrency of all workers. `oldest` is the age of
+    the oldest ready entry in seconds.
+    """
 
     name: str
     length: int
@@ -206,6 +251,8 @@ class NewEntry:
 
 @dataclass(frozen=True)
 class Entry:
+    """An entry of a journal. Ids increase, but are not consecutive."""
+
     id: int
     journal: str
     created: datetime
@@ -215,7 +262,11 @@ class Entry:
 
 @dataclass(frozen=True)
 class Page:
-    """With `gap` some entries before these are gone. The next page begins at `after`."""
+    """One page of journal entries.
+
+    Pass `after` to `Journal.read` for the next page; `more` is True if further entries exist. `gap`
+    is True if some entries before this page were deleted before you read them.
+    """
 
     entries: list[Entry]
     after: int
@@ -225,7 +276,7 @@ class Page:
 
 @dataclass(frozen=True)
 class Gap:
-    """Entries between these ids, both included, may be lost. What follows is whole again."""
+    """Journal entries with ids from `first` to `last`, inclusive, may have been deleted unread."""
 
     first: int
     last: int
@@ -233,6 +284,8 @@ class Gap:
 
 @dataclass(frozen=True)
 class Entries:
+    """A batch of journal entries, in order."""
+
     entries: list[Entry]
 
 
@@ -241,6 +294,12 @@ class Entries:
 
 @dataclass(frozen=True)
 class Message:
+    """A message received on a publish/subscribe channel.
+
+    `sender` is the node on which it was published, `boot` changes when that node restarts, and
+    `seq` is the message's sequence number since that restart.
+    """
+
     channel: str
     sender: str
     boot: str
@@ -249,16 +308,19 @@ class Message:
 
     @property
     def text(self) -> str:
+        """Returns the body decoded as UTF-8, or raises UnicodeDecodeError."""
         return self.body.decode()
 
 
 @dataclass(frozen=True)
 class Missed:
-    """Messages may be missing here: the connection was down, or a sender's numbers jump."""
+    """Messages may have been lost, because the subscriber reconnected or saw a sequence gap."""
 
 
 @dataclass(frozen=True)
 class Asked:
+    """A request from the node `sender`, which waits up to `patience` seconds for the reply."""
+
     channel: str
     sender: str
     patience: float
@@ -266,12 +328,18 @@ class Asked:
 
     @property
     def text(self) -> str:
+        """Returns the body decoded as UTF-8, or raises UnicodeDecodeError."""
         return self.body.decode()
 
 
 @dataclass(frozen=True)
 class Answer:
-    """`result` is answered, failed, nobody, late, gone, outdated or busy."""
+    """One node's reply to `Channel.ask`.
+
+    `result` is "answered" (`body` is the reply), "failed" (`body` is the handler's error), "nobody"
+    (the node has no handler), "late" (timed out), "gone" (the node or handler went away),
+    "outdated" (the node's version lacks request/reply) or "busy" (too many pending requests).
+    """
 
     node: str
     result: str
@@ -279,12 +347,13 @@ class Answer:
 
     @property
     def text(self) -> str:
+        """Returns the body decoded as UTF-8, or raises UnicodeDecodeError."""
         return self.body.decode()
 
 
 @dataclass(frozen=True)
 class Invalidated:
-    """Forget this key, or all entries with this mark."""
+    """A cache event: evict the entry `key`, or all entries that have the cache tag `mark`."""
 
     key: Optional[str] = None
     mark: Optional[str] = None
@@ -292,7 +361,7 @@ class Invalidated:
 
 @dataclass(frozen=True)
 class Verified:
-    """Whether each invalidation would be heard of. While not, the cache is not to be believed."""
+    """A cache event: bypass the cache while `verified` is False, as invalidations may be lost."""
 
     verified: bool
 
@@ -304,7 +373,12 @@ Invalidation = Union[Invalidated, Reset, Verified]
 
 @dataclass(frozen=True)
 class Job:
-    """Only one that was asked for by its id has `params`."""
+    """A scheduled job and its state.
+
+    `next` and `last` are the times of its next and last runs. `runnable` is True if an active node
+    has its runner, and `waiting` if a due run is waiting to start. Only `Jobs.get` fills in
+    `params`.
+    """
 
     id: str
     runner: str
@@ -328,7 +402,7 @@ class Job:
 
 @dataclass(frozen=True)
 class Scheduled:
-    """`changed` is false when the job was there like that."""
+    """The result of `Jobs.put`. `changed` is False if an existing job was left unchanged."""
 
     id: str
     version: int
@@ -338,6 +412,8 @@ class Scheduled:
 
 @dataclass(frozen=True)
 class DueRun:
+    """A job run to execute now. `fence` is a fencing token that increases with each attempt."""
+
     job: str
     scheduled: datetime
     attempt: int
@@ -347,7 +423,11 @@ class DueRun:
 
 @dataclass(frozen=True)
 class PastRun:
-    """A line of a job's history. `outcome` is None while it runs."""
+    """One run in a job's history.
+
+    `outcome` is None while the run is in progress. `took` is its duration in seconds, `coalesced`
+    counts the missed times that it replaces, and `by_hand` is True if it was started manually.
+    """
 
     scheduled: datetime
     started: Optional[datetime]
@@ -366,7 +446,11 @@ class PastRun:
 
 @dataclass(frozen=True)
 class Status:
-    """Of the node that has answered."""
+    """The status of the responding node and its view of the cluster.
+
+    `may_fail` is the number of further voters that can fail without loss of quorum. `level` is the
+    cluster's feature level.
+    """
 
     cluster: str
     cluster_id: Optional[str]
@@ -390,6 +474,8 @@ class Status:
 
 @dataclass(frozen=True)
 class Member:
+    """A cluster member. `address` is its address for other nodes, not that of its HTTP API."""
+
     name: str
     id: str
     address: str

@@ -4,20 +4,24 @@ import type { Transport } from "./transport.js";
 import type { CallOptions, FeedOptions } from "./types.js";
 import { contentOf } from "./wire.js";
 
+/** Selects the entries to invalidate. Without `key` or `tag`, the whole cache is invalidated. */
 export interface InvalidateOptions extends CallOptions {
-  /** Only this key. With neither key nor mark everything is forgotten. */
+  /** Invalidates only this key. */
   key?: string | undefined;
-  /** Only the entries with this mark. */
+  /** Invalidates only the entries that have this cache tag. */
   tag?: string | undefined;
   /** Alias of `tag`. */
   mark?: string | undefined;
-  /** Returns when all live nodes have passed it on. */
+  /** If true, the call resolves only after all live nodes have received the invalidation. */
   wait?: boolean | undefined;
 }
 
 /**
- * `reset`: forget everything. `verified`: whether each invalidation would be heard. The cache is
- * not to be believed before the first `verified`, nor while the last one is false.
+ * An event to apply to your local cache. On `reset`, clear the cache. On `invalidated`, evict
+ * `key`, or all entries that have the cache tag `mark`.
+ *
+ * Use the cache only while the latest `verified` event has `is: true`. At other times, including
+ * before the first such event, invalidations may be lost.
  */
 export type CacheEvent =
   | { type: "reset" }
@@ -30,6 +34,7 @@ type CacheLine =
   | { type: "invalidated"; key?: string; keyHex?: string; mark?: string; markHex?: string }
   | { type: "verified"; is: boolean };
 
+/** Cluster-wide invalidation for a cache. Your application stores the cached values itself. */
 export class Cache {
   readonly name: string;
   readonly #transport: Transport;
@@ -40,6 +45,7 @@ export class Cache {
     this.#transport = transport;
   }
 
+  /** Tells all followers of this cache to evict one key, all entries with a tag, or everything. */
   async invalidate(options: InvalidateOptions = {}): Promise<void> {
     const { name } = this;
     const query = { key: options.key, mark: options.tag ?? options.mark, wait: options.wait };
@@ -47,6 +53,7 @@ export class Cache {
     await this.#transport.send(request, options);
   }
 
+  /** Returns a feed of this cache's invalidations, starting with a `reset` event. */
   follow(options: FeedOptions = {}): Feed<CacheEvent> {
     let isNew = true;
     return Feed.open(this.#transport, options, {

@@ -17,20 +17,25 @@ import { Values } from "./values.js";
 
 export interface ConnectOptions {
   /**
-   * Nodes of one cluster: `http://host:port`, `https://host:port`, or the path of a socket or data
-   * directory. A text may have several between commas [COTERIE_API, else this machine's nodes].
+   * Nodes of one cluster, as an array or a comma-separated string. Each is `http://host:port`,
+   * `https://host:port`, or the path of a Unix socket or data directory. Defaults to `COTERIE_API`,
+   * and then to the nodes running on this machine.
    */
   addresses?: string | readonly string[] | undefined;
-  /** For ports; sockets need none [COTERIE_TOKEN]. */
+  /** The API token for TCP connections; Unix sockets need none. Defaults to `COTERIE_TOKEN`. */
   token?: string | undefined;
-  /** The path of a PEM file: whose certificates are believed [COTERIE_CA, else as Node.js does]. */
+  /**
+   * The path of a PEM file of trusted CA certificates. Defaults to `COTERIE_CA`, and then to the
+   * CAs that Node.js trusts.
+   */
   caFile?: string | undefined;
-  /** How long a call may take with all its repetitions [30 000]. */
+  /** The time limit for each call, including retries. Defaults to 30,000. */
   timeoutMs?: number | undefined;
-  /** Ends `connect` itself. */
+  /** Cancels the `connect` call. It has no effect on the connected client. */
   signal?: AbortSignal | undefined;
 }
 
+/** A cluster member. `address` is its address for other nodes, not that of its HTTP API. */
 export interface Member {
   name: string;
   id: string;
@@ -52,16 +57,17 @@ export interface Member {
 async function credentialsOf(options: ConnectOptions): Promise<Credentials> {
   const token = (options.token ?? process.env.COTERIE_TOKEN)?.trim();
   if (token && /[^!-~]/.test(token)) {
-    throw new CoterieError("bad_argument", "the token has characters that no token has");
+    throw new CoterieError("bad_argument",
+      "the token contains invalid characters: expected cot_NAME_SECRET");
   }
   const caFile = options.caFile ?? process.env.COTERIE_CA;
   if (!caFile) return { token };
   try {
     const ca = await readFile(caFile, "utf8");
-    if (!ca.includes("CERTIFICATE-----")) throw new Error(`${caFile} has none as PEM`);
+    if (!ca.includes("CERTIFICATE-----")) throw new Error(`${caFile} contains no PEM certificate`);
     return { token, ca };
   } catch (cause) {
-    const message = `cannot read the authority's certificate: ${messageOf(cause)}`;
+    const message = `cannot read the CA certificates: ${messageOf(cause)}`;
     throw new CoterieError("bad_argument", message, { cause });
   }
 }
@@ -73,7 +79,12 @@ async function addressesOf({ addresses, signal }: ConnectOptions): Promise<reado
   return given.split(",").map((one) => one.trim()).filter(Boolean);
 }
 
-/** Returns when a node has answered, so that a wrong address or token shows here. */
+/**
+ * Connects to a cluster, and resolves to a client once a node has responded.
+ *
+ * Throws `unavailable` if no node responds, and `bad_argument` if an option is invalid or the local
+ * nodes belong to several clusters. An invalid token or an untrusted certificate also fails here.
+ */
 export async function connect(options: ConnectOptions = {}): Promise<Cluster> {
   const credentials = await credentialsOf(options);
   const doors = (await addressesOf(options)).map((address) => new Door(address, credentials));
@@ -87,6 +98,11 @@ export async function connect(options: ConnectOptions = {}): Promise<Cluster> {
   }
 }
 
+/**
+ * A client of one cluster. Calls may run concurrently, but each worker thread needs its own client.
+ *
+ * Failed calls throw a `CoterieError`. Its `repeat` field says whether a retry is safe.
+ */
 export class Cluster implements AsyncDisposable {
   readonly values: Values;
   readonly locks: Locks;
@@ -101,50 +117,64 @@ export class Cluster implements AsyncDisposable {
     this.jobs = new Jobs(transport);
   }
 
-  /** Waits until this caller owns the lock. It is not reentrant. */
+  /**
+   * Waits for a distributed lock and resolves to its `Hold`. The lock is not reentrant. Throws
+   * `held` if the lock is not acquired within `waitMs`.
+   */
   lock(name: string, options: LockOptions = {}): Promise<Hold> {
     const { shared, permits, label, delayMs } = options;
     const query = { shared, permits, label, delayMs };
     return acquire(this.#transport, { method: "POST", path: "locks", name, query }, options);
   }
 
-  /** Gives `undefined` when others have it now, or still after `waitMs`. */
+  /**
+   * Acquires a lock if it is available within `waitMs` (default: 0). Resolves to its `Hold`, or to
+   * `undefined` if someone else holds it.
+   */
   tryLock(name: string, options: LockOptions = {}): Promise<Hold | undefined> {
     return unless("held", this.lock(name, { ...options, waitMs: options.waitMs ?? 0 }));
   }
 
+  /** Returns a handle for the named leader election, without contacting a node. */
   election(name: string): Election {
     return new Election(this.#transport, name);
   }
 
+  /** Returns a handle for the named work queue, without contacting a node. */
   queue(name: string): Queue {
     return new Queue(this.#transport, name);
   }
 
+  /** Returns a handle for the named journal, without contacting a node. */
   journal(name: string): Journal {
     return new Journal(this.#transport, name);
   }
 
+  /** Returns a handle for the named publish/subscribe channel, without contacting a node. */
   channel(name: string): Channel {
     return new Channel(this.#transport, name);
   }
 
+  /** Returns a handle for invalidating the named cache, without contacting a node. */
   cache(name: string): Cache {
     return new Cache(this.#transport, name);
   }
 
+  /** Returns the status of the node that the client is currently using. */
   status(options: CallOptions = {}): Promise<Status> {
     return this.#transport.json({ method: "GET", path: "status" }, options);
   }
 
+  /** Returns the cluster's members, as seen by the responding node. */
   async members(options: CallOptions = {}): Promise<Member[]> {
     const request = { method: "GET", path: "members" } as const;
     return (await this.#transport.json<{ items: Member[] }>(request, options)).items;
   }
 
   /**
-   * Closes the workers; then feeds and calls end. Holds that remain are lost, and are freed when
-   * their owners release them, or after a second. No socket or timer is left.
+   * Shuts down all workers gracefully, cancels feeds and pending calls, and closes all sockets and
+   * timers. Any lock that is still held has its `lost` signal aborted, and is freed when its holder
+   * releases it or after one second.
    */
   close(): Promise<void> {
     return this.#transport.close();

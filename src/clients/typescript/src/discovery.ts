@@ -76,8 +76,8 @@ export async function discover(directories: string[], signal?: AbortSignal): Pro
 
   const live = sockets.flatMap((socket, i) => (answers[i] ? { ...answers[i], socket } : []));
   if (live.length === 0) {
-    const message = "no node of this machine answers: start one, as with `coterie dev`, or set " +
-      "COTERIE_API to the addresses of nodes";
+    const message = "no node responds on this machine: start one with `coterie dev`, or set " +
+      "COTERIE_API to the addresses of your nodes";
     throw new CoterieError("unavailable", message, { repeat: "safe" });
   }
   const names = new Set(live.map((one) => one.cluster));
@@ -86,7 +86,7 @@ export async function discover(directories: string[], signal?: AbortSignal): Pro
     const all = live.map((one) => `${one.socket} (${one.cluster} ${one.clusterId ?? "unformed"})`);
     throw new CoterieError(
       "bad_argument",
-      `nodes of several clusters run here; set COTERIE_API to those of one: ${all.join(", ")}`,
+      `found several clusters locally; set COTERIE_API to one cluster's nodes: ${all.join(", ")}`,
     );
   }
   return live.map((one) => one.socket);

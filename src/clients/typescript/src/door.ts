@@ -105,7 +105,7 @@ export class Door {
     } catch (cause) {
       if (cause instanceof CoterieError && cause !== signal.reason) throw cause;
       outgoing.destroy();
-      const message = `no answer from ${this.address}: ${messageOf(cause)}`;
+      const message = `no response from ${this.address}: ${messageOf(cause)}`;
       throw new CoterieError("indeterminate", message, { repeat: "same_key", cause });
     }
   }
@@ -119,7 +119,8 @@ function urlOf(address: string): URL | undefined {
   if (url && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`) return url;
   throw new CoterieError(
     "bad_argument",
-    "an address is http://host:port, https://host:port, or the path of a socket or data directory",
+    "invalid node address: use http://host:port, https://host:port, " +
+      "or the path of a socket or data directory",
   );
 }
 
@@ -154,7 +155,7 @@ async function bodyOf(response: http.IncomingMessage): Promise<Buffer> {
   let size = 0;
   for await (const part of response as AsyncIterable<Buffer>) {
     size += part.length;
-    if (size > MOST_BYTES) throw new CoterieError("bad_answer", "an answer has more than 64 MiB");
+    if (size > MOST_BYTES) throw new CoterieError("bad_answer", "the response exceeds 64 MiB");
     parts.push(part);
   }
   return Buffer.concat(parts);
@@ -169,6 +170,6 @@ async function refusalOf(response: http.IncomingMessage): Promise<Error> {
     return errorOf(fromJson(body) as Problem, retryAfterMs);
   }
   // A proxy's own failure does not say whether the node got the request.
-  const message = `the status ${status} came, and not from a node's API`;
+  const message = `received HTTP status ${status} from a proxy or a server other than coterie`;
   return status >= 500 ? new Error(message) : new CoterieError("bad_answer", message, { status });
 }

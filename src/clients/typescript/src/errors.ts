@@ -1,13 +1,20 @@
 // What the client throws, and what handlers throw to say how their work has ended.
 
-/** `bad_answer` and `bad_certificate` are the client's own. Later nodes may add codes. */
+/**
+ * A stable code that identifies an error. Newer nodes may return additional codes. Only the client
+ * produces `bad_answer` (invalid response) and `bad_certificate` (TLS verification failed).
+ */
 export type ErrorCode =
   | "bad_answer" | "bad_argument" | "bad_certificate" | "bad_cron" | "bad_name" | "closed"
   | "exists" | "held" | "indeterminate" | "limit" | "lock_lost" | "no_quorum" | "no_runner"
   | "no_token" | "not_allowed" | "not_found" | "not_owner" | "other_revision" | "passive"
   | "retention_gap" | "timeout" | "unavailable" | (string & {});
 
-/** `safe`: nothing was done. `same_key`: it may have been done. `no`: it would fail again. */
+/**
+ * Whether a failed call can be retried. `safe` means that it had no effect. `same_key` means that
+ * it may have been applied, so retry only with the same idempotency key. `no` means that a retry
+ * would fail again.
+ */
 export type Repeat = "safe" | "same_key" | "no";
 
 interface Details {
@@ -21,19 +28,22 @@ interface Details {
   cause?: unknown;
 }
 
+/** The error thrown by a failed call. Check `code` rather than the message. */
 export class CoterieError extends Error {
   override readonly name = "CoterieError";
   readonly code: ErrorCode;
   readonly repeat: Repeat;
-  /** Of HTTP, when a node has answered. */
+  /** The HTTP status, if a response was received. */
   declare readonly status?: number;
+  /** The node's suggestion for fixing the error. */
   declare readonly remedy?: string;
-  /** With `other_revision`: the key, and the revision that it has; 0 when it is not there. */
+  /** For `other_revision`, the key whose revision did not match. */
   declare readonly key?: string;
+  /** For `other_revision`, the key's current revision, or 0 if the key does not exist. */
   declare readonly revision?: number;
-  /** With `bad_cron`: where the expression is wrong. */
+  /** For `bad_cron`, the position of the error in the cron expression. */
   declare readonly position?: number;
-  /** With a `limit` that passes. */
+  /** For a temporary `limit` error, how long to wait before retrying. */
   declare readonly retryAfterMs?: number;
 
   constructor(code: ErrorCode, message: string, { repeat = "no", cause, ...more }: Details = {}) {
@@ -45,7 +55,10 @@ export class CoterieError extends Error {
   }
 }
 
-/** Thrown by a handler: the entry or batch comes again after this pause. */
+/**
+ * Throw this from a handler to have its queue entry or journal batch redelivered. `pauseMs`
+ * overrides the default backoff. A queue entry with no attempts left is dead-lettered.
+ */
 export class Retry extends Error {
   override readonly name = "Retry";
   readonly pauseMs: number | undefined;
@@ -56,7 +69,7 @@ export class Retry extends Error {
   }
 }
 
-/** Thrown by the handler of a queue: the entry is put aside at once. */
+/** Throw this from a queue handler to dead-letter the entry without further attempts. */
 export class Reject extends Error {
   override readonly name = "Reject";
 }
@@ -98,7 +111,7 @@ export function messageOf(error: unknown): string {
   try {
     return error instanceof Error ? error.message || error.name : String(error);
   } catch {
-    return "something that has no text was thrown";
+    return "the thrown value cannot be converted to a string";
   }
 }
 

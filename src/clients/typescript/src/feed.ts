@@ -19,9 +19,13 @@ export interface Source<L extends Line, T> {
   hear(line: L | Cut): Iterable<T>;
 }
 
-/** Events for one `for await`. Leaving the loop closes the feed, and closing it ends the loop. */
+/**
+ * A stream of events that reconnects automatically, to be read by one `for await` loop. Leaving the
+ * loop closes the feed. The loop throws if the feed fails permanently, e.g. because its token was
+ * revoked.
+ */
 export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
-  /** Resolves when the feed has begun: it has what happens from then on. */
+  /** Resolves once the feed is connected and receiving events. Rejects if it cannot connect. */
   readonly ready: Promise<void>;
   readonly #events: AsyncGenerator<T, void>;
   readonly #scope: Scope;
@@ -103,6 +107,7 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
     return this.#events.return();
   }
 
+  /** Closes the feed, which makes the loop that reads it exit. */
   async close(): Promise<void> {
     await this.return();
   }

@@ -12,13 +12,23 @@ const GRACE_MS = 1_000;
 export type HoldLine = Timed &
   ({ type: "held" | "leading"; fence: string } | { type: "beat" | "ending" });
 
+/** An acquired lock, semaphore permit or leadership. Free it with `release` or `await using`. */
 export class Hold implements Guard, AsyncDisposable {
   readonly name: string;
-  /** A decimal number that is larger for each new owner. It may exceed 2^53: use `BigInt`. */
+  /**
+   * The fencing token, a decimal integer that increases with each new holder. It may exceed 2^53,
+   * so compare it as a `BigInt`.
+   */
   readonly fence: string;
-  /** Aborts when the hold is no longer sure, before another can get it. Not upon release. */
+  /**
+   * Aborts when the lock is lost, but not when you release it. If the lease expires, this happens
+   * before the lock is granted to anyone else, provided that the event loop is not blocked.
+   */
   readonly lost: AbortSignal;
-  /** Aborts when the node asks the owner to finish and release; at the latest with `lost`. */
+  /**
+   * Aborts when the node is stopping or becoming passive: finish your work and release the lock. It
+   * also aborts when the lock is lost.
+   */
   readonly ending: AbortSignal;
 
   readonly #transport: Transport;
@@ -42,29 +52,33 @@ export class Hold implements Guard, AsyncDisposable {
     this.#opened = opened;
     this.#validity = new Validity(opened.stream.sentAt, () => {
       transport.avoid(opened.door);
-      this.#lose("it was not renewed in time");
+      this.#lose("its lease was not renewed in time");
     });
     this.#validity.hear(opened.first);
     transport.holds.add(this.#abandon);
     this.#reading = this.#read();
   }
 
-  /** Whether the hold is sure now. It looks at the clock, so it is right in blocking code, too. */
+  /**
+   * Whether the lock is still held. This checks the lease against the clock, so it detects expiry
+   * even while the event loop is blocked.
+   */
   get valid(): boolean {
     this.#validity.check();
     return !this.lost.aborted && !this.#releasing;
   }
 
   /**
-   * The lock is free when this returns. It throws `lock_lost` when the hold was lost before. After
-   * another error the node has not confirmed the release, and the lock becomes free by itself.
+   * Releases the lock and resolves once it is free. Throws `lock_lost` if it had already been lost.
+   * Any other error means that the node did not confirm the release; the lock is then freed
+   * automatically.
    */
   release(): Promise<void> {
     this.#validity.check();
     return (this.#releasing ??= this.#release());
   }
 
-  /** Releases, unless that was done. It throws only when the hold was lost. */
+  /** Releases the lock unless `release` was already called. Throws only if the lock was lost. */
   async [Symbol.asyncDispose](): Promise<void> {
     const isFirst = !this.#releasing;
     try {
@@ -96,10 +110,10 @@ export class Hold implements Guard, AsyncDisposable {
         this.#validity.hear(line);
         if (line.type !== "ending") continue;
         this.#transport.avoid(door);
-        const message = `the node that gave ${this.name} stops or becomes passive`;
+        const message = `the node that granted lock ${this.name} is stopping or becoming passive`;
         this.#ending.abort(new CoterieError("closed", message));
       }
-      this.#lose("somebody else has released it");
+      this.#lose("another caller released it");
     } catch (error) {
       if (signal.aborted) return;
       if (hasCode(error, "unavailable")) this.#transport.avoid(door);
@@ -113,7 +127,7 @@ export class Hold implements Guard, AsyncDisposable {
   #lose(why: string, cause?: unknown): void {
     if (this.#releasing || this.lost.aborted) return;
     this.#closing = pause(GRACE_MS, this.#broken.signal).then(() => { this.#close(); }, ignore);
-    this.#lost.abort(new CoterieError("lock_lost", `${this.name} is lost: ${why}`, { cause }));
+    this.#lost.abort(new CoterieError("lock_lost", `lost lock ${this.name}: ${why}`, { cause }));
   }
 
   readonly #abandon = async (): Promise<void> => {

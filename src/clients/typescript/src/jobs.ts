@@ -5,46 +5,63 @@ import type { CallOptions, ReadOptions } from "./types.js";
 import { toJson, type Request } from "./wire.js";
 import { Worker, type WorkContext, type WorkerOptions } from "./worker.js";
 
+/** The parameters that a job passes to its runner on each run. */
 export type JobParams = Record<string, string | number | boolean | (string | number | boolean)[]>;
 
-/** It has one of `cron`, `everyMs` and `at`, or only `after`. */
+/** A job definition. Specify one of `cron`, `everyMs` and `at`, or use `after` alone. */
 export interface JobOrder {
+  /** The name of the runner that executes the job. */
   runner: string;
-  /** Second, minute, hour, day of the month, month, day of the week, and maybe a year. */
+  /** A Quartz cron expression: second, minute, hour, day, month, weekday and optional year. */
   cron?: string;
-  /** Of `cron` [UTC]. */
+  /** The time zone of the cron expression, e.g. "Europe/Berlin". Defaults to UTC. */
   zone?: string;
+  /** How to handle a local time that is skipped when daylight saving time starts. */
   dstGap?: "shift" | "skip" | "at_transition";
+  /** How to handle a local time that occurs twice when daylight saving time ends. */
   dstOverlap?: "automatic" | "first" | "both";
+  /** Runs the job repeatedly at this interval. */
   everyMs?: number;
+  /** Runs the job once, at this time. */
   at?: Date | string;
+  /** No runs are scheduled before this time. */
   begin?: Date | string;
+  /** No runs are scheduled after this time. */
   end?: Date | string;
-  /** It runs after each success of the job with this id. */
+  /** Runs the job after each successful run of the job with this id. */
   after?: string;
   params?: JobParams;
+  /** How to handle scheduled times missed during an outage. Defaults to "fire_once". */
   onMisfire?: "fire_once" | "skip" | "fire_all";
+  /** Missed runs older than this are skipped. Defaults to one hour. */
   catchUpMs?: number;
+  /** What to do if a run is due while the previous one is in progress. Defaults to "skip". */
   onOverlap?: "skip" | "allow" | "queue_one" | "cancel_running";
+  /** If true, a run that was interrupted by a crash or shutdown is started again. */
   rerunIfLost?: boolean;
+  /** The maximum start delay, used to spread out jobs that are due at the same time. */
   jitterMs?: number;
+  /** How many times a failed run is retried. */
   retries?: number;
+  /** The backoff before the first retry; it doubles each time. Defaults to 30 seconds. */
   retryPauseMs?: number;
+  /** How long a job with no future runs is retained. Defaults to seven days. */
   keepMs?: number;
-  /** Only nodes with these tags run it. */
+  /** Restricts the job to nodes that have these tags. */
   tags?: Record<string, string>;
-  /** The runner that is told when it has failed. */
+  /** The name of a runner to call when a run has failed and will not be retried. */
   onFailure?: string;
 }
 
 export interface JobAdded {
   id: string;
   version: number;
-  /** False when the job that was there has stayed as it is. */
+  /** False if an existing job was left unchanged. */
   changed: boolean;
   next: string | null;
 }
 
+/** A scheduled job and its state. Times are RFC 3339 strings in UTC. */
 export interface Job {
   id: string;
   runner: string;
@@ -56,6 +73,7 @@ export interface Job {
   last: string | null;
   lastOutcome: string | null;
   paused: boolean;
+  /** Whether the job's runner is registered on an active node. */
   runnable: boolean;
   waiting: boolean;
   tags: Record<string, string>;
@@ -63,27 +81,28 @@ export interface Job {
   onFailure: string | null;
   lastSuccess: string | null;
   version: number;
-  /** Only from `get`. */
+  /** The job's parameters. `Jobs.get` returns them, but `Jobs.list` does not. */
   params?: JobParams;
 }
 
-/** A line of a job's history. */
+/** One run in a job's history. */
 export interface Run {
   scheduled: string;
   started: string | null;
   tookMs: number | null;
-  /** Null while it runs. */
+  /** The run's outcome, or null while it is in progress. */
   outcome: string | null;
   attempt: number;
   coalesced: number;
   fence: string;
   node: string | null;
   message: string;
+  /** Whether the run was triggered manually. */
   byHand: boolean;
   outputBytes: number;
 }
 
-/** A run to begin now. */
+/** A job run to execute now. `fence` is a fencing token that increases with each attempt. */
 export interface DueRun {
   job: string;
   scheduled: string;
@@ -92,6 +111,7 @@ export interface DueRun {
   params: JobParams;
 }
 
+/** The cluster's job scheduler. Jobs are stored in the cluster and executed by runners. */
 export class Jobs {
   readonly #transport: Transport;
 
@@ -100,7 +120,10 @@ export class Jobs {
     this.#transport = transport;
   }
 
-  /** Adds a job or replaces it. With `replace: false` one that is there stays as it is. */
+  /**
+   * Creates or replaces a job, and returns its version and next run time. With `replace: false`, an
+   * existing job is left unchanged. Throws `bad_cron` for an invalid cron expression.
+   */
   async put(
     id: string,
     order: JobOrder,
@@ -111,48 +134,55 @@ export class Jobs {
     return this.#transport.json({ method: "PUT", path: "jobs", name: id, headers, body }, options);
   }
 
+  /** Returns the job with its parameters, or `undefined` if it does not exist. */
   get(id: string, options: ReadOptions = {}): Promise<Job | undefined> {
     return unless("not_found", this.#transport.read<Job>({ path: "jobs", name: id }, options));
   }
 
+  /** Iterates over all jobs, or only those that use `runner`. */
   list(options: ReadOptions & { runner?: string } = {}): AsyncIterableIterator<Job> {
     return this.#transport.list({ path: "jobs", query: { runner: options.runner } }, options);
   }
 
+  /** Skips the job's scheduled runs until `resume`. Throws `not_found` for an unknown job. */
   pause(id: string, options: CallOptions = {}): Promise<void> {
     const body = toJson({ paused: true });
     return this.#order({ method: "PATCH", path: "jobs", name: id, body }, options);
   }
 
+  /** Resumes a paused job. Throws `not_found` for an unknown job. */
   resume(id: string, options: CallOptions = {}): Promise<void> {
     const body = toJson({ paused: false });
     return this.#order({ method: "PATCH", path: "jobs", name: id, body }, options);
   }
 
-  /** Has it run now. It does not wait for the run. */
+  /** Triggers one extra run without waiting for it. Throws `not_found` for an unknown job. */
   run(id: string, options: CallOptions = {}): Promise<void> {
     return this.#order({ method: "POST", path: "runs", name: id }, options);
   }
 
-  /** Asks its runs to stop. */
+  /** Asks the job's current runs to stop. Throws `not_found` for an unknown job. */
   cancel(id: string, options: CallOptions = {}): Promise<void> {
     return this.#order({ method: "DELETE", path: "runs", name: id }, options);
   }
 
-  /** Removes it with its history. */
+  /** Removes the job and its run history. Throws `not_found` for an unknown job. */
   remove(id: string, options: CallOptions = {}): Promise<void> {
     return this.#order({ method: "DELETE", path: "jobs", name: id }, options);
   }
 
-  /** The newest runs first, at most `limit` [100]. */
+  /** Returns up to `limit` (default: 100) of the job's runs, newest first. */
   async history(id: string, options: ReadOptions & { limit?: number } = {}): Promise<Run[]> {
     const request = { path: "runs", name: id, query: { limit: options.limit } };
     return (await this.#transport.read<{ items: Run[] }>(request, options)).items;
   }
 
   /**
-   * Is the runner of that name at one node that has none yet. A run succeeds when the handler
-   * returns, and fails when it throws. A text that it returns goes into the history.
+   * Registers `handler` as a job runner and resolves to its worker. A run succeeds if the handler
+   * returns and fails if it throws. A returned string is stored in the job's history.
+   *
+   * Each node accepts one runner per name. Throws `exists` if every node known to the client
+   * already has a runner with this name.
    */
   runner(
     name: string,

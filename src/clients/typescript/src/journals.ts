@@ -13,6 +13,7 @@ export interface NewJournalEntry {
   type?: string;
 }
 
+/** An entry of a journal. Ids increase, but are not consecutive. */
 export interface JournalEntry {
   id: number;
   journal: string;
@@ -22,21 +23,24 @@ export interface JournalEntry {
 }
 
 export interface AppendOptions extends GuardedOptions {
-  /** A repetition with the same key appends nothing, and gets the same ids [a random one]. */
+  /**
+   * An idempotency key: a retry with the same key appends nothing and returns the original ids.
+   * Defaults to a random key.
+   */
   key?: string | undefined;
 }
 
 export interface JournalPage {
   items: JournalEntry[];
-  /** Null when no more entries are there now. */
+  /** The position of the next page, or null if there are currently no more entries. */
   next: number | null;
-  /** Where to go on, now or later. */
+  /** Pass this as `after` to continue reading, even if there are no more entries yet. */
   after: number;
-  /** Some entries before these are gone. */
+  /** True if some entries before this page were deleted before you read them. */
   gap: boolean;
 }
 
-/** Entries between these ids, both included, may be lost. */
+/** Journal entries with ids from `first` to `last`, inclusive, may have been deleted unread. */
 export interface Gap {
   first: number;
   last: number;
@@ -45,19 +49,28 @@ export interface Gap {
 export type JournalEvent = { type: "entry"; entry: JournalEntry } | ({ type: "gap" } & Gap);
 
 export interface Position {
-  /** Begins behind this id, or behind the newest entry [with the oldest]. */
+  /**
+   * Starts after this entry id, or after the newest entry for "now". By default, reading starts at
+   * the oldest entry.
+   */
   after?: number | "now" | undefined;
 }
 
 export interface ProcessOptions extends WorkerOptions {
-  /** At most so many entries in a batch [100]. */
+  /** The maximum number of entries in a batch. Defaults to 100. */
   limit?: number | undefined;
-  /** Hears once of entries that are gone. Without it the worker ends with `retention_gap`. */
+  /**
+   * Called once for each range of entries that were deleted before they were processed. Without
+   * this callback, such a gap stops the worker with the error `retention_gap`.
+   */
   onGap?: ((gap: Gap) => unknown) | undefined;
 }
 
 export interface BatchContext extends WorkContext {
-  /** Says that the batch is done up to this id: these don't come again when the handler throws. */
+  /**
+   * Marks the entries up to and including `id` as processed, so that they are not redelivered if
+   * the handler throws later. Throws `bad_argument` if `id` is not in the batch.
+   */
   readonly doneUpTo: (id: number) => void;
 }
 
@@ -69,15 +82,19 @@ type JournalLine =
 /** Node.js writes headers as Latin-1, and HTTP drops spaces at their ends. */
 function headerOf(key: string): string {
   if (/^$|^ | $|\p{Cc}/u.test(key)) {
-    throw new CoterieError("bad_argument", "a key is printable, and has no space at its ends");
+    throw new CoterieError("bad_argument",
+      `invalid idempotency key ${JSON.stringify(key)}: use a non-empty string without ` +
+      "control characters or leading or trailing spaces");
   }
   return Buffer.from(key).toString("latin1");
 }
 
 function refuseGap({ first, last }: Gap): never {
-  throw new CoterieError("retention_gap", `the entries ${first} to ${last} may be lost`);
+  throw new CoterieError("retention_gap",
+    `journal entries ${first} to ${last} may have been deleted unprocessed: handle this in onGap`);
 }
 
+/** A durable, append-only log. Every reader receives every entry in the same order. */
 export class Journal {
   readonly name: string;
   readonly #transport: Transport;
@@ -88,14 +105,14 @@ export class Journal {
     this.#transport = transport;
   }
 
-  /** Gives the entry's id. The entry is durable then. */
+  /** Appends an entry and resolves to its id once it is durable. */
   async append(entry: string | NewJournalEntry, options: AppendOptions = {}): Promise<number> {
     const [id] = await this.appendAll([entry], options);
-    if (id === undefined) throw new CoterieError("bad_answer", "the answer has no id");
+    if (id === undefined) throw new CoterieError("bad_answer", "the response has no entry id");
     return id;
   }
 
-  /** Appends all or none. */
+  /** Appends the entries atomically and resolves to their ids once they are durable. */
   async appendAll(
     all: (string | NewJournalEntry)[],
     options: AppendOptions = {},
@@ -112,14 +129,17 @@ export class Journal {
     return ids;
   }
 
-  /** One page, of at most `limit` entries [100]. */
+  /** Returns a page of up to `limit` (default: 100) entries with ids greater than `after`. */
   read(options: CallOptions & Position & { limit?: number } = {}): Promise<JournalPage> {
     const { name } = this;
     const query = { after: options.after, limit: options.limit };
     return this.#transport.json({ method: "GET", path: "journals", name, query }, options);
   }
 
-  /** Each entry once and in order, or a gap in its place. */
+  /**
+   * Returns a feed that yields each entry once, in order. A `gap` event reports entries that were
+   * deleted before they could be read.
+   */
   follow(options: FeedOptions & Position = {}): Feed<JournalEvent> {
     let { after } = options;
     return Feed.open(this.#transport, options, {
@@ -133,8 +153,11 @@ export class Journal {
   }
 
   /**
-   * The consumer's position moves when the handler returns; when it throws, the batch comes again.
-   * Each node has positions of its own, so this always uses the first of the cluster's addresses.
+   * Starts a worker that passes batches of entries to `handler`. The named consumer's position
+   * advances when the handler returns. If the handler throws, the batch is redelivered.
+   *
+   * Each node stores its own positions, so this worker does not fail over: it always uses the
+   * client's first address.
    */
   process(
     consumer: string,
@@ -149,7 +172,7 @@ export class Journal {
       async perform({ entries }, { signal }, result) {
         const ids = new Set(entries.map((entry) => entry.id));
         const doneUpTo = (id: number): void => {
-          if (!ids.has(id)) throw new CoterieError("bad_argument", `${id} is not in the batch`);
+          if (!ids.has(id)) throw new CoterieError("bad_argument", `the batch has no id ${id}`);
           result.upto = id;
         };
         await handler(entries, { signal, doneUpTo });

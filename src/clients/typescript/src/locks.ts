@@ -8,22 +8,25 @@ import { now } from "./waiting.js";
 import type { Request } from "./wire.js";
 
 export interface WaitOptions extends CallOptions {
-  /** Ends the waiting. It has no effect on a hold that was given. */
+  /** Cancels the wait. It has no effect once the lock or leadership has been acquired. */
   signal?: AbortSignal | undefined;
-  /** How long to go on while no node can be asked. Waiting for the owner does not count. */
+  /** How long to retry while no node is available. Waiting for the holder does not count. */
   timeoutMs?: number | undefined;
-  /** Throws `held` when others have it for so long. Without it the call waits for ever. */
+  /**
+   * How long to wait for the current holder before throwing the error `held`. By default, `lock`
+   * and `campaign` wait indefinitely.
+   */
   waitMs?: number | undefined;
-  /** What the owner calls itself; all can see it. */
+  /** A description of the holder that other clients can see, e.g. its address. */
   label?: string | undefined;
 }
 
 export interface LockOptions extends WaitOptions {
-  /** Beside others who share it. */
+  /** If true, acquires a shared (read) lock, which several clients can hold at once. */
   shared?: boolean | undefined;
-  /** It is a semaphore with so many permits, and this takes one. */
+  /** Acquires one permit of a semaphore of this size. All users must specify the same size. */
   permits?: number | undefined;
-  /** When the owner goes without a release, nobody gets the lock for so long. */
+  /** How long the lock stays unavailable if its holder disappears without releasing it. */
   delayMs?: number | undefined;
 }
 
@@ -31,16 +34,18 @@ export interface LockInfo {
   name: string;
   mode: "exclusive" | "shared" | "semaphore";
   holders: { node: string; fence: string; label: string }[];
+  /** The number of current holders. */
   held: number;
   waiters: number;
   acquired: string | null;
-  /** A node keeps it for whoever asks next. */
+  /** True if the lock is free, but a node has cached it for its next caller. */
   idle: boolean;
+  /** True if the holder is gone and its `delayMs` has not yet passed. */
   delayed: boolean;
   permits?: number;
 }
 
-/** `node` is null when nobody leads. */
+/** The leader of an election. `node` is null if there is no leader. */
 export type Leader =
   | { name: string; node: string; label: string; fence: string; since: string; candidates: number }
   | { name: string; node: null; label?: undefined; fence?: undefined };
@@ -75,10 +80,12 @@ export function acquire(
       if (hasWaited && now() < until) turn.renew();
     }
     // The caller has never had this hold.
-    throw new CoterieError("timeout", `${request.name} was granted too late`, { repeat: "safe" });
+    throw new CoterieError("timeout",
+      `the lease of lock ${request.name} expired before the grant arrived`, { repeat: "safe" });
   });
 }
 
+/** Inspects the cluster's locks. To acquire one, use `Cluster.lock`. */
 export class Locks {
   readonly #transport: Transport;
 
@@ -87,16 +94,18 @@ export class Locks {
     this.#transport = transport;
   }
 
-  /** Who holds it, and how many wait. */
+  /** Returns the lock's current holders and the number of callers waiting for it. */
   info(name: string, options: ReadOptions = {}): Promise<LockInfo> {
     return this.#transport.read({ path: "locks", name }, options);
   }
 
+  /** Iterates over the locks that are currently held in the cluster. */
   list(options: ReadOptions = {}): AsyncIterableIterator<LockInfo> {
     return this.#transport.list({ path: "locks" }, options);
   }
 }
 
+/** A leader election, in which at most one candidate is the leader at a time. */
 export class Election {
   readonly name: string;
   readonly #transport: Transport;
@@ -107,7 +116,10 @@ export class Election {
     this.#transport = transport;
   }
 
-  /** Stands, and returns when this caller leads. */
+  /**
+   * Joins the election and resolves to a `Hold` once the caller is elected. Release the `Hold` to
+   * resign. Throws `held` if the caller is not elected within `waitMs`.
+   */
   campaign(options: WaitOptions = {}): Promise<Hold> {
     const { name } = this;
     const request = { method: "POST", path: "elections", name, body: options.label } as const;
@@ -119,11 +131,15 @@ export class Election {
     return this.campaign(options);
   }
 
+  /** Returns the current leader. Its `node` is null if there is no leader. */
   leader(options: ReadOptions = {}): Promise<Leader> {
     return this.#transport.read({ path: "elections", name: this.name }, options);
   }
 
-  /** Who leads now, and after each change. A short term may be passed over. */
+  /**
+   * Returns a feed that yields the current leader and then each change of leader. A very brief
+   * leadership may be skipped.
+   */
   watch(options: FeedOptions = {}): Feed<Leader> {
     let told: Leader | undefined;
     return Feed.open(this.#transport, options, {

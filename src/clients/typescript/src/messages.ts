@@ -13,36 +13,44 @@ const MOST_SENDERS = 10_000;
 export interface Message extends Content {
   readonly type: "message";
   readonly channel: string;
-  /** The node at which it was published. */
+  /** The name of the node on which the message was published. */
   readonly sender: string;
+  /** An identifier that changes whenever the sending node restarts. */
   readonly boot: string;
+  /** The sender's sequence number for this message. A jump means that messages were lost. */
   readonly seq: number;
 }
 
-/** `gap`: messages may have been missed. */
+/** A received message, or a `gap` event if messages may have been lost. */
 export type MessageEvent = Message | { type: "gap" };
 
 export interface ListenOptions extends FeedOptions {
-  /** Only what was published at other nodes. */
+  /** If true, excludes messages published on the node that this subscriber is connected to. */
   remote?: boolean | undefined;
 }
 
+/** A request from the node `sender`, which waits up to `patienceMs` for the reply. */
 export interface Question extends Content {
   readonly channel: string;
   readonly sender: string;
   readonly patienceMs: number;
 }
 
-/** With `failed` the text says why. */
+/** One node's reply to `Channel.ask`. */
 export interface Answer extends Content {
   readonly node: string;
+  /**
+   * The outcome: `answered` (`text` is the reply), `failed` (`text` is the handler's error),
+   * `nobody` (the node has no handler), `late` (timed out), `gone` (the node or handler went away),
+   * `outdated` (the node's version lacks request/reply) or `busy` (too many pending requests).
+   */
   readonly result: "answered" | "failed" | "nobody" | "late" | "gone" | "outdated" | "busy";
 }
 
 export interface AskOptions extends CallOptions {
-  /** Only the node of this name is asked. */
+  /** Sends the request only to the node with this name, instead of to all nodes. */
   node?: string | undefined;
-  /** Who has not answered after so long is `late` [5 000]. */
+  /** How long to wait for replies before reporting a node as `late`. Defaults to 5,000. */
   patienceMs?: number | undefined;
 }
 
@@ -52,6 +60,7 @@ function received<T>({ body, bodyHex, ...rest }: Sent<T>): T {
   return { ...rest, ...contentOf(body, bodyHex) } as T;
 }
 
+/** A named channel for publish/subscribe and request/reply. Messages are not stored. */
 export class Channel {
   readonly name: string;
   readonly #transport: Transport;
@@ -62,13 +71,13 @@ export class Channel {
     this.#transport = transport;
   }
 
-  /** To all who listen now. */
+  /** Sends a message to the channel's current subscribers, with at-most-once delivery. */
   async publish(body: Data, options: CallOptions = {}): Promise<void> {
     const { name } = this;
     await this.#transport.send({ method: "POST", path: "messages", name, body }, options);
   }
 
-  /** What is published after the feed is `ready`. */
+  /** Subscribes to the channel. The feed yields messages published after its `ready` resolves. */
   listen(options: ListenOptions = {}): Feed<MessageEvent> {
     const last = new Map<string, { boot: string; seq: number }>();
     return Feed.open(this.#transport, options, {
@@ -86,7 +95,7 @@ export class Channel {
     });
   }
 
-  /** Gives one answer for each node that was asked. */
+  /** Sends a request to all nodes, or only to `node`, and returns one `Answer` per node. */
   async ask(body: Data = "", options: AskOptions = {}): Promise<Answer[]> {
     const { node, signal, patienceMs = 5_000, timeoutMs = this.#transport.timeoutMs } = options;
     const query = { node, timeoutMs: patienceMs };
@@ -97,7 +106,13 @@ export class Channel {
     return items.map(received<Answer>);
   }
 
-  /** Answers for one node that has no answerer yet, up to 100 questions at a time. */
+  /**
+   * Starts a worker that replies to the requests that `ask` sends to one node. The handler returns
+   * the reply, and handles up to 100 requests concurrently.
+   *
+   * Each node accepts one responder per channel. Throws `exists` if every node known to the client
+   * already has one.
+   */
   answer(
     handler: (question: Question, context: WorkContext) => Data | Promise<Data>,
     options: WorkerOptions = {},
@@ -107,7 +122,7 @@ export class Channel {
       most: 100,
       async perform({ question }, stop, result) {
         const late = later(question.patienceMs, () => {
-          stop.abort(new CoterieError("timeout", "who has asked waits no longer"));
+          stop.abort(new CoterieError("timeout", "the requester timed out waiting for this reply"));
         });
         try {
           result.message = await handler(received<Question>(question), { signal: stop.signal });

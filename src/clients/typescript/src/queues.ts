@@ -10,15 +10,18 @@ import { Worker, type WorkContext, type WorkerOptions } from "./worker.js";
 export interface NewQueueEntry {
   message: string;
   type?: string;
-  /** An entry with a key that the queue knows is not added again, and gets the first one's id. */
+  /**
+   * An idempotency key. Within the queue's deduplication window, adding an entry with the same key
+   * adds nothing and returns the original id.
+   */
   key?: string;
-  /** Entries of one group are done one after the other. */
+  /** Entries with the same group are processed one at a time. */
   group?: string;
-  /** 0 to 9, the highest first [4]. */
+  /** The priority, from 0 to 9. Higher priorities are delivered first. Defaults to 4. */
   priority?: number;
-  /** It is due after so long. */
+  /** How long to wait before the entry becomes ready for delivery. */
   delayMs?: number;
-  /** It is dropped when it was not begun within so long. */
+  /** Discards the entry if processing has not started within this time after it was added. */
   expiresMs?: number;
 }
 
@@ -31,34 +34,51 @@ export interface QueueEntry {
   key: string | null;
   group: string | null;
   priority: number;
+  /** The attempt number, which starts at 1 and increases after each failure. */
   attempt: number;
-  /** Larger for each taking; null while it is not taken. */
+  /** A fencing token that increases with each delivery, or null while no worker has the entry. */
   fence: string | null;
+  /** The reason for the last failure, if any. */
   error: string | null;
 }
 
 export interface QueueSettings {
+  /** The number of failed attempts after which an entry is dead-lettered. Defaults to 10. */
   attempts: number;
+  /** The backoff before the first retry; it doubles each time. Defaults to 10 seconds. */
   pauseMs: number;
+  /** The maximum retry backoff. Defaults to one hour. */
   longestPauseMs: number;
+  /** The deduplication window: how long idempotency keys are kept. Defaults to 10 minutes. */
   keyWindowMs: number;
+  /** The maximum number of entries, including dead letters. Defaults to 1,000,000. */
   mostEntries: number;
+  /** The maximum total size of the entries, including dead letters. Defaults to 1 GiB. */
   mostBytes: number;
+  /** The cluster reports a warning if the queue is longer than this. Defaults to 100,000. */
   warnLength: number;
+  /** The cluster reports a warning if a ready entry waits longer than this. Defaults to 1 hour. */
   warnAgeMs: number;
 }
 
 export interface QueueInfo {
   name: string;
-  /** `due`, `behind` another of their group, and `later`. */
+  /** The number of waiting entries: the sum of `due`, `behind` and `later`. */
   length: number;
+  /** The number of entries that are ready for delivery. */
   due: number;
+  /** The number of entries that are blocked by another entry of their group. */
   behind: number;
+  /** The number of delayed entries. */
   later: number;
+  /** The number of entries that workers are processing. */
   taken: number;
+  /** The number of dead letters. */
   aside: number;
   bytes: number;
+  /** The total concurrency of the queue's workers. */
   places: number;
+  /** The age of the oldest entry that is ready for delivery. */
   oldestMs: number;
   donePerS: number;
   totals: { added: number; done: number; failed: number; expired: number };
@@ -67,12 +87,13 @@ export interface QueueInfo {
 }
 
 export interface QueueWorkerOptions extends WorkerOptions {
-  /** So many entries are worked on at once [1]. */
+  /** The maximum number of entries that the worker processes at once. Defaults to 1. */
   concurrency?: number | undefined;
   /** Alias of `concurrency`. */
   atATime?: number | undefined;
 }
 
+/** A durable work queue. Each entry is delivered at least once, to one worker at a time. */
 export class Queue {
   readonly name: string;
   readonly #transport: Transport;
@@ -83,14 +104,14 @@ export class Queue {
     this.#transport = transport;
   }
 
-  /** Gives the entry's id. The entry is durable then. */
+  /** Adds an entry and returns its id once it is durable. Throws `limit` if the queue is full. */
   async add(entry: string | NewQueueEntry, options: CallOptions = {}): Promise<number> {
     const [id] = await this.addAll([entry], options);
-    if (id === undefined) throw new CoterieError("bad_answer", "the answer has no id");
+    if (id === undefined) throw new CoterieError("bad_answer", "the response has no entry id");
     return id;
   }
 
-  /** Adds all or none. */
+  /** Adds the entries atomically and returns their ids. Throws `limit` if they do not fit. */
   async addAll(all: (string | NewQueueEntry)[], options: CallOptions = {}): Promise<number[]> {
     const entries = all.map((one) => (typeof one === "string" ? { message: one } : one));
     const { ids } = await this.#transport.json<{ ids: number[] }>({
@@ -105,8 +126,12 @@ export class Queue {
   }
 
   /**
-   * An entry is done when the handler returns. When it throws, the entry comes again; after
-   * `Reject` or the last attempt it is put aside. A throw after the signal counts as no attempt.
+   * Starts a worker that calls `handler` for each entry, and resolves once it is registered.
+   *
+   * If the handler returns, the entry is complete. If it throws, the entry is retried after a
+   * backoff, and dead-lettered after its last attempt. Throw `Reject` to dead-letter it
+   * immediately. Any other error thrown after the handler's signal has aborted requeues the entry
+   * without counting the attempt.
    */
   work(
     handler: (entry: QueueEntry, context: WorkContext) => unknown,
@@ -121,11 +146,15 @@ export class Queue {
     });
   }
 
+  /** Returns the queue's statistics and settings. Throws `not_found` if it does not exist. */
   info(options: CallOptions = {}): Promise<QueueInfo> {
     return this.#transport.json({ method: "GET", path: "queues", name: this.name }, options);
   }
 
-  /** Sets all settings: those that are not given get their defaults. */
+  /**
+   * Replaces the queue's settings cluster-wide and returns them. Omitted settings are reset to
+   * their defaults.
+   */
   async configure(
     settings: Partial<QueueSettings>,
     options: CallOptions = {},
@@ -134,7 +163,7 @@ export class Queue {
     return this.#transport.json({ method: "PUT", path: "queues", name: this.name, body }, options);
   }
 
-  /** The entries that were put aside. */
+  /** Iterates over the entries that were rejected or that failed too many times. */
   deadLetters(options: CallOptions = {}): AsyncIterableIterator<QueueEntry> {
     return this.#transport.list({ path: "aside", name: this.name }, options);
   }
@@ -144,17 +173,23 @@ export class Queue {
     return this.deadLetters(options);
   }
 
-  /** Tries an entry again that was put aside. Gives whether there was one. */
+  /**
+   * Moves a dead letter back into the queue and resets its attempt count. Returns false if there is
+   * no dead letter with this id.
+   */
   retry(id: number, options: CallOptions = {}): Promise<boolean> {
     return this.#order("POST", id, options);
   }
 
-  /** Removes an entry that is not taken. Gives whether there was one. */
+  /**
+   * Removes a waiting or dead-lettered entry, and returns whether it existed. Throws `held` if a
+   * worker is processing the entry.
+   */
   remove(id: number, options: CallOptions = {}): Promise<boolean> {
     return this.#order("DELETE", id, options);
   }
 
-  /** Removes the queue with its entries. It must have no workers. */
+  /** Deletes the queue and all its entries. Fails if the queue still has workers. */
   async drop(options: CallOptions = {}): Promise<void> {
     await this.#transport.send({ method: "DELETE", path: "queues", name: this.name }, options);
   }

@@ -72,7 +72,7 @@ export class Shift<W> {
     this.#trade = trade;
     this.#report = report;
     this.#validity = new Validity(opened.stream.sentAt, () => {
-      const why = new CoterieError("lock_lost", "the work was not renewed in time");
+      const why = new CoterieError("lock_lost", "the worker's lease was not renewed in time");
       for (const piece of this.#pieces.values()) if (piece.isTimed) piece.stop.abort(why);
     });
   }
@@ -83,10 +83,10 @@ export class Shift<W> {
     try {
       let line: WorkLine<W> | undefined = first;
       for (; line; line = await stream.next(this.#broken.signal)) await this.#hear(line);
-      this.stopAll(new CoterieError("lock_lost", "the node has ended the work"));
+      this.stopAll(new CoterieError("lock_lost", "the node closed the worker's stream"));
     } catch (cause) {
       this.#broken.abort(cause);
-      const message = `the work is lost: ${messageOf(cause)}`;
+      const message = `the worker lost its connection and its work items: ${messageOf(cause)}`;
       this.stopAll(new CoterieError("lock_lost", message, { cause }));
       throw cause;
     } finally {
@@ -121,7 +121,7 @@ export class Shift<W> {
         const piece = this.#pieces.get(line.ticket);
         if (!piece) break;
         piece.isStoppedByNode = true;
-        piece.stop.abort(new CoterieError("closed", "the node says stop"));
+        piece.stop.abort(new CoterieError("closed", "the node asked this handler to stop"));
         break;
       }
       case "gap":
@@ -183,7 +183,7 @@ export class Shift<W> {
     } catch (error) {
       if (signal.aborted) return;
       // The node may still count the work as out: only the end of the stream gives it back then.
-      const why = `a result was not taken: ${messageOf(error)}`;
+      const why = `cannot report the outcome of a work item: ${messageOf(error)}`;
       if (hasCode(error, "lock_lost", "not_found", "not_owner")) this.#report(error);
       else this.#broken.abort(new CoterieError("unavailable", why, { cause: error }));
     }

@@ -66,11 +66,11 @@ export class Stream<L extends Line> {
   async #nextChunk(signal?: AbortSignal): Promise<Buffer> {
     try {
       const { value } = await within(this.#chunks.next(), SILENCE_MS, signal);
-      if (value === undefined) throw new Error("it has no last line");
+      if (value === undefined) throw new Error("the connection closed unexpectedly");
       return value;
     } catch (cause) {
       signal?.throwIfAborted();
-      const message = `the stream from ${this.#address} was cut: ${messageOf(cause)}`;
+      const message = `the stream from ${this.#address} was interrupted: ${messageOf(cause)}`;
       throw new CoterieError("unavailable", message, { repeat: "safe", cause });
     }
   }

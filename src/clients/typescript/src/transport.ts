@@ -82,7 +82,9 @@ export class Transport {
   /** Makes attempts until one succeeds, a repetition is not allowed, or the time is over. */
   async persist<T>(course: Course, attempt: (turn: Turn) => Promise<T>): Promise<T> {
     const timeoutMs = course.lasting ? Infinity : (course.timeoutMs ?? this.timeoutMs);
-    if (!(timeoutMs > 0)) throw new CoterieError("bad_argument", "timeoutMs has to be above 0");
+    if (!(timeoutMs > 0)) {
+      throw new CoterieError("bad_argument", `timeoutMs must be above 0, but is ${timeoutMs}`);
+    }
     const scope = new Scope(course.signal, course.tidies ? undefined : this.closed);
     const { signal } = scope;
     let deadline = now() + timeoutMs;
@@ -164,7 +166,7 @@ export class Transport {
       try {
         const first = await stream.next(turn.signal);
         if (first) return { door: turn.door, stream, first };
-        throw new CoterieError("unavailable", "the stream has ended at once", { repeat: "safe" });
+        throw new CoterieError("unavailable", "the node sent an empty stream", { repeat: "safe" });
       } catch (error) {
         stream.close();
         throw error;

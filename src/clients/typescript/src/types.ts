@@ -1,45 +1,48 @@
 // Types that all services share.
 
-/** Text is sent as UTF-8. */
+/** A value or message body to send. Strings are encoded as UTF-8. */
 export type Data = string | Uint8Array;
 
-/** A value or a message. Where `bytes` is not UTF-8, `text` has replacement characters. */
+/**
+ * A received value or message body. `text` is `bytes` decoded as UTF-8, with invalid sequences
+ * replaced by U+FFFD.
+ */
 export interface Content {
   readonly bytes: Uint8Array;
   readonly text: string;
 }
 
 export interface CallOptions {
-  /** Ends the call with the signal's reason. A change that was under way may still be made. */
+  /** Cancels the call, which throws the signal's reason. A cancelled write may still be applied. */
   signal?: AbortSignal | undefined;
-  /** How long the call may take with all its repetitions, in place of the cluster's. */
+  /** The time limit for this call, including retries. Defaults to the client's `timeoutMs`. */
   timeoutMs?: number | undefined;
 }
 
 export interface ReadOptions extends CallOptions {
-  /** As the node has it, without asking a majority. */
+  /** If true, reads the node's local copy, which needs no quorum but may be out of date. */
   stale?: boolean | undefined;
-  /** As `stale`, but refused when the answer may be older. */
+  /** Reads the node's local copy, but fails if that copy may be older than this. */
   maxAgeMs?: number | undefined;
 }
 
-/** A lock with its fence. A `Hold` is one. */
+/** A lock name and fencing token, used for fenced writes. Every `Hold` is a `Guard`. */
 export interface Guard {
   readonly name: string;
   readonly fence: string;
 }
 
 export interface GuardedOptions extends CallOptions {
-  /** The change fails with `lock_lost` unless that lock is held by that fence. */
+  /** Makes the write fail with `lock_lost` unless the lock is held with this fencing token. */
   guard?: Guard | undefined;
 }
 
 export interface FeedOptions {
-  /** Ends the feed: its loop throws the signal's reason. */
+  /** Cancels the feed. The loop that reads the feed then throws the signal's reason. */
   signal?: AbortSignal | undefined;
 }
 
-/** Of the node that has answered. */
+/** The status of the responding node and its view of the cluster. */
 export interface Status {
   cluster: string;
   clusterId: string | null;
@@ -57,6 +60,7 @@ export interface Status {
   warnings: string[];
   voters: number;
   votersInContact: number;
+  /** The number of further voters that can fail without loss of quorum. */
   mayFail: number | null;
   role: string;
   parent: string | null;

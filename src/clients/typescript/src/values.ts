@@ -5,22 +5,29 @@ import type { Transport } from "./transport.js";
 import type { Content, Data, FeedOptions, GuardedOptions, ReadOptions } from "./types.js";
 import { contentOf, guardQuery, hexOf, MOST_BYTES, toJson, type Request } from "./wire.js";
 
+/** A key with its value and the revision at which it was last written. */
 export interface Value extends Content {
   readonly key: string;
   readonly revision: number;
 }
 
 export interface RemoveOptions extends GuardedOptions {
-  /** Throws `other_revision` unless the key has this revision; 0: unless it is not there. */
+  /**
+   * Makes the write fail with `other_revision` unless the key has this revision. 0 means that the
+   * key must not exist.
+   */
   ifRevision?: number | undefined;
 }
 
 export interface PutOptions extends RemoveOptions {
-  /** The value ends after so long. */
+  /** The key's time to live. By default, the key does not expire. */
   ttlMs?: number | undefined;
 }
 
-/** `add` counts a decimal number up, by 1 without an amount. `touch` gives a value a new end. */
+/**
+ * One operation of a transaction. `add` adds `amount` (default: 1) to a counter stored as a decimal
+ * integer. `touch` resets a key's TTL without changing its value.
+ */
 export type Change =
   | { op: "put"; key: string; value: Data; ttlMs?: number }
   | { op: "remove" | "remove_prefix"; key: string }
@@ -28,19 +35,26 @@ export type Change =
   | { op: "touch"; key: string; ttlMs?: number };
 
 export interface Transaction {
-  /** Each key has that revision; 0: it is not there. */
+  /** The revisions that keys must have for the transaction to commit. Use 0 for a missing key. */
   if?: { key: string; revision: number }[];
+  /** The operations to apply, in order. */
   then: Change[];
 }
 
 export interface WatchOptions extends FeedOptions {
-  /** Only the changes after this revision, or after the feed is `ready`, without the values. */
+  /**
+   * Skips the initial listing and yields only changes after this revision. "now" starts from the
+   * moment when the feed is ready.
+   */
   after?: number | "now" | undefined;
 }
 
 /**
- * `reset`: forget all; a `value` for each key follows, and then `listed`. Of the changes of one
- * revision the last has `after`, from which a later watch can go on.
+ * An event of a key-value watch. On `reset`, discard your local copy: a `value` for each existing
+ * key follows, and then `listed`. After that, `put` and `removed` report changes; `ended` is true
+ * if the key expired.
+ *
+ * The last event of each revision has `after`, which you can pass to a new watch to resume.
  */
 export type ValueEvent =
   | { type: "reset" }
@@ -80,6 +94,7 @@ function condition({ ifRevision }: RemoveOptions): Request["headers"] {
   return ifRevision === 0 ? { "If-None-Match": "*" } : { "If-Match": `"${ifRevision}"` };
 }
 
+/** The cluster's replicated key-value store. Reads are linearizable by default. */
 export class Values {
   readonly #transport: Transport;
 
@@ -88,17 +103,21 @@ export class Values {
     this.#transport = transport;
   }
 
+  /** Returns the key's value and revision, or `undefined` if the key does not exist. */
   async get(key: string, options: ReadOptions = {}): Promise<Value | undefined> {
     const query = { stale: options.stale, maxAgeMs: options.maxAgeMs };
     const request = { method: "GET", path: "values", name: key, query } as const;
     const answer = await unless("not_found", this.#transport.send(request, options));
     if (!answer) return undefined;
     const revision = Number(/\d+/.exec(answer.etag ?? "")?.[0]);
-    if (!revision) throw new CoterieError("bad_answer", "a value came without its ETag");
+    if (!revision) throw new CoterieError("bad_answer", "the response has no ETag header");
     return { key, revision, bytes: answer.body, text: answer.body.toString() };
   }
 
-  /** Gives the key's new revision. */
+  /**
+   * Sets the key and returns its new revision. Throws `other_revision` if `ifRevision` does not
+   * match, and `lock_lost` if the lock in `guard` is no longer held.
+   */
   async put(key: string, value: Data, options: PutOptions = {}): Promise<number> {
     const query = { ttlMs: options.ttlMs, ...guardQuery(options.guard) };
     const { revision } = await this.#transport.json<{ revision: number }>(
@@ -108,7 +127,10 @@ export class Values {
     return revision;
   }
 
-  /** Gives the new revision, or `undefined` when the key has another than `revision`. */
+  /**
+   * Sets the key only if it has the given revision; 0 means that it must not exist. Returns the new
+   * revision, or `undefined` on a revision mismatch.
+   */
   compareAndSet(
     key: string,
     revision: number,
@@ -118,7 +140,7 @@ export class Values {
     return unless("other_revision", this.put(key, value, { ...options, ifRevision: revision }));
   }
 
-  /** Gives whether the key was there. */
+  /** Removes the key and returns whether it existed. */
   async remove(key: string, options: RemoveOptions = {}): Promise<boolean> {
     const query = guardQuery(options.guard);
     const call = this.#transport.send(
@@ -128,21 +150,25 @@ export class Values {
     return (await unless("not_found", call)) !== undefined;
   }
 
-  /** In the order of keys. Each page of 1 000 is read by itself, so later ones may be newer. */
+  /**
+   * Iterates in key order over the values whose keys start with `prefix`. Results are fetched in
+   * pages of 1,000, so they are not a consistent snapshot.
+   */
   async *list(prefix = "", options: ReadOptions = {}): AsyncIterableIterator<Value> {
     const request = { path: "values", query: { prefix, limit: 1_000 } };
     for await (const one of this.#transport.list<Listed>(request, options)) yield valueOf(one);
   }
 
-  /** As `list`, without the values. */
+  /** Iterates in order over the keys that start with `prefix`, without fetching values. */
   async *keys(prefix = "", options: ReadOptions = {}): AsyncIterableIterator<string> {
     const request = { path: "values", query: { prefix, limit: 1_000, keysOnly: true } };
     for await (const one of this.#transport.list<Listed>(request, options)) yield one.key;
   }
 
   /**
-   * Makes all changes under one revision, or throws `other_revision` and makes none. `result` is
-   * what the last change gives: a sum, or how many keys it met.
+   * Commits a transaction atomically. If a condition fails, it throws `other_revision` and changes
+   * nothing. Returns the new revision and the `result` of the last operation: the counter's new
+   * value for `add`, and otherwise the number of keys affected.
    */
   async transact(
     transaction: Transaction,
@@ -158,11 +184,12 @@ export class Values {
     return this.#transport.json({ method: "POST", path: "transactions", query, body }, options);
   }
 
-  /** The values whose keys begin with `prefix`, and then each of their changes once. */
+  /** Returns a feed that lists the keys that start with `prefix`, then yields each change once. */
   watch(prefix = "", options: WatchOptions = {}): Feed<ValueEvent> {
     return this.#watch({ query: { prefix } }, options);
   }
 
+  /** Returns a feed that yields one key's current value, and then each change to it once. */
   watchKey(key: string, options: WatchOptions = {}): Feed<ValueEvent> {
     return this.#watch({ name: key }, options);
   }
@@ -203,7 +230,9 @@ export class Values {
           case "removed":
             heldBack.push(line);
             size += 100 + line.key.length + (line.value ?? line.valueHex ?? "").length;
-            if (size > MOST_BYTES) throw new CoterieError("bad_answer", "a revision has no end");
+            if (size > MOST_BYTES) {
+              throw new CoterieError("bad_answer", "the changes of one revision exceed 64 MiB");
+            }
             if (line.after === undefined) break;
             after = line.after;
             yield* take().map(changeOf);

@@ -34,7 +34,7 @@ export class Scope extends AbortController {
 
 export class Silence extends Error {
   constructor(ms: number) {
-    super(`nothing was heard for ${Math.round(ms)} ms`);
+    super(`timed out after ${Math.round(ms)} ms`);
   }
 }
 

@@ -42,7 +42,9 @@ export function toJson(value: object): string {
   return JSON.stringify(renamed(value, snake), (key, one: unknown) => {
     if (typeof one !== "number") return one;
     // JSON would make null of it, which the node reads as "not given".
-    if (!Number.isFinite(one)) throw new CoterieError("bad_argument", `'${key}' is ${one}`);
+    if (!Number.isFinite(one)) {
+      throw new CoterieError("bad_argument", `'${key}' must be a finite number, but is ${one}`);
+    }
     return one;
   });
 }
@@ -54,7 +56,7 @@ export function fromJson(bytes: Buffer): object {
   } catch {
     // The parser's message would quote what was sent.
   }
-  throw new CoterieError("bad_answer", "the answer is no JSON object: is that a node's API?");
+  throw new CoterieError("bad_answer", "the response is not a JSON object: check the API address");
 }
 
 /** The name stands in the query, where nothing on the way changes `..` or `//`. */
@@ -67,7 +69,7 @@ export function targetOf({ path, name, query }: Request): string {
     try {
       parts.push(`${snake(key)}=${encodeURIComponent(said)}`);
     } catch {
-      throw new CoterieError("bad_name", `'${key}' has half of a surrogate pair`);
+      throw new CoterieError("bad_name", `'${key}' contains an unpaired Unicode surrogate`);
     }
   }
   return `/v1/${path}${name === undefined ? "" : "/"}${parts.length ? "?" : ""}${parts.join("&")}`;

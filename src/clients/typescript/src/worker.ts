@@ -6,15 +6,21 @@ import type { CallOptions } from "./types.js";
 import { later, Scope } from "./waiting.js";
 
 export interface WorkContext {
-  /** Aborts when the handler has to stop: it is asked to, or its work may go to another. */
+  /**
+   * Aborts when the handler must stop, because of a cancellation, a shutdown or an expiring lease.
+   * A handler that stops early must throw, because returning reports success.
+   */
   readonly signal: AbortSignal;
 }
 
-/** `signal` and `timeoutMs` count until the worker is ready. */
+/** Options for a worker. `signal` and `timeoutMs` apply only while the worker is starting. */
 export interface WorkerOptions extends CallOptions {
-  /** How long `close()` lets handlers go on before it aborts their signals [10 000]. */
+  /** How long `close()` waits before it aborts running handlers' signals. Defaults to 10,000. */
   graceMs?: number | undefined;
-  /** Hears what handlers throw, and what interrupts or ends the worker [a process warning]. */
+  /**
+   * Called with errors thrown by handlers, and with errors that disconnect or stop the worker. By
+   * default, they are emitted as process warnings.
+   */
   onError?: ((error: unknown) => void) | undefined;
 }
 
@@ -22,8 +28,9 @@ function warn(error: unknown): void {
   process.emitWarning(messageOf(error), "CoterieWorker");
 }
 
+/** A running queue worker, job runner, journal consumer or responder. It reconnects as needed. */
 export class Worker implements AsyncDisposable {
-  /** Resolves when the worker is closed. Rejects when it can't go on, as without its token. */
+  /** Resolves when the worker has closed. Rejects on a permanent error, e.g. a revoked token. */
   readonly done: Promise<void>;
   readonly #transport: Transport;
   readonly #options: WorkerOptions;
@@ -61,7 +68,10 @@ export class Worker implements AsyncDisposable {
     return new Worker(transport, options, (worker) => worker.#run(trade, opened, reopen));
   }
 
-  /** Takes no more work, and returns when all handlers have. A handler must not wait for it. */
+  /**
+   * Stops accepting work and resolves when all running handlers have returned. Do not await this
+   * inside a handler, because that would deadlock.
+   */
   close(): Promise<void> {
     return (this.#closed ??= this.#close());
   }

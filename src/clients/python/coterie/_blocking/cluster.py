@@ -13,11 +13,17 @@ from .work import Question, Run, Task, batch_or_gap
 
 def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = None,
             timeout: float = 30) -> Cluster:
-    """A client of one cluster, for any number of threads.
+    """Creates a blocking, thread-safe client. Close it with `with` or `close()`.
 
-    `nodes` are http://HOST:PORT, https://HOST:PORT, or paths of sockets or data directories. Else
-    COTERIE_API names them, else they are those that run on this machine. `token` and `ca`, a PEM
-    file, are else COTERIE_TOKEN and COTERIE_CA. A call tries for `timeout` seconds.
+    `nodes` lists nodes of one cluster, each as http://HOST:PORT, https://HOST:PORT, or the path of
+    a Unix socket or data directory. It defaults to COTERIE_API, and then to the nodes running on
+    this machine. `token` is the API token (default: COTERIE_TOKEN). `ca` is a PEM file of trusted
+    CA certificates or an SSLContext (default: COTERIE_CA, then the system's CAs). `timeout` limits
+    each call, including retries, in seconds.
+
+    Raises BadArgument for an invalid setting or if the local nodes belong to several clusters, and
+    Unavailable if no local node is found. Nodes that you list are not contacted until the first
+    call.
     """
     thread = LoopThread()
     try:
@@ -42,6 +48,7 @@ class Values(Facade[aio.Values]):
 
 
 class Queue(Facade[aio.Queue]):
+    __doc__ = aio.Queue.__doc__
     add = call(aio.Queue.add)
     add_all = call(aio.Queue.add_all)
     work = working(aio.Queue.work, Task)
@@ -55,6 +62,7 @@ class Queue(Facade[aio.Queue]):
 
 
 class Journal(Facade[aio.Journal]):
+    __doc__ = aio.Journal.__doc__
     append = call(aio.Journal.append)
     append_all = call(aio.Journal.append_all)
     read = call(aio.Journal.read)
@@ -63,6 +71,7 @@ class Journal(Facade[aio.Journal]):
 
 
 class Channel(Facade[aio.Channel]):
+    __doc__ = aio.Channel.__doc__
     publish = call(aio.Channel.publish)
     listen = watching(aio.Channel.listen)
     ask = call(aio.Channel.ask)
@@ -77,6 +86,7 @@ class Cache(Facade[aio.Cache]):
 
 
 class Jobs(Facade[aio.Jobs]):
+    __doc__ = aio.Jobs.__doc__
     put = call(aio.Jobs.put)
     get = call(aio.Jobs.get)
     all = listing(aio.Jobs.all)
@@ -90,6 +100,12 @@ class Jobs(Facade[aio.Jobs]):
 
 
 class Cluster(Facade[aio.Cluster]):
+    """A blocking client of one cluster. The client and its services are thread-safe.
+
+    Any call can raise Unavailable (it timed out and had no effect), NotAllowed, BadArgument, Limit
+    or Closed. A write can also raise Indeterminate (its outcome is unknown).
+    """
+
     def __init__(self, thread: LoopThread, inner: aio.Cluster) -> None:
         super().__init__(thread, inner)
         self.values = Values(thread, inner.values)
@@ -107,19 +123,27 @@ class Cluster(Facade[aio.Cluster]):
     members = call(aio.Cluster.members)
 
     def queue(self, name: str) -> Queue:
+        """Returns a handle for the named work queue, without contacting a node."""
         return Queue(self._thread, self._inner.queue(name))
 
     def journal(self, name: str) -> Journal:
+        """Returns a handle for the named journal, without contacting a node."""
         return Journal(self._thread, self._inner.journal(name))
 
     def channel(self, name: str) -> Channel:
+        """Returns a handle for the named publish/subscribe channel, without contacting a node."""
         return Channel(self._thread, self._inner.channel(name))
 
     def cache(self, name: str) -> Cache:
+        """Returns a handle for invalidating the named cache, without contacting a node."""
         return Cache(self._thread, self._inner.cache(name))
 
     def close(self) -> None:
-        """Closes workers, then watches. What is still held is `lost`, and given back."""
+        """Closes all workers and watches, releases all locks, and disconnects.
+
+        Waits for running handlers first. Any lock that is still held has its `lost` event set
+        before it is released. Later calls raise Closed.
+        """
         self._thread.stop(self._inner.close)
 
     def __enter__(self) -> Cluster:

@@ -18,10 +18,16 @@ if TYPE_CHECKING:
 
 
 class Hold(HoldFacts):
-    """When the event `lost` is set, stop: leaving the `with` raises LockLost then.
+    """An acquired lock, semaphore permit or leadership.
 
-    `ending` asks to finish while it is still valid, for its node stops. It is set with `lost`, too.
-    A hold is one acquisition: a second `with` raises RuntimeError.
+    `fence` is the fencing token, which increases with each new holder. Pass `guard` to a write to
+    make it fail if the lock is no longer held.
+
+    The `ending` event is set when the node is stopping or becoming passive: finish your work and
+    release the lock. The `lost` event is set, along with `ending`, when the lock is lost. Stop
+    working then; leaving the `with` block raises LockLost.
+
+    A Hold is thread-safe. It represents one acquisition, so a second `with` raises RuntimeError.
     """
 
     def __init__(self, thread: LoopThread, inner: aio.Hold) -> None:
@@ -31,12 +37,16 @@ class Hold(HoldFacts):
         self.ending = inner.ending.for_threads
 
     def release(self) -> None:
-        """It is free when this returns, if its node answers. Raises LockLost if it was lost."""
+        """Releases the lock, or raises LockLost if it had already been lost.
+
+        The lock is free on return if its node is reachable. Otherwise it is freed when the
+        connection closes or the node's lease expires.
+        """
         try:
             self._thread.run(self._held.release)
         except Closed:
             if self.lost.is_set() and not self._thread.is_inherited():
-                raise LockLost(f"{self.name} was lost: the client was closed") from None
+                raise LockLost(f"lock {self.name} was lost: the client was closed") from None
 
     def __enter__(self) -> Hold:
         self._held.enter()

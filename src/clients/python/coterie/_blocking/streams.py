@@ -23,7 +23,11 @@ S = TypeVar("S", bound="Watch[Any]")
 
 
 class Watch(Generic[T]):
-    """Has begun when it is returned. Leaving a `for` closes it, unless it is in a `with`."""
+    """A thread-safe stream of events that reconnects automatically. Read it with `for` or `take`.
+
+    The stream is already open when you receive it. Leaving a `for` loop closes it, unless you have
+    entered it in a `with` block.
+    """
 
     def __init__(self, thread: LoopThread, feed: Feed[Any],
                  dress: Callable[[Any], T] = as_it_is) -> None:
@@ -34,7 +38,11 @@ class Watch(Generic[T]):
         thread.run(feed.open, undo=lambda _: feed.close())
 
     def take(self, timeout: float | None = None) -> T | None:
-        """The next item, or None when the time is over. Raises Closed at the end."""
+        """Waits for the next item and returns it, or returns None after `timeout` seconds.
+
+        Raises Closed if the stream has been closed. If the stream has failed permanently, raises
+        the cause, such as NotAllowed for a revoked token.
+        """
         item = self._thread.run(lambda: self._feed.take(timeout), undo=self._put_back)
         return None if item is None else self._dress(item)
 
@@ -43,7 +51,7 @@ class Watch(Generic[T]):
             self._feed.put_back(item)
 
     def close(self) -> None:
-        """Any thread may call it: loops over this end then."""
+        """Closes the stream, which makes all loops over it exit. Any thread may call this."""
         self._thread.end(self._feed.close)
 
     def __iter__(self) -> Iterator[T]:
@@ -66,18 +74,20 @@ class Watch(Generic[T]):
 
 
 class Worker(Watch[T]):
-    """Gives work, each piece for a `with`. Several threads may take from one worker.
+    """A stream of work items that several threads may share. Process each item in `with`.
 
-    Closing asks for no more, hands back what has not begun, and waits for running handlers,
-    unless one of them is the caller. After the client's timeout it sets their `stop`.
+    Closing the worker stops new deliveries, requeues items that have not started, and waits for
+    running handlers (unless it is called from one). Handlers that are still running after the
+    client's timeout have their `stop` event set.
     """
 
     _feed: WorkFeed
 
     def finish(self) -> None:
-        """Begins to close, and does not wait: loops over this worker end after their piece.
+        """Starts a graceful shutdown of the worker and returns immediately.
 
-        It may be called in the handler of a signal.
+        Loops over the worker exit after their current item. This method is safe to call from a
+        signal handler.
         """
         with contextlib.suppress(Closed):
             self._thread.soon(self._feed.finish)

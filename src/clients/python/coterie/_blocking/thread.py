@@ -49,7 +49,7 @@ class LoopThread:
 
     def soon(self, what: Callable[[], object]) -> None:
         if self.is_inherited():
-            raise Closed("this client was made before a fork: connect again in the child")
+            raise Closed("cannot use a client created before fork(): call connect() in the child")
         with self._gate:
             if self._is_stopped:
                 raise Closed("the client is closed")

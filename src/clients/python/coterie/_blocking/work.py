@@ -18,12 +18,16 @@ S = TypeVar("S", bound="Work")
 
 
 class Work(Facade[aio.Work]):
-    """Its `with` gives the result, unless a method has.
+    """A work item, to be processed in a `with` block that reports its outcome.
 
-    The end of the body is `done`. An exception is logged, and is `again`; the program goes on
-    behind the body. When the event `stop` is set the body is to end, and the work is handed `back`.
-    An interrupted run of a job is lost instead. A body that never reads `stop` cannot have ended
-    early, so its end is `done`.
+    If the block completes, the item is reported as done. If it raises an exception, the exception
+    is logged and suppressed, and the item is reported as by `retry`. To choose the outcome
+    yourself, call `done`, `retry`, `reject` or `requeue`. These raise LockLost if the item already
+    has an outcome or no longer belongs to this worker.
+
+    When the `stop` event is set, leave the block early; the item is then requeued. An interrupted
+    job run is recorded as lost or aborted instead. A block that completes without ever reading
+    `stop` is reported as done.
     """
 
     def __init__(self, thread: LoopThread, piece: Piece) -> None:
@@ -33,6 +37,7 @@ class Work(Facade[aio.Work]):
 
     @functools.cached_property
     def stop(self) -> threading.Event:
+        """An event that is set when the handler must stop, e.g. because its lease is expiring."""
         self._piece.may_see_stop = True
         return self._piece.stop.for_threads
 
@@ -59,22 +64,22 @@ class Work(Facade[aio.Work]):
 
 
 class Task(Work, QueueEntry):
-    """An entry of a queue to do."""
+    """A queue entry delivered to a worker. See QueueEntry for fields and Work for outcomes."""
 
 
 class Run(Work, DueRun):
-    """A run of a job to do."""
+    """A job run delivered to a runner. See DueRun for fields and Work for outcomes."""
 
 
 class Question(Work, Asked):
-    """A question to answer with `done`."""
+    """A request sent with `Channel.ask`. Reply to it by calling `done(reply)`."""
 
 
 class Batch(Work, Entries):
-    """Entries of a journal to process."""
+    """Journal entries delivered to a consumer, in `entries`. See Work for outcomes."""
 
     def done_upto(self, id: int) -> None:
-        """Those behind this entry come again."""
+        """Marks the entries up to and including `id` as processed. The rest are redelivered."""
         self._thread.run(lambda: aio.Batch(self._piece).done_upto(id))
 
 

@@ -206,7 +206,7 @@ class Client:
         try:
             connection = await self._connect(node)
         except OSError as error:
-            raise Unavailable(f"cannot reach {node}: {str(error) or 'it has closed'}") from error
+            raise Unavailable(f"cannot reach {node}: {str(error) or 'disconnected'}") from error
         if self._is_closed:
             connection.close()
             self.check_open()
@@ -254,7 +254,7 @@ class Client:
         self._tasks.discard(task)
         error = None if task.cancelled() else task.exception()
         if error and not isinstance(error, Error):
-            log.error("a task of the client has failed", exc_info=error)
+            log.error("a background task of the client failed unexpectedly", exc_info=error)
 
     async def pause(self, seconds: float) -> None:
         await self._bell.until(lambda: self._is_closed, seconds)
@@ -265,7 +265,7 @@ class Client:
 
     def check_open(self) -> None:
         if self.is_inherited():
-            raise Closed("this client was made before a fork: connect again in the child")
+            raise Closed("cannot use a client created before fork(): call connect() in the child")
         if self._is_closed:
             raise Closed("the client is closed")
 
@@ -295,7 +295,7 @@ class Client:
 
 
 def _problem_in(connection: Connection, body: bytes) -> Json:
-    problem: Json = {"title": f"{connection.node} has answered with the status {connection.status}"}
+    problem: Json = {"title": f"{connection.node} responded with HTTP status {connection.status}"}
     if connection.headers.get("content-type", "").startswith("application/problem+json"):
         with contextlib.suppress(ValueError, TypeError):
             problem.update(json.loads(body))

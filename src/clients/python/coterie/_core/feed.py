@@ -59,7 +59,7 @@ class Feed(Generic[T]):
             self._abort()
             raise
         if not self._has_begun:
-            raise self._failure or Closed("it was closed before it began")
+            raise self._failure or Closed("the watch or worker was closed before it connected")
 
     async def take(self, timeout: float | None) -> T | None:
         """None when the time is over. Raises Closed at the end."""
@@ -70,7 +70,7 @@ class Feed(Generic[T]):
         if not await self._bell.until(lambda: self._items or self._is_over(), timeout):
             return None
         if self._is_closed or not self._items:
-            raise self._failure or Closed("it is closed")
+            raise self._failure or Closed("the watch or worker is closed")
         self._bell.ring()
         return self._items.popleft()
 
@@ -122,7 +122,7 @@ class Feed(Generic[T]):
                         or is_too_large(error)):
                     raise error
                 if heard:
-                    log.warning("%s of %s goes on after: %s", self._request.route,
+                    log.warning("reconnecting the %s stream for %s: %s", self._request.route,
                                 self._request.name or self._request.query.get("prefix"), error)
                 if not had_begun or (heard and time.monotonic() - began > 1):
                     tries = Tries(self.client, math.inf)
@@ -153,4 +153,4 @@ class Feed(Generic[T]):
                 self.client.give_back(connection)
         except Error as error:
             return heard, error
-        return heard, Unavailable(f"{node} has ended the stream")
+        return heard, Unavailable(f"{node} closed the stream")

@@ -23,10 +23,10 @@ Trust = Union[Path, ssl.SSLContext, None]
 
 async def client_for(addresses: Addresses, token: str | None, ca: Trust, timeout: float) -> Client:
     if not 0 < timeout < math.inf:
-        raise BadArgument("the timeout is a number of seconds above 0")
+        raise BadArgument(f"invalid timeout {timeout}: use a finite number of seconds above 0")
     token = (os.environ.get("COTERIE_TOKEN", "") if token is None else token).strip()
     if not re.fullmatch("[!-~]*", token):
-        raise BadArgument("that is no token: it looks like cot_NAME_SECRET")
+        raise BadArgument("the token contains invalid characters: expected cot_NAME_SECRET")
     if addresses is None:
         addresses = os.environ.get("COTERIE_API", "").strip() or None
     found = await _of_this_machine(timeout) if addresses is None else _named(addresses)
@@ -40,7 +40,7 @@ def _named(addresses: Path | Sequence[Path]) -> list[Node]:
     elif isinstance(addresses, os.PathLike):
         addresses = [addresses]
     if not addresses:
-        raise BadArgument("the list of nodes is empty")
+        raise BadArgument("the list of nodes is empty: specify at least one address")
     return list(dict.fromkeys(nodes.node_at(os.fspath(one)) for one in addresses))
 
 
@@ -51,7 +51,7 @@ def _context(ca: Trust) -> ssl.SSLContext:
     try:
         return ssl.create_default_context(cafile=file)
     except OSError as error:
-        raise BadArgument(f"cannot read certificates from {file}: {error}") from None
+        raise BadArgument(f"cannot read CA certificates from {file}: {error}") from None
 
 
 async def _of_this_machine(timeout: float) -> list[Node]:
@@ -60,14 +60,14 @@ async def _of_this_machine(timeout: float) -> list[Node]:
     live = (await _answering(nodes.nodes_in([own]), timeout)
             or await _answering(nodes.nodes_in(nodes.other_directories()), timeout))
     if not live:
-        raise Unavailable(f"no node of this machine answers (there is none in {own}): start one, "
-                          "as with `coterie dev`, or set COTERIE_API")
+        raise Unavailable(f"no node responds on this machine (searched {own}): start one, "
+                          "e.g. with `coterie dev`, or set COTERIE_API")
     names = {status["cluster"] for status in live.values()}
     ids = {status["cluster_id"] for status in live.values()} - {None}  # None: it is yet to join
     if len(names) > 1 or len(ids) > 1:
         told = ", ".join(f"{node} of {status['cluster']}" for node, status in live.items())
-        raise BadArgument(f"the nodes of this machine belong to several clusters ({told}): "
-                          "name those of one in COTERIE_API")
+        raise BadArgument(f"the nodes on this machine belong to several clusters ({told}): "
+                          "set COTERIE_API to the nodes of one cluster")
     return sorted(live, key=lambda node: not live[node]["ready"])
 
 

@@ -30,7 +30,7 @@ class Held:
         self._client = client
         self._connection = connection
         self._timeline = timeline
-        self._why = "its node has not renewed it in time"
+        self._why = "the node did not renew its lease in time"
         self._is_let_go = False
         self._entered = threading.Lock()  # acquired by the first `with`, and never released
         self._releasing: asyncio.Task[None] | None = None
@@ -42,7 +42,7 @@ class Held:
         self._client.check_open()
         if self._releasing or not self._entered.acquire(blocking=False):
             raise RuntimeError(f"this hold of {self.name} has already been used: "
-                               "call lock() or lead() again for each `with`")
+                               "call lock() or campaign() again for each `with`")
 
     def _has_run_out(self) -> bool:
         return self.validity.is_over() and not self._is_let_go
@@ -61,7 +61,7 @@ class Held:
                 if line.get("type") == "ending":
                     self._client.avoid(self._connection.node)
                     self.ending._set()
-            self._why = "another caller has freed it"
+            self._why = "another caller released it"
         except Error as error:
             if not self.lost.is_set():
                 self._why = str(error)
@@ -83,7 +83,7 @@ class Held:
             self._releasing = self._client.spawn(self._release(frees=self._is_let_go))
         await asyncio.shield(self._releasing)
         if self.lost.is_set():
-            raise LockLost(f"{self.name} was lost: {self._why}")
+            raise LockLost(f"lock {self.name} was lost: {self._why}")
 
     async def _release(self, frees: bool) -> None:
         client, node = self._client, self._connection.node
@@ -96,7 +96,8 @@ class Held:
             elif self._reader.cancel():
                 client.avoid(node)
         except Error as error:
-            log.warning("%s ends with its connection, or its node's lease: %s", self.name, error)
+            log.warning("cannot confirm the release of lock %s; it will be freed when its "
+                        "connection closes or the node's lease expires: %s", self.name, error)
         finally:
             self._reader.cancel()
             client.give_back(self._connection)
@@ -132,7 +133,7 @@ async def acquire(client: Client, request: Request, wait: float | None) -> Held:
                             return Held(client, connection, timeline, line)
                         break
                     has_waited = True
-                raise Unavailable(f"{node} has not given {request.name} in time")
+                raise Unavailable(f"{node} did not grant lock {request.name} in time")
             except BaseException:
                 client.give_back(connection)
                 raise

@@ -59,7 +59,8 @@ class Request:
             headers["Authorization"] = "Bearer " + token
         if self.key:
             if re.search(r"[\x00-\x1f\x7f]|^ | $", self.key):
-                raise BadArgument("a key has no control characters, and no space at either end")
+                raise BadArgument(f"invalid idempotency key {self.key!r}: remove control "
+                                  "characters and leading or trailing spaces")
             headers["Idempotency-Key"] = self.key
         target = f"/v1/{self.route}{'' if self.name is None else '/'}{query and '?'}{query}"
         lines = [f"{self.method} {target} HTTP/1.1", *(f"{n}: {v}" for n, v in headers.items())]
@@ -132,7 +133,7 @@ class Connection(asyncio.Protocol):
         status = re.match(r"HTTP/1\.[01] ([2-5]\d\d)", first)
         length = self.headers.get("content-length")
         if not status or not re.fullmatch("[0-9]{1,18}", length or "0"):
-            raise self._cut("does not answer in HTTP")
+            raise self._cut("sent an invalid HTTP response: check the API address")
         self.status = int(status[1])
         self._is_chunked = self.headers.get("transfer-encoding", "").lower() == "chunked"
         self._left = int(length) if length else None
@@ -144,7 +145,7 @@ class Connection(asyncio.Protocol):
         while part := await self._part():
             whole += part
             if len(whole) > MOST_BODY:
-                raise self._cut("has sent too long an answer")
+                raise self._cut(f"sent a response larger than {MOST_BODY >> 20} MiB")
         return bytes(whole)
 
     async def line(self) -> Json:
@@ -152,10 +153,10 @@ class Connection(asyncio.Protocol):
         while (end := self._lines.find(b"\n", searched)) < 0:
             searched = len(self._lines)
             if searched > MOST_BODY:
-                raise self._cut("has sent too long a line")
+                raise self._cut(f"sent a stream line larger than {MOST_BODY >> 20} MiB")
             part = await self._part()
             if not part:
-                raise self._cut("has ended a stream without its last line")
+                raise self._cut("closed the stream unexpectedly")
             self._lines += part
         text = bytes(self._lines[:end])
         del self._lines[:end + 1]
@@ -165,7 +166,7 @@ class Connection(asyncio.Protocol):
         with contextlib.suppress(ValueError):
             if isinstance(found := json.loads(text), dict):
                 return found
-        raise self._cut("has sent what is no object in JSON")
+        raise self._cut("sent a response that is not a JSON object: check the API address")
 
     async def _part(self) -> bytes:
         """The next bytes of the body; none at its end."""
@@ -173,7 +174,7 @@ class Connection(asyncio.Protocol):
             size = await self._through(b"\r\n") or await self._through(b"\r\n")
             digits = re.match(b"[0-9a-fA-F]{1,15}", size)
             if not digits:
-                raise self._cut("does not answer in HTTP")
+                raise self._cut("sent an invalid HTTP response: check the API address")
             self._left = int(digits[0], 16)
             while self._left == 0 and await self._through(b"\r\n"):
                 pass  # a trailer
@@ -195,7 +196,7 @@ class Connection(asyncio.Protocol):
     async def _through(self, end: bytes) -> bytes:
         while (at := self._in.find(end)) < 0:
             if len(self._in) > MOST_HEAD:
-                raise self._cut("does not answer in HTTP")
+                raise self._cut("sent an invalid HTTP response: check the API address")
             await self._more()
         found = bytes(self._in[:at])
         del self._in[:at + len(end)]
@@ -207,7 +208,7 @@ class Connection(asyncio.Protocol):
             self._transport.resume_reading()
         await self._bell.until(lambda: len(self._in) > had or self._is_cut, self.patience)
         if len(self._in) == had:
-            raise self._cut("has closed the connection" if self._is_cut else "is silent")
+            raise self._cut("closed the connection" if self._is_cut else "did not respond in time")
 
     def _cut(self, what: str) -> Indeterminate:
         return Indeterminate(f"{self.node} {what}")

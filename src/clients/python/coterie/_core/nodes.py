@@ -38,8 +38,8 @@ class Node:
 
 def node_at(address: str) -> Node:
     # The message does not repeat the address, for a token may have been put there.
-    wrong = BadArgument("the address of a node is http://HOST:PORT, https://HOST:PORT, or the "
-                        "path of a socket or of a data directory; a token is given apart")
+    wrong = BadArgument("invalid node address: use http://HOST:PORT, https://HOST:PORT, or the "
+                        "path of a socket or data directory, and pass any token separately")
     if "://" not in address:
         if "/" not in address and not os.path.exists(address):
             raise wrong

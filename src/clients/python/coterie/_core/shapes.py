@@ -21,7 +21,7 @@ def ms(seconds: float | None) -> int | None:
     if seconds is None:
         return None
     if not 0 <= seconds < math.inf:
-        raise BadArgument(f"{seconds} is no duration: give seconds, from 0 on")
+        raise BadArgument(f"invalid duration {seconds}: use a finite number of seconds, 0 or more")
     return max(round(seconds * 1000), 1) if seconds else 0
 
 
@@ -29,7 +29,7 @@ def rfc3339(time: datetime | None) -> str | None:
     if time is None:
         return None
     if time.utcoffset() is None:
-        raise BadArgument("a time needs its zone: give tzinfo, or call astimezone()")
+        raise BadArgument(f"the datetime {time} has no time zone: set tzinfo or call astimezone()")
     return time.astimezone(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 

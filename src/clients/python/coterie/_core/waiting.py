@@ -54,7 +54,7 @@ async def within(timeout: float, what: Awaitable[T]) -> T:
         if task.cancel():
             await asyncio.wait([task])
     if task.cancelled():
-        raise TimeoutError("no answer in time")
+        raise TimeoutError("timed out")
     return task.result()
 
 
@@ -73,7 +73,7 @@ class _Event(threading.Event):
 
 
 class Signal:
-    """Is set once, by the client. `for_threads` is the same as a `threading.Event`."""
+    """An event that the client sets at most once. `for_threads` is its `threading.Event`."""
 
     def __init__(self, is_due: Callable[[], bool]) -> None:
         self.for_threads: threading.Event = _Event(is_due)
@@ -81,10 +81,11 @@ class Signal:
         self._then: Callable[[], None] | None = None
 
     def is_set(self) -> bool:
+        """Returns whether the event is set. Any thread may call this."""
         return self.for_threads.is_set()
 
     async def wait(self, timeout: float | None = None) -> bool:
-        """Whether it was set within the time."""
+        """Waits until the event is set and returns True, or False after `timeout` seconds."""
         return await self._bell.until(self.is_set, timeout)
 
     def _set(self) -> None:

@@ -48,7 +48,7 @@ class ValueWatch(_Watch[Change]):
         elif kind in ("put", "removed"):
             self._held_back.append(parse(Value, line) if kind == "put" else parse(Removed, line))
             if len(self._held_back) > MOST_IN_REVISION:
-                raise Indeterminate("a revision has no end")
+                raise Indeterminate("the watch received too many changes in a single revision")
         elif kind != "beat" or self._held_back:
             return []
         if "after" not in line:

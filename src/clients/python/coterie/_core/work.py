@@ -58,7 +58,7 @@ class Piece:
 
     def begin(self) -> None:
         if self.is_recalled:
-            raise LockLost("this work was handed back when its worker closed")
+            raise LockLost("cannot start this work item: it was requeued when its worker closed")
         self.has_begun = True
 
     def on_closing(self, client: Client) -> None:
@@ -80,7 +80,7 @@ class Piece:
             return False
         is_failure = isinstance(error, Exception)
         if is_failure:
-            log.error("work of %s has failed", self._worker.name, exc_info=error)
+            log.error("the handler for %s raised an exception", self._worker.name, exc_info=error)
         try:
             if self.is_settled:
                 pass
@@ -93,13 +93,14 @@ class Piece:
             else:
                 await self.settle("done")
         except Error as failure:
-            log.warning("work of %s may come again: %s", self._worker.name, failure)
+            log.warning("cannot report the outcome of a work item of %s; it may be redelivered: %s",
+                        self._worker.name, failure)
         return is_failure
 
     async def settle(self, what: str, message: bytes | str = "", pause: float | None = None,
                      upto: int | None = None) -> None:
         if self.is_settled:
-            raise LockLost("this work has had its result")
+            raise LockLost("an outcome has already been reported for this work item")
         if what == "back" and self.stop.is_set():
             what = self._result_of_interruption()
         await asyncio.shield(self.send({"what": what, "pause_ms": ms(pause), "upto": upto,
@@ -201,7 +202,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         """Is not retried after a lost answer: the node forgets a ticket with its first result."""
         try:
             if shift.is_over:
-                raise LockLost("the stream that gave this work has ended")
+                raise LockLost("the connection that delivered this work item has closed")
             await self.client.call_only(shift.connection.node,
                                         Request("POST", "results", body=body))
         except Error as error:
@@ -235,7 +236,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
     async def _close(self) -> None:
         try:
             for gap in (item for item in self._items if isinstance(item, Gap)):
-                log.error("%s is closed before its reader has seen %s", self.name, gap)
+                log.error("the consumer of journal %s closed without handling %s", self.name, gap)
             if shift := self._shift:
                 await self._end_shift(shift)
         finally:
@@ -267,7 +268,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
                 self._halt(piece)
             # Closing the stream would give running work to another worker.
             if not await self._bell.until(handlers_have_ended, self.client.patience):
-                log.warning("closing %s waits for a handler that ignores its stop", self.name)
+                log.warning("cannot close worker %s yet: a handler is ignoring `stop`", self.name)
                 await self._bell.until(handlers_have_ended)
             await self._bell.until(is_through, self.client.patience)
         # Work that was on its way is handed back meanwhile.

@@ -1,4 +1,8 @@
-"""coterie for asyncio. Records and errors are those of `coterie`."""
+"""The asyncio client for coterie. Start with `connect`.
+
+Its objects are not thread-safe: use them only on the event loop that created the client. Import
+data classes and exceptions from `coterie`. All durations are in seconds.
+"""
 
 from .._core.waiting import Signal
 from ._cluster import Cluster, connect

@@ -1,4 +1,4 @@
-"""A lock or a term of office, as a coroutine has it."""
+"""Acquired locks and leaderships for asyncio."""
 
 from __future__ import annotations
 
@@ -14,9 +14,10 @@ T = TypeVar("T", bound=AsyncContextManager[Any])
 
 
 class Opening(Generic[T]):
-    """For `async with`. Who awaits it instead has to close or release what it gives.
+    """A lock to acquire or a client to open, for use with `async with` or `await`.
 
-    Each `async with` gets its own hold or connection, so tasks may share this object.
+    `async with` releases or closes the result automatically; after `await` you must do so yourself.
+    Each use acquires its own lock or client, so tasks may share this object.
     """
 
     def __init__(self, make: Callable[[], Awaitable[T]]) -> None:
@@ -43,7 +44,7 @@ class Opening(Generic[T]):
 
 
 class HoldFacts:
-    """What any thread may ask of a hold."""
+    """The properties of an acquired lock that are safe to read from any thread."""
 
     def __init__(self, held: Held) -> None:
         self._held = held
@@ -53,7 +54,7 @@ class HoldFacts:
 
     @property
     def valid_for(self) -> float:
-        """For so many seconds it is sure without another word of its node; 0 when it is over."""
+        """The seconds until the lock expires unless renewed, or 0 if it was lost or released."""
         return self._held.validity.left()
 
     def __repr__(self) -> str:
@@ -61,9 +62,14 @@ class HoldFacts:
 
 
 class Hold(HoldFacts):
-    """When it is `lost` the body of its `async with` is cancelled, and LockLost is raised.
+    """An acquired lock, semaphore permit or leadership.
 
-    `ending` asks to finish while it is still valid, for its node stops. It is set with `lost`, too.
+    `fence` is the fencing token, which increases with each new holder. Pass `guard` to a write to
+    make it fail if the lock is no longer held.
+
+    The `ending` event is set when the node is stopping or becoming passive: finish your work and
+    release the lock. The `lost` event is set, along with `ending`, when the lock is lost. The body
+    of the `async with` is then cancelled, and LockLost is raised.
     """
 
     def __init__(self, held: Held) -> None:
@@ -72,7 +78,11 @@ class Hold(HoldFacts):
         self.ending = held.ending
 
     async def release(self) -> None:
-        """It is free when this returns, if its node answers. Raises LockLost if it was lost."""
+        """Releases the lock, or raises LockLost if it had already been lost.
+
+        The lock is free on return if its node is reachable. Otherwise it is freed when the
+        connection closes or the node's lease expires.
+        """
         await self._held.release()
 
     async def __aenter__(self) -> Hold:

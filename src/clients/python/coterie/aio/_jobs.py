@@ -1,4 +1,4 @@
-"""Jobs: what is to run when, and the runners that do it."""
+"""Scheduled jobs and the runners that execute them."""
 
 from __future__ import annotations
 
@@ -16,6 +16,8 @@ from ._work import Run
 
 
 class Jobs:
+    """The cluster's job scheduler. Jobs are stored in the cluster and executed by runners."""
+
     def __init__(self, client: Client) -> None:
         self._client = client
 
@@ -32,7 +34,25 @@ class Jobs:
         retry_pause: float | None = None, keep: float | None = None, rerun_if_lost: bool = False,
         on_failure: str | None = None, replace: bool = True,
     ) -> Scheduled:
-        """Adds a job, or replaces it. It has one of `cron`, `every` and `at`, or only `after`."""
+        """Creates or replaces a job, and returns its version and next run time.
+
+        `runner` names the runner that executes the job and receives `params`. Only nodes with the
+        given `tags` run it. With `replace=False`, an existing job is left unchanged.
+
+        Specify at most one schedule: `cron` (Quartz syntax, seconds first, in `zone` or UTC),
+        `every` (an interval) or `at` (a single time). `after` runs the job after each success of
+        another job, and needs no schedule. `begin` and `end` bound the schedule, and `jitter` is
+        the maximum start delay used to spread jobs out. `dst_gap` and `dst_overlap` handle local
+        times that daylight saving time skips or repeats.
+
+        `on_misfire` handles missed times no older than `catch_up`. `on_overlap` applies if the
+        previous run is still in progress. A failed run is retried up to `retries` times, with a
+        backoff that starts at `retry_pause`. `rerun_if_lost` restarts an interrupted run.
+        `on_failure` names a runner to call after the final failure. `keep` is how long a finished
+        job is retained.
+
+        Durations are in seconds. Raises BadArgument if the schedule is invalid.
+        """
         body = encoded({
             "runner": runner, "cron": cron, "every_ms": ms(every), "at": rfc3339(at),
             "after": after, "zone": zone, "begin": rfc3339(begin), "end": rfc3339(end),
@@ -46,37 +66,45 @@ class Jobs:
         return parse(Scheduled, await self._client.json(request))
 
     async def get(self, id: str) -> Job | None:
+        """Returns the job with its parameters, or None if it does not exist."""
         try:
             return parse(Job, await self._client.json(Request("GET", "jobs", id)))
         except NotFound:
             return None
 
     def all(self, *, runner: str | None = None) -> AsyncIterator[Job]:
+        """Iterates over all jobs, or only those that use `runner`."""
         return self._client.items(Job, Request("GET", "jobs", query={"runner": runner}))
 
     async def pause(self, id: str) -> None:
+        """Skips the job's scheduled runs until `resume`. Raises NotFound for an unknown job."""
         await self._client.call(Request("PATCH", "jobs", id, body=encoded({"paused": True})))
 
     async def resume(self, id: str) -> None:
+        """Resumes a paused job. Raises NotFound for an unknown job."""
         await self._client.call(Request("PATCH", "jobs", id, body=encoded({"paused": False})))
 
     async def run(self, id: str) -> None:
-        """Runs it now, and does not wait for that."""
+        """Triggers one extra run without waiting for it. Raises NotFound for an unknown job."""
         await self._client.call(Request("POST", "runs", id))
 
     async def cancel(self, id: str) -> int:
-        """Asks its runs to stop, and gives their number."""
+        """Asks the job's current runs to stop, and returns how many runs were affected."""
         return int((await self._client.json(Request("DELETE", "runs", id)))["count"])
 
     async def remove(self, id: str) -> None:
-        """With its history."""
+        """Removes the job and its run history. Raises NotFound for an unknown job."""
         await self._client.call(Request("DELETE", "jobs", id))
 
     async def history(self, id: str, *, limit: int = 100) -> list[PastRun]:
-        """The newest runs first."""
+        """Returns up to `limit` of the job's runs, newest first."""
         page = await self._client.json(Request("GET", "runs", id, {"limit": limit}))
         return [parse(PastRun, run) for run in page["items"]]
 
     def runner(self, name: str) -> Worker[Run]:
-        """Is one node's runner. Raises Exists when each that the client knows has one."""
+        """Registers a job runner and returns a worker that yields the runs to execute.
+
+        Each node accepts one runner per name. Raises Exists if every node known to the client
+        already has a runner with this name.
+        """
         return Worker(WorkFeed(self._client, Request("POST", "work/jobs", name)), Run)

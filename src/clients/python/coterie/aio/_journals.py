@@ -1,4 +1,4 @@
-"""Journals: entries in one order, which every reader gets."""
+"""Journals: durable, ordered logs."""
 
 from __future__ import annotations
 
@@ -15,15 +15,19 @@ from ._work import Batch
 
 
 class Journal:
+    """A durable, append-only log. Every reader receives every entry in the same order."""
+
     def __init__(self, client: Client, name: str) -> None:
         self._client = client
         self.name = name
 
     async def append(self, message: str, *, type: str | None = None, key: str | None = None,
                      guard: Guard | None = None) -> int:
-        """Gives the entry's id. A second entry with the same key is not appended.
+        """Appends an entry and returns its id once it is durable.
 
-        Without `key` the client makes one, so that it can repeat the call. "" is none at all.
+        `key` is an idempotency key: a retry with the same key appends nothing and returns the
+        original id. By default the client generates a key so that it can retry safely; pass "" to
+        send none. With `guard`, raises LockLost if that lock is no longer held.
         """
         request = Request("POST", "journals", self.name, {"type": type, **guarded(guard)},
                           as_bytes(message), key=key_or_new(key))
@@ -31,7 +35,7 @@ class Journal:
 
     async def append_all(self, entries: Iterable[NewEntry | str], *, key: str | None = None,
                          guard: Guard | None = None) -> list[int]:
-        """All or none."""
+        """Appends the entries atomically and returns their ids. See `append` for the options."""
         body = encoded({"entries": [json_of(NewEntry(one) if isinstance(one, str) else one)
                                     for one in entries]})
         request = Request("POST", "journals", self.name, {"batch": True, **guarded(guard)}, body,
@@ -39,20 +43,26 @@ class Journal:
         return list((await self._client.json(request))["ids"])
 
     async def read(self, after: int = 0, *, limit: int = 100) -> Page:
-        """The entries behind this id; with 0 from the oldest."""
+        """Returns up to `limit` entries with ids greater than `after` (0: from the oldest)."""
         page = await self._client.json(
             Request("GET", "journals", self.name, {"after": after, "limit": limit}))
         return parse(Page, {**page, "entries": page["items"], "more": page["next"] is not None})
 
     def follow(self, after: int | Literal["now"] = 0) -> Watch[Entry | Gap]:
-        """Each entry behind this id, once, as they come."""
+        """Returns a watch that yields each entry with an id greater than `after`, once.
+
+        Pass 0 to start at the oldest entry, or "now" for new entries only. The watch yields a Gap
+        if entries were deleted before they could be read.
+        """
         request = Request("GET", "journals", self.name, {"after": after, "watch": True})
         return Watch(JournalWatch(self._client, request))
 
     def process(self, consumer: str, *, limit: int = 100) -> Worker[Batch | Gap]:
-        """Batches from the consumer's position on, which moves when one is done.
+        """Returns a worker that yields batches of up to `limit` entries for a named consumer.
 
-        Each node has positions of its own, so the worker stays with the node where it began.
+        The consumer's position advances when a batch is reported as done. A Gap reports entries
+        that were deleted unprocessed. Each node stores its own positions, so this worker does not
+        fail over: it waits for the node on which it started.
         """
         query = {"consumer": consumer, "limit": limit}
         request = Request("POST", "work/journals", self.name, query)

@@ -1,4 +1,4 @@
-"""Queues: each entry is done by one worker at a time, until it is done."""
+"""Durable work queues."""
 
 from __future__ import annotations
 
@@ -15,6 +15,8 @@ from ._work import Task
 
 
 class Queue:
+    """A durable work queue. Each entry is delivered at least once, to one worker at a time."""
+
     def __init__(self, client: Client, name: str) -> None:
         self._client = client
         self.name = name
@@ -22,9 +24,15 @@ class Queue:
     async def add(self, message: str, *, type: str | None = None, key: str | None = None,
                   group: str | None = None, priority: int | None = None,
                   delay: float | None = None, expires: float | None = None) -> int:
-        """Gives the entry's id. A second entry with the same key is not added.
+        """Adds an entry and returns its id once it is durable. Raises Limit if the queue is full.
 
-        Without `key` the client makes one, so that it can repeat the call. "" is none at all.
+        `key` is an idempotency key: within the deduplication window, a second call with the same
+        key adds nothing and returns the original id. By default the client generates a key so that
+        it can retry safely; pass "" to send none.
+
+        Entries with the same `group` are processed one at a time. `priority` is 0 to 9, highest
+        first (default: 4). The entry becomes ready after `delay` seconds, and is discarded if it
+        has not started within `expires` seconds.
         """
         query = {"type": type, "group": group, "priority": priority, "delay_ms": ms(delay),
                  "expires_ms": ms(expires)}
@@ -34,7 +42,11 @@ class Queue:
 
     async def add_all(self, entries: Iterable[NewTask | str], *,
                       key: str | None = None) -> list[int]:
-        """All or none. Those without a key get one that is made of `key` and their place."""
+        """Adds the entries atomically and returns their ids. Raises Limit if they do not fit.
+
+        An entry without its own idempotency key gets one derived from `key` and its index. By
+        default the client generates a key so that it can retry safely; pass "" to send none.
+        """
         tasks = [NewTask(one) if isinstance(one, str) else one for one in entries]
         # An empty key of its own would keep an entry from getting that, and be added twice.
         body = encoded({"entries": [json_of(replace(one, key=one.key or None)) for one in tasks]})
@@ -42,35 +54,46 @@ class Queue:
         return list((await self._client.json(request))["ids"])
 
     def work(self, concurrency: int = 1, *, at_a_time: int | None = None) -> Worker[Task]:
-        """So many entries are out at once."""
+        """Returns a worker that yields the queue's entries as Task objects.
+
+        The worker receives up to `concurrency` entries at once. To process them in parallel,
+        iterate over it from that many threads or tasks. `at_a_time` is an alias of `concurrency`.
+        """
         query = {"at_a_time": concurrency if at_a_time is None else at_a_time}
         request = Request("POST", "work/queues", self.name, query)
         return Worker(WorkFeed(self._client, request), Task)
 
     async def info(self) -> QueueInfo:
+        """Returns the queue's statistics and options. Raises NotFound if it does not exist."""
         return parse(QueueInfo, await self._client.json(Request("GET", "queues", self.name)))
 
     async def configure(self, options: QueueOptions) -> QueueOptions:
-        """Sets all options, for all nodes."""
+        """Replaces the queue's options cluster-wide, and returns them with defaults filled in."""
         request = Request("PUT", "queues", self.name, body=encoded(json_of(options)))
         return parse(QueueOptions, await self._client.json(request))
 
     def dead_letters(self) -> AsyncIterator[QueueEntry]:
-        """What has failed for good."""
+        """Iterates over the entries that were rejected or that failed too many times."""
         return self._client.items(QueueEntry, Request("GET", "aside", self.name))
 
     aside = dead_letters
 
     async def retry(self, id: int) -> bool:
-        """Whether that entry was aside. It has all its attempts again."""
+        """Moves a dead letter back into the queue and resets its attempt count.
+
+        Returns False if there is no dead letter with this id.
+        """
         request = Request("POST", "aside", self.name, {"id": id})
         return bool((await self._client.json(request))["count"])
 
     async def remove(self, id: int) -> bool:
-        """Whether that entry was there. Raises Busy while a worker has it."""
+        """Removes a waiting or dead-lettered entry, and returns whether it existed.
+
+        Raises Busy if a worker is processing the entry.
+        """
         request = Request("DELETE", "aside", self.name, {"id": id})
         return bool((await self._client.json(request))["count"])
 
     async def drop(self) -> None:
-        """Removes a queue that has no workers, with its entries."""
+        """Deletes the queue and all its entries. Fails if the queue still has workers."""
         await self._client.call(Request("DELETE", "queues", self.name))

@@ -1,4 +1,4 @@
-"""Watches and workers, as a coroutine has them."""
+"""Watches and workers for asyncio."""
 
 from __future__ import annotations
 
@@ -13,9 +13,10 @@ S = TypeVar("S", bound="Watch[Any]")
 
 
 class Watch(Generic[T]):
-    """For `async for`, which closes it when the loop is left.
+    """A stream of events that reconnects automatically. Read it with `async for` or `take`.
 
-    After `async with` or `await` it has begun, and stays open whatever loops do.
+    The stream starts on the first read, and leaving an `async for` loop closes it. If you start it
+    with `async with` or `await` instead, it stays open after a loop.
     """
 
     def __init__(self, feed: Feed[Any], dress: Callable[[Any], T] = as_it_is) -> None:
@@ -24,11 +25,16 @@ class Watch(Generic[T]):
         self._is_kept = False
 
     async def take(self, timeout: float | None = None) -> T | None:
-        """The next item, or None when the time is over. Raises Closed at the end."""
+        """Waits for the next item and returns it, or returns None after `timeout` seconds.
+
+        Raises Closed if the stream has been closed. If the stream has failed permanently, raises
+        the cause, such as NotAllowed for a revoked token.
+        """
         item = await self._feed.take(timeout)
         return None if item is None else self._dress(item)
 
     async def close(self) -> None:
+        """Closes the stream, which makes all loops over it exit."""
         await self._feed.close()
 
     async def __aiter__(self) -> AsyncIterator[T]:
@@ -55,14 +61,18 @@ class Watch(Generic[T]):
 
 
 class Worker(Watch[T]):
-    """Gives work, each piece for an `async with`. Several tasks may take from one worker.
+    """A stream of work items that several tasks may share. Process each item in `async with`.
 
-    Closing asks for no more, hands back what has not begun, and waits for running handlers,
-    unless one of them is the caller. After the client's timeout it sets their `stop`.
+    Closing the worker stops new deliveries, requeues items that have not started, and waits for
+    running handlers (unless it is called from one). Handlers that are still running after the
+    client's timeout have their `stop` event set.
     """
 
     _feed: WorkFeed
 
     def finish(self) -> None:
-        """Begins to close, and does not wait: loops over this worker end after their piece."""
+        """Starts a graceful shutdown of the worker and returns immediately.
+
+        Loops over the worker exit after their current item.
+        """
         self._feed.finish()

@@ -1,4 +1,4 @@
-"""Values by key."""
+"""The key-value store."""
 
 from __future__ import annotations
 
@@ -16,17 +16,18 @@ _OPS = {Put: "put", Remove: "remove", RemovePrefix: "remove_prefix", Add: "add",
 
 
 class Values:
-    """`if_revision` makes a change depend on the key's revision; 0 is a key that is not there.
-
-    Another revision raises OtherRevision. `stale` reads what one node has, without a majority;
-    `max_age` does so, too, unless that may be older.
-    """
+    """The cluster's replicated key-value store. Reads are linearizable by default."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
 
     async def get(self, key: str, *, stale: bool = False,
                   max_age: float | None = None) -> Value | None:
+        """Returns the key's value and revision, or None if the key does not exist.
+
+        `stale` reads the node's local copy, which needs no quorum but may be out of date. `max_age`
+        does the same, but fails if that copy may be more than `max_age` seconds old.
+        """
         request = Request("GET", "values", key, {"stale": stale, "max_age_ms": ms(max_age)})
         try:
             reply = await self._client.call(request)
@@ -36,14 +37,23 @@ class Values:
 
     async def put(self, key: str, value: bytes | str, *, ttl: float | None = None,
                   if_revision: int | None = None, guard: Guard | None = None) -> int:
-        """Gives the new revision. With `ttl` the value ends after so many seconds."""
+        """Sets the key and returns its new revision. With `ttl` (seconds), the key expires.
+
+        With `if_revision` (compare-and-set), raises OtherRevision unless the key has that revision;
+        0 means that the key must not exist. With `guard`, raises LockLost if that lock is no longer
+        held.
+        """
         request = Request("PUT", "values", key, {"ttl_ms": ms(ttl), **guarded(guard)},
                           as_bytes(value), _condition(if_revision))
         return int((await self._client.json(request))["revision"])
 
     async def remove(self, key: str, *, if_revision: int | None = None,
                      guard: Guard | None = None) -> bool:
-        """Whether it was there."""
+        """Removes the key and returns whether it existed.
+
+        With `if_revision`, raises OtherRevision unless the key has that revision. With `guard`,
+        raises LockLost if that lock is no longer held.
+        """
         try:
             await self._client.call(
                 Request("DELETE", "values", key, guarded(guard), headers=_condition(if_revision)))
@@ -52,18 +62,28 @@ class Values:
         return True
 
     def items(self, prefix: str = "", *, stale: bool = False) -> AsyncIterator[Value]:
-        """In the order of their keys. Each page is read by itself."""
+        """Iterates in key order over the values whose keys start with `prefix`.
+
+        Results are fetched in pages, so they are not a consistent snapshot. `stale` reads the
+        node's local copy, which needs no quorum but may be out of date.
+        """
         query = {"prefix": prefix, "stale": stale}
         return self._client.items(Value, Request("GET", "values", query=query))
 
     async def keys(self, prefix: str = "", *, stale: bool = False) -> AsyncIterator[str]:
+        """Iterates in order over the keys that start with `prefix`, without fetching values."""
         query = {"prefix": prefix, "stale": stale, "keys_only": True, "limit": 1000}
         async for item in self._client.items(Value, Request("GET", "values", query=query)):
             yield item.key
 
     async def transact(self, *steps: Step, if_revisions: Mapping[str, int] | None = None,
                        guard: Guard | None = None) -> Committed:
-        """All steps under one revision, or none."""
+        """Applies Put, Remove, RemovePrefix, Add and Touch operations in one atomic transaction.
+
+        Returns the new revision and the result of the last operation. Raises OtherRevision, and
+        changes nothing, unless each key in `if_revisions` has the given revision; 0 means that the
+        key must not exist. With `guard`, raises LockLost if that lock is no longer held.
+        """
         body = encoded({
             "if": [{"key": key, "revision": n} for key, n in (if_revisions or {}).items()],
             "then": [{"op": _OPS[type(step)], **json_of(step)} for step in steps]})
@@ -72,16 +92,18 @@ class Values:
 
     def watch(self, prefix: str = "", *,
               after: int | Literal["now"] | None = None) -> Watch[Change]:
-        """Reset, each Value, Listed, and then each Value that is put and each Removed, once.
+        """Returns a watch of the keys that start with `prefix`.
 
-        With `after` it begins with the changes behind that revision. When changes are not kept
-        any more it begins again with Reset.
+        The watch yields Reset, a Value for each existing key, and Listed. It then yields a Value or
+        Removed once for each change. With `after`, it skips the listing and starts after that
+        revision. If the cluster no longer retains the required changes, the watch starts again with
+        Reset.
         """
         query = {"prefix": prefix, "watch": True, "after": after}
         return Watch(ValueWatch(self._client, Request("GET", "values", query=query)))
 
     def watch_key(self, key: str, *, after: int | Literal["now"] | None = None) -> Watch[Change]:
-        """As `watch`, for this key alone."""
+        """Returns a watch of a single key. It yields the same events as `watch`."""
         query = {"watch": True, "after": after}
         return Watch(ValueWatch(self._client, Request("GET", "values", key, query)))
 

@@ -1,4 +1,4 @@
-"""Pieces of work, as a coroutine has them."""
+"""Work items and their outcomes for asyncio."""
 
 from __future__ import annotations
 
@@ -13,11 +13,15 @@ S = TypeVar("S", bound="Work")
 
 
 class Work:
-    """Its `async with` gives the result, unless a method has.
+    """A work item, to be processed in an `async with` block that reports its outcome.
 
-    The end of the body is `done`. An exception is logged, and is `again`; the program goes on
-    behind the body. When `stop` is set the body is cancelled, and the work is handed `back`.
-    An interrupted run of a job is lost instead.
+    If the block completes, the item is reported as done. If it raises an exception, the exception
+    is logged and suppressed, and the item is reported as by `retry`. To choose the outcome
+    yourself, call `done`, `retry`, `reject` or `requeue`. These raise LockLost if the item already
+    has an outcome or no longer belongs to this worker.
+
+    When the `stop` event is set, the block is cancelled and the item is requeued. An interrupted
+    job run is not requeued; it is recorded as lost or aborted.
     """
 
     def __init__(self, piece: Piece) -> None:
@@ -26,19 +30,31 @@ class Work:
         self.stop = piece.stop
 
     async def done(self, message: bytes | str = "") -> None:
-        """The message is the answer to a question, or stands in a job's history."""
+        """Reports success. `message` is the reply to a request, or a note for a job's history."""
         await self._piece.settle("done", message)
 
     async def retry(self, message: str = "", *, backoff: float | None = None) -> None:
-        """It has failed, and is to be repeated, as far as its queue or job allows that."""
+        """Reports a failure that should be retried, with `message` as the reason.
+
+        A queue entry or journal batch is redelivered after `backoff` seconds, or after the default
+        backoff. A queue entry with no attempts left is dead-lettered. A job run fails, and is
+        retried only if the job has `retries`. A request gets an error reply.
+        """
         await self._piece.settle("again", message, backoff)
 
     async def reject(self, message: str = "") -> None:
-        """It has failed. An entry of a queue is put aside at once."""
+        """Dead-letters a queue entry without further attempts, with `message` as the reason.
+
+        For a job run, journal batch or request, this has the same effect as `retry`.
+        """
         await self._piece.settle("failed", message)
 
     async def requeue(self) -> None:
-        """It was not attempted: another may do it."""
+        """Returns the item unprocessed for redelivery, without counting a failed attempt.
+
+        Requeue a job run only if it has had no effect yet, because another node will start it. A
+        request cannot be redelivered and gets an error reply.
+        """
         await self._piece.settle("back")
 
     async def again(self, message: str = "", *, pause: float | None = None) -> None:
@@ -61,20 +77,20 @@ class Work:
 
 
 class Task(Work, QueueEntry):
-    """An entry of a queue to do."""
+    """A queue entry delivered to a worker. See QueueEntry for fields and Work for outcomes."""
 
 
 class Run(Work, DueRun):
-    """A run of a job to do."""
+    """A job run delivered to a runner. See DueRun for fields and Work for outcomes."""
 
 
 class Question(Work, Asked):
-    """A question to answer with `done`."""
+    """A request sent with `Channel.ask`. Reply to it by calling `done(reply)`."""
 
 
 class Batch(Work, Entries):
-    """Entries of a journal to process."""
+    """Journal entries delivered to a consumer, in `entries`. See Work for outcomes."""
 
     async def done_upto(self, id: int) -> None:
-        """Those behind this entry come again."""
+        """Marks the entries up to and including `id` as processed. The rest are redelivered."""
         await self._piece.settle("done", upto=id)

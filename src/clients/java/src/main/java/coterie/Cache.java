@@ -13,11 +13,13 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
 /**
- * Values in this process's memory, which anybody in the cluster can make it forget. A value whose
- * load began before an invalidation of its key is not kept. While invalidations may be missed
- * nothing is kept, and each get loads.
+ * An in-memory loading cache with cluster-wide invalidation. This class is thread-safe.
  *
- * @param <V> a value
+ * <p>A value is not cached if its key is invalidated while it is loading. While invalidations may
+ * be lost, e.g. during a network partition, nothing is cached and every {@code get} calls the
+ * loader.
+ *
+ * @param <V> the type of the cached values
  */
 public final class Cache<V> {
   private final Caches caches;
@@ -53,8 +55,11 @@ public final class Cache<V> {
   }
 
   /**
-   * From memory, or by the loader on this thread. Those who ask meanwhile get the same value or
-   * exception. Null is returned, but not kept.
+   * Returns the cached value, or calls the loader on this thread if there is none. Concurrent
+   * callers for the same key share the loader's result or exception. A null result is returned but
+   * not cached.
+   *
+   * @throws IllegalStateException if the loader requests the key that it is loading
    */
   public V get(String key) {
     Objects.requireNonNull(key, "key");
@@ -78,18 +83,22 @@ public final class Cache<V> {
           loading.put(key, load);
         }
       } else if (load.thread == Thread.currentThread()) {
-        throw new IllegalStateException("the loader of " + name + " asks for its own key");
+        throw new IllegalStateException(
+            "the loader of cache " + name + " recursively requested the key that it is loading");
       }
     }
     return isMine ? run(key, load) : join(load);
   }
 
-  /** Forgets it here at once, and tells all others. Call this after the change is committed. */
+  /**
+   * Evicts the key locally and invalidates it cluster-wide. Call this after committing the change
+   * to the underlying data.
+   */
   public void remove(String key) {
     caches.invalidate(name, key);
   }
 
-  /** As remove, for all keys. */
+  /** Clears this cache locally and invalidates all its entries cluster-wide. */
   public void removeAll() {
     caches.invalidateAll(name);
   }
@@ -133,7 +142,8 @@ public final class Cache<V> {
 
       @Override
       public void onFailed(CoterieException why) {
-        transport.threads().warn("the cache " + name + " keeps nothing from now on", why);
+        transport.threads().warn(
+            "cache " + name + " is disabled because it can no longer receive invalidations", why);
       }
     }).start();
   }

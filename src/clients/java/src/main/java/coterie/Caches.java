@@ -8,7 +8,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 
-/** Caches by name. Only "forget this" travels, so values can be of any class. */
+/**
+ * Creates and invalidates named caches. Only invalidations are sent over the network, so values
+ * need not be serializable. This class is thread-safe.
+ */
 public final class Caches {
   private final Client client;
   private final Map<String, Made> made = new ConcurrentHashMap<>();
@@ -19,11 +22,15 @@ public final class Caches {
     this.client = client;
   }
 
+  /** Returns the named cache, creating it with this loader and default settings on first use. */
   public <V> Cache<V> getCache(String name, Function<String, ? extends V> loader) {
     return getCache(name, loader, new CacheSettings());
   }
 
-  /** The first call for a name makes the cache; later ones get it, with its loader and settings. */
+  /**
+   * Returns the named cache, creating it on first use. Later calls with the same name ignore
+   * {@code loader} and {@code settings}.
+   */
   @SuppressWarnings("unchecked")
   public <V> Cache<V> getCache(String name, Function<String, ? extends V> loader,
       CacheSettings settings) {
@@ -40,17 +47,23 @@ public final class Caches {
     return (Cache<V>) one.cache();
   }
 
-  /** This client has forgotten it on return, and others do a moment later. */
+  /** Invalidates a key: immediately in this client, and asynchronously in all others. */
   public void invalidate(String cache, String key) {
     tell(cache, Objects.requireNonNull(key, "key"), null, false);
   }
 
-  /** Returns when all living nodes have it. Their clients may still have to read it. */
+  /**
+   * Invalidates a key and blocks until all live nodes have received the invalidation. Clients of
+   * those nodes may apply it slightly later.
+   */
   public void invalidateAndWait(String cache, String key) {
     tell(cache, Objects.requireNonNull(key, "key"), null, true);
   }
 
-  /** A {@link Cache} has no marks, and forgets everything. */
+  /**
+   * Invalidates all entries with this cache tag, cluster-wide. Java's {@link Cache} does not track
+   * tags, so it evicts all its entries.
+   */
   public void invalidateTagged(String cache, String tag) {
     tell(cache, null, Objects.requireNonNull(tag, "tag"), false);
   }
@@ -60,11 +73,12 @@ public final class Caches {
     invalidateTagged(cache, tag);
   }
 
+  /** Invalidates all entries of the named cache, cluster-wide. */
   public void invalidateAll(String cache) {
     tell(cache, null, null, false);
   }
 
-  /** For a cache of the caller's own. */
+  /** Returns a watch of the cache's invalidations, for use with your own cache implementation. */
   public Watch<Invalidation> watch(String cache) {
     return new Watch<>(client, () -> new InvalidationSource(cache));
   }

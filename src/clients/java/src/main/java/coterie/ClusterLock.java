@@ -3,18 +3,21 @@ package coterie;
 import java.util.concurrent.locks.Lock;
 
 /**
- * A reentrant lock that one thread of the cluster owns at a time. It has no conditions.
- * {@code unlock()} returns also when the hold was lost, and logs that: ask {@link #hold()} before.
- * Locking again what was lost throws {@link LockLostException}.
+ * A reentrant distributed lock, held by one thread in the cluster at a time. Threads may share this
+ * object. {@code newCondition()} is not supported.
+ *
+ * <p>If the lock was lost, {@code unlock()} logs a warning instead of throwing, so check
+ * {@link #hold()} first. Re-entering a lost lock throws {@link LockLostException}.
  */
 public interface ClusterLock extends Lock {
-  /** False as soon as the hold is lost. */
+  /** Returns whether the current thread has acquired this lock and has not lost it. */
   boolean isHeldByCurrentThread();
 
   /**
-   * This thread's hold, for its fence and signals. It is closed by {@code unlock()}.
+   * Returns the current thread's {@link Hold}, which provides the fencing token and the loss
+   * signal. {@code unlock()} closes it.
    *
-   * @throws IllegalMonitorStateException when this thread has not locked it
+   * @throws IllegalMonitorStateException if the current thread has not acquired the lock
    */
   Hold hold();
 }

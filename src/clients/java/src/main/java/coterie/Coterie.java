@@ -14,7 +14,12 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 
-/** A client of one cluster. A program needs one, which all its threads share. */
+/**
+ * A thread-safe client of one cluster. Create one per application and share it.
+ *
+ * <p>Calls block, and throw {@link CoterieException} on failure. A write whose outcome is unknown
+ * throws {@link IndeterminateException}.
+ */
 public final class Coterie implements AutoCloseable {
   private final Client client;
   private final LockService lockService;
@@ -31,33 +36,49 @@ public final class Coterie implements AutoCloseable {
   }
 
   /**
-   * To these nodes; without any to those of COTERIE_API, or else to those of this machine. Nodes
-   * that are named are not asked before the first call.
+   * Creates a client for the given nodes. Without addresses, it uses {@code COTERIE_API}, and then
+   * the nodes running on this machine. See {@link Builder#connect()} for errors.
    */
   public static Coterie connect(String... addresses) {
     return builder().addresses(addresses).connect();
   }
 
+  /** Returns a builder for setting a client's addresses, token, TLS options and timeouts. */
   public static Builder builder() {
     return new Builder();
   }
 
-  /** Waits until the caller owns the lock alone. It is not reentrant. */
+  /**
+   * Blocks until it acquires an exclusive, non-reentrant lock. Close the returned hold to release
+   * the lock.
+   *
+   * @throws InterruptedException if the thread is interrupted while waiting
+   */
   public Hold lock(String name) throws InterruptedException {
     return lock(name, new LockOptions());
   }
 
-  /** Fails with {@code held} when the wait of the options is over. */
+  /**
+   * Blocks until it acquires a non-reentrant lock with the given options. Close the returned hold
+   * to release the lock.
+   *
+   * @throws CoterieException with the code {@code held} if {@link LockOptions#waitAtMost} elapses
+   *     first
+   * @throws InterruptedException if the thread is interrupted while waiting
+   */
   public Hold lock(String name, LockOptions options) throws InterruptedException {
     return new Holding(client, options.request(name), options.patience()).acquire();
   }
 
-  /** Empty when another has it. */
+  /** Acquires an exclusive lock if it is free. Returns empty if someone else holds it. */
   public Optional<Hold> tryLock(String name) throws InterruptedException {
     return tryLock(name, new LockOptions());
   }
 
-  /** Waits only if the options say for how long. */
+  /**
+   * Acquires a lock, or returns empty if it is not available within {@link LockOptions#waitAtMost}.
+   * Without that option, this call does not wait for the holder.
+   */
   public Optional<Hold> tryLock(String name, LockOptions options) throws InterruptedException {
     var patience = options.patience() == null ? Duration.ZERO : options.patience();
     try {
@@ -67,77 +88,95 @@ public final class Coterie implements AutoCloseable {
     }
   }
 
+  /** Returns the lock's current holders and the number of callers waiting for it. */
   public LockInfo lockInfo(String name) {
     return LockInfo.of(client.transport().json(Request.get("locks", name)));
   }
 
-  /** Those that are held. */
+  /** Returns the locks that are currently held in the cluster. */
   public Stream<LockInfo> locks() {
     return client.transport().items(Request.get("locks"), LockInfo::of);
   }
 
+  /** Returns the service for reentrant locks that implement Java's {@code Lock} interface. */
   public LockService lockService() {
     return lockService;
   }
 
+  /** Returns a handle for the named leader election, without contacting a node. */
   public Election election(String name) {
     return new Election(client, name);
   }
 
+  /** Returns the key-value store. */
   public Values values() {
     return new Values(client);
   }
 
+  /** Returns a handle for the named work queue, without contacting a node. */
   public WorkQueue queue(String name) {
     return new WorkQueue(client, name);
   }
 
+  /** Returns the statistics of all queues. */
   public List<WorkQueue.Info> queues() {
     return client.transport().items(Request.get("queues"), WorkQueue.Info::of).toList();
   }
 
+  /** Returns a handle for the named journal, without contacting a node. */
   public Journal journal(String name) {
     return new Journal(client, name);
   }
 
+  /** Returns the service for polling journals one batch at a time. */
   public Journals journals() {
     return new Journals(client);
   }
 
+  /** Returns the publish/subscribe service. */
   public Messaging messaging() {
     return messaging;
   }
 
+  /** Returns the request/reply service. */
   public Questions questions() {
     return new Questions(client);
   }
 
+  /** Returns the service for in-memory caches with cluster-wide invalidation. */
   public Caches caches() {
     return caches;
   }
 
+  /** Returns the job scheduler. */
   public Scheduler scheduler() {
     return scheduler;
   }
 
+  /** Returns the status of the node that the client is currently using. */
   public Status status() {
     return Status.of(client.transport().json(Request.get("status")));
   }
 
+  /** Returns the cluster's members, as seen by the responding node. */
   public List<Member> members() {
     return client.transport().items(Request.get("members"), Member::of).toList();
   }
 
   /**
-   * Closes workers and listeners, then signals open holds as lost and gives them back, then ends
-   * all sockets and threads, and waits for that. Calls that wait fail.
+   * Shuts down the client and blocks until its sockets and threads are closed. Workers and
+   * listeners stop first. Locks that are still held are then signalled as lost and released.
+   * Pending calls fail.
    */
   @Override
   public void close() {
     client.close();
   }
 
-  /** What is not said here comes from COTERIE_API, COTERIE_TOKEN and COTERIE_CA. */
+  /**
+   * Configures a client. Unset options are read from the environment variables {@code COTERIE_API},
+   * {@code COTERIE_TOKEN} and {@code COTERIE_CA}. This builder is not thread-safe.
+   */
   public static final class Builder {
     private List<String> named = List.of();
     private String secret;
@@ -148,34 +187,39 @@ public final class Coterie implements AutoCloseable {
 
     private Builder() { }
 
-    /** Each is http://HOST:PORT, https://HOST:PORT, or the path of a socket or a data directory. */
+    /**
+     * Sets the nodes to use, in failover order. Each is {@code http://HOST:PORT},
+     * {@code https://HOST:PORT}, or the path of a Unix socket or data directory.
+     */
     public Builder addresses(String... addresses) {
       named = List.of(addresses);
       return this;
     }
 
-    /** For ports. It is not sent to a Unix socket. */
+    /** Sets the API token for TCP connections. The token is not sent over Unix sockets. */
     public Builder token(String token) {
       secret = token;
       return this;
     }
 
-    /** A PEM file with the certificates to trust, in place of those that Java trusts. */
+    /** Trusts the CA certificates in this PEM file instead of the JVM's default trust store. */
     public Builder ca(Path file) {
       authorities = file;
       return this;
     }
 
-    /** In place of ca. */
+    /** Sets the TLS context for HTTPS connections. It takes precedence over {@link #ca}. */
     public Builder sslContext(SSLContext ssl) {
       context = ssl;
       return this;
     }
 
-    /** For how long a call is tried at one node after another; else 30 s. */
+    /**
+     * Sets the time limit for each call, including retries. It must be positive (default: 30 s).
+     */
     public Builder timeout(Duration span) {
       if (span.isNegative() || span.isZero()) {
-        throw new IllegalArgumentException("the timeout has to be more than 0");
+        throw new IllegalArgumentException("the timeout must be positive, but is " + span);
       }
       patience = span;
       return this;
@@ -187,7 +231,14 @@ public final class Coterie implements AutoCloseable {
       return this;
     }
 
-    /** As {@link Coterie#connect(String...)}. */
+    /**
+     * Creates the client. Configured addresses are not contacted until the first call. Without any,
+     * this method discovers the nodes running on this machine.
+     *
+     * @throws IllegalArgumentException if an address, the token or the CA file is malformed
+     * @throws CoterieException with the code {@code no_node} or {@code several_clusters} if
+     *     discovery does not find exactly one cluster
+     */
     public Coterie connect() {
       return connect(System.getenv(), Path.of("/"));
     }
@@ -198,7 +249,8 @@ public final class Coterie implements AutoCloseable {
       var nodes = (named.isEmpty() ? listed : named.stream()).map(Address::parse).toList();
       var token = (secret == null ? environment.getOrDefault("COTERIE_TOKEN", "") : secret).strip();
       if (!token.matches("[!-~]*")) {
-        throw new IllegalArgumentException("the token has a character that no token has");
+        throw new IllegalArgumentException(
+            "the token contains invalid characters: expected cot_NAME_SECRET");
       }
       var ssl = context;
       if (ssl == null && nodes.stream().anyMatch(Address::tls)) {

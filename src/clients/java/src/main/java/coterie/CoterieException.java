@@ -1,21 +1,24 @@
 package coterie;
 
-/** A call has failed. Unless it is an {@link IndeterminateException}, it has changed nothing. */
+/**
+ * Thrown when a call fails. The call had no effect, unless this is an
+ * {@link IndeterminateException}.
+ */
 public class CoterieException extends RuntimeException {
   private static final long serialVersionUID = 1;
 
   private final String code;
 
-  /** The cause may be null. */
+  /** Creates the exception. {@code cause} may be null. */
   public CoterieException(String code, String message, Throwable cause) {
     super(message, cause);
     this.code = code;
   }
 
   /**
-   * A node's code, such as {@code held}, {@code not_found} or {@code no_quorum}; or the client's:
-   * {@code no_node}, {@code several_clusters}, {@code unreachable}, {@code tls},
-   * {@code bad_answer}, {@code client_closed}.
+   * Returns the stable error code. Nodes return codes such as {@code held}, {@code not_found} and
+   * {@code no_quorum}. The client adds {@code no_node}, {@code several_clusters},
+   * {@code unreachable}, {@code tls}, {@code bad_answer} and {@code client_closed}.
    */
   public String code() {
     return code;

@@ -72,7 +72,7 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
   public synchronized void request(long count) {
     if (count <= 0) {
       waiting.clear();
-      failure = new IllegalArgumentException("a subscriber has to request more than 0");
+      failure = new IllegalArgumentException("a subscriber must request at least 1 item: " + count);
     } else {
       demand = demand + count < 0 ? Long.MAX_VALUE : demand + count;
     }

@@ -6,12 +6,12 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.function.Consumer;
 
-/** Of those who stand, one leads at a time. */
+/** A leader election, in which at most one candidate leads at a time. This class is thread-safe. */
 public final class Election {
   private final Client client;
   private final String name;
 
-  /** Who leads, by the label with which it has stood. */
+  /** The elected leader, with its node, the label that it supplied, and its fencing token. */
   public record Leader(String node, String label, long fence) {
     static Optional<Leader> of(Json j) {
       return j.optionalText("node")
@@ -24,7 +24,12 @@ public final class Election {
     this.name = name;
   }
 
-  /** Returns when the caller leads. The label is shown to all: an address, say. */
+  /**
+   * Joins the election and blocks until the caller is elected. Close the returned hold to resign.
+   *
+   * @param label a description that all observers can see, e.g. the leader's address
+   * @throws InterruptedException if the thread is interrupted while waiting
+   */
   public Hold campaign(String label) throws InterruptedException {
     return standing(label, null).acquire();
   }
@@ -34,7 +39,12 @@ public final class Election {
     return campaign(label);
   }
 
-  /** Empty when another still leads after so long. */
+  /**
+   * Joins the election and returns the leadership, or empty if the caller is not elected within
+   * {@code wait}.
+   *
+   * @throws InterruptedException if the thread is interrupted while waiting
+   */
   public Optional<Hold> tryCampaign(String label, Duration wait) throws InterruptedException {
     try {
       return Optional.of(standing(label, wait).acquire());
@@ -48,11 +58,12 @@ public final class Election {
     return tryCampaign(label, wait);
   }
 
+  /** Returns the current leader, or empty if there is none. */
   public Optional<Leader> leader() {
     return Leader.of(client.transport().json(Request.get("elections", name)));
   }
 
-  /** Who leads now, and after each change. */
+  /** Returns a watch that reports the current leader and then each change of leader. */
   public Watch<Optional<Leader>> watch() {
     return new Watch<>(client, () -> new Source<>() {
       private Optional<Leader> told;

@@ -1,6 +1,9 @@
 package coterie;
 
-/** Entries of a journal were gone before they were processed. The node says this once. */
+/**
+ * Thrown when journal entries were deleted before a consumer processed them. Each gap is reported
+ * only once.
+ */
 public final class GapException extends CoterieException {
   private static final long serialVersionUID = 1;
 
@@ -8,11 +11,13 @@ public final class GapException extends CoterieException {
   private final long last;
 
   GapException(Journal.Gap gap) {
-    super("retention_gap", "entries " + gap.first() + " to " + gap.last() + " may be lost", null);
+    super("retention_gap", "journal entries " + gap.first() + " to " + gap.last()
+        + " may have been deleted before they were processed", null);
     first = gap.first();
     last = gap.last();
   }
 
+  /** Returns the range of entry ids that the consumer may have missed. */
   public Journal.Gap gap() {
     return new Journal.Gap(first, last);
   }

@@ -1,4 +1,4 @@
 package coterie;
 
-/** A change with a guard is done only while that lock is held by that fence. */
+/** The condition of a fenced write: the lock must still be held with this fencing token. */
 public record Guard(String lock, long fence) { }

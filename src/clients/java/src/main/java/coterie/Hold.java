@@ -1,6 +1,9 @@
 package coterie;
 
-/** An owned lock, a permit, or the lead of an election. It is never taken again by itself. */
+/**
+ * An acquired lock, semaphore permit or leadership. If it is lost, the client does not reacquire
+ * it. This class is thread-safe.
+ */
 public final class Hold implements AutoCloseable {
   private final Holding holding;
   private final Guard guard;
@@ -10,40 +13,50 @@ public final class Hold implements AutoCloseable {
     this.guard = guard;
   }
 
+  /** Returns the name of the lock. */
   public String name() {
     return guard.lock();
   }
 
-  /** Larger for each new owner. A process can stand still, so only this is proof. */
+  /**
+   * Returns the fencing token, which increases with each new holder. Have your database reject
+   * writes with an older token, because a paused process can lose the lock without noticing.
+   */
   public long fence() {
     return guard.fence();
   }
 
-  /** For changes that are to be done only while this holds. */
+  /** Returns a guard that makes a key-value or journal write fail if the lock is no longer held. */
   public Guard guard() {
     return guard;
   }
 
-  /** By this process's own clock; false after close. */
+  /** Returns false if the lock was released or lost, or its lease expired by the local clock. */
   public boolean isValid() {
     return holding.lease().isValid();
   }
 
-  /** Is set before another can own the lock, also when the node says nothing. */
+  /**
+   * Returns a signal that is set when the lock is lost. If the lease expires, the signal is set
+   * before the lock is granted to anyone else, even if the node is unreachable.
+   */
   public Signal lost() {
     return holding.lease().lost();
   }
 
-  /** The node stops or becomes passive: the hold is still valid, but finish and close it. */
+  /**
+   * Returns a signal that is set when the node is stopping or becoming passive. The lock is still
+   * valid at that point: finish your work and release it.
+   */
   public Signal ending() {
     return holding.ending();
   }
 
   /**
-   * Gives it back. When the node can be reached the lock is free on return; else it is a little
-   * later. A hold that was lost has to be closed, too.
+   * Releases the lock. It is free on return if the node is reachable, and is otherwise freed
+   * automatically later. Call this even if the lock was lost.
    *
-   * @throws LockLostException once, if it was lost before
+   * @throws LockLostException on the first call, if the lock had already been lost
    */
   @Override
   public void close() {

@@ -99,8 +99,8 @@ final class Holding implements Exchange.Receiver, Client.Part {
     var found = released.exceptionally(gone -> null).join();
     if (!wasValid || found != null) {
       var cause = found == null ? why : found;
-      throw new LockLostException(hold.name() + " was lost: "
-          + (cause == null ? "its time ran out" : cause.getMessage()), cause);
+      throw new LockLostException("lock " + hold.name() + " was lost: "
+          + (cause == null ? "its lease expired" : cause.getMessage()), cause);
     }
   }
 
@@ -161,7 +161,7 @@ final class Holding implements Exchange.Receiver, Client.Part {
     if (until - System.nanoTime() <= 0) {
       // Nobody has believed in it yet.
       exchange.close();
-      onFailure(new Failure(Failure.error("timeout", "the lock was granted too late to be of use"),
+      onFailure(new Failure(Failure.error("timeout", "the lock expired before its grant arrived"),
           Failure.Kind.SAFE, 0));
       return;
     }
@@ -176,7 +176,7 @@ final class Holding implements Exchange.Receiver, Client.Part {
     if (releasing) {
       streamEnded.complete(null);
     } else {
-      onFailure(new Failure(Failure.error("lock_lost", "the node has ended the request"),
+      onFailure(new Failure(Failure.error("lock_lost", "the node closed the lock's connection"),
           Failure.Kind.SAFE, 0));
     }
   }

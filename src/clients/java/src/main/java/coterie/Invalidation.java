@@ -2,23 +2,28 @@ package coterie;
 
 import java.nio.charset.StandardCharsets;
 
-/** What a cache of the caller's own has to do. The bytes are the key or the mark, else empty. */
+/**
+ * An event to apply to your own cache. {@code bytes} contains the key for {@code KEY} and the cache
+ * tag for {@code MARK}, and is otherwise empty.
+ */
 public record Invalidation(Kind kind, byte[] bytes) {
-  /** A cache keeps nothing before the first VERIFIED. */
+  /**
+   * The action that the cache must take. Do not cache anything before the first {@code VERIFIED}.
+   */
   public enum Kind {
-    /** Forget this key. */
+    /** Evict the entry with this key. */
     KEY,
-    /** Forget all entries with this mark. */
+    /** Evict all entries with this cache tag. */
     MARK,
-    /** Forget everything. */
+    /** Clear the whole cache. */
     RESET,
-    /** Invalidations may be missed: forget everything, and keep nothing. */
+    /** Invalidations may be lost. Clear the cache and bypass it until {@code VERIFIED}. */
     UNVERIFIED,
-    /** From now on each invalidation is told. */
+    /** Invalidations are being delivered reliably, so the cache may be used. */
     VERIFIED
   }
 
-  /** The key or the mark as UTF-8. */
+  /** Returns the key or cache tag decoded as UTF-8. */
   public String text() {
     return new String(bytes, StandardCharsets.UTF_8);
   }

@@ -10,16 +10,19 @@ import java.util.Objects;
 import java.util.UUID;
 import java.util.function.Consumer;
 
-/** Entries in one order, which every reader gets. */
+/**
+ * A durable, append-only log. Every reader receives every entry in the same order. This class is
+ * thread-safe.
+ */
 public final class Journal {
   private final Client client;
   private final Transport transport;
   private final String name;
 
-  /** An {@link Entry} or a {@link Gap}. */
+  /** An event received when following a journal: either an {@link Entry} or a {@link Gap}. */
   public interface Event { }
 
-  /** Ids rise, but not by one. */
+  /** An entry of a journal. Ids increase, but are not consecutive. */
   public record Entry(long id, Instant created, String type, String message) implements Event {
     static Entry of(Json j) {
       return new Entry(j.number("id"), j.time("created").orElseThrow(), j.text("type"),
@@ -27,7 +30,7 @@ public final class Journal {
     }
   }
 
-  /** Entries between these ids, both included, may be lost. What follows is whole again. */
+  /** An inclusive range of ids whose entries may have been deleted before they were read. */
   public record Gap(long first, long last) implements Event {
     static Gap of(Json j) {
       return new Gap(j.number("first"), j.number("last"));
@@ -37,13 +40,22 @@ public final class Journal {
   /** An entry to append. */
   public record Item(String type, String message) { }
 
-  /** After is where to go on. With gap, some entries before these are gone. */
+  /**
+   * One page of journal entries.
+   *
+   * @param after the position to pass to {@link Journal#read} for the next page
+   * @param more whether further entries exist
+   * @param gap whether some entries before this page were deleted before you read them
+   */
   public record Page(List<Entry> entries, long after, boolean more, boolean gap) { }
 
-  /** Does a batch. {@link Result#done()} moves the position behind it. */
+  /** Processes a batch of entries. {@link Result#done()} advances the consumer past the batch. */
   @FunctionalInterface
   public interface Processor extends Handler<List<Entry>> {
-    /** Comes before the entries that follow it. Unless this returns, processing ends. */
+    /**
+     * Called before the next batch if entries were deleted unprocessed. Return normally to
+     * continue. The default implementation throws {@link GapException}, which stops the consumer.
+     */
     default void onGap(Gap gap) {
       throw new GapException(gap);
     }
@@ -55,14 +67,21 @@ public final class Journal {
     transport = client.transport();
   }
 
-  /** Gives its id. It is durable then, and there once, however often the request was repeated. */
+  /**
+   * Appends an entry and returns its id once it is durable. The client's automatic retries do not
+   * create duplicates.
+   */
   public long append(String type, String message) {
     return append(List.of(new Item(type, message)), null, null).get(0);
   }
 
   /**
-   * All or none. Key and guard may be null. With the same key it adds nothing and gives the same
-   * ids, so the call itself may be repeated.
+   * Appends the entries atomically and returns their ids once they are durable.
+   *
+   * @param key an idempotency key, or null to generate one; a retry with the same key appends
+   *     nothing and returns the original ids
+   * @param guard a lock that must still be held, or null
+   * @throws LockLostException if the guarding lock is no longer held
    */
   public List<Long> append(List<Item> items, String key, Guard guard) {
     var entries = items.stream()
@@ -72,7 +91,10 @@ public final class Journal {
     return transport.json(request).list("ids").stream().map(Long.class::cast).toList();
   }
 
-  /** Entries after that id, as one node has them now; 0 is from the oldest. */
+  /**
+   * Returns up to {@code limit} entries with ids greater than {@code after}, from the responding
+   * node's copy. Pass 0 to start at the oldest entry.
+   */
   public Page read(long after, int limit) {
     var page = transport.json(
         Request.get("journals", name).option("after", after).option("limit", limit));
@@ -80,20 +102,23 @@ public final class Journal {
         page.flag("gap"));
   }
 
-  /** What is appended from now on. */
+  /** Returns a watch of the entries that are appended after you subscribe to it. */
   public Watch<Event> follow() {
     return following("now");
   }
 
-  /** What comes after that id; 0 is from the oldest. */
+  /** Returns a watch of the entries with ids greater than {@code after} (0: from the oldest). */
   public Watch<Event> follow(long after) {
     return following(Long.toString(after));
   }
 
   /**
-   * Gives the processor batches until it is closed, each at least once. A node keeps the position
-   * of a consumer for itself, so this stays with the client's first node, and waits while that is
-   * down. Clients of one node with the same consumer share the entries.
+   * Delivers batches to the processor, at least once each, until the returned subscription is
+   * closed.
+   *
+   * <p>Each node stores its own consumer positions, so this always uses the client's first node and
+   * waits while that node is down. Clients that use the same node and consumer name split the
+   * entries between them.
    */
   public Subscription process(String consumer, int batchSize, Processor processor) {
     Objects.requireNonNull(processor);
@@ -121,7 +146,7 @@ public final class Journal {
     }
     int place = entries.stream().map(Entry::id).toList().indexOf(result.upto());
     if (place < 0) {
-      throw new IllegalArgumentException("the batch has no entry " + result.upto());
+      throw new IllegalArgumentException("the batch contains no entry with id " + result.upto());
     }
     return place + 1;
   }

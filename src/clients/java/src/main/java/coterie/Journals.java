@@ -12,7 +12,10 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
-/** Journals for callers that come for a batch now and then. {@link Journal} has the rest. */
+/**
+ * Polls journals one batch at a time. Use {@link Journal} for continuous processing. This class is
+ * thread-safe.
+ */
 public final class Journals {
   private final Client client;
 
@@ -20,24 +23,29 @@ public final class Journals {
     this.client = client;
   }
 
-  /** As {@link Journal#append(String, String)}. */
+  /** Appends an entry to the named journal and returns its id once it is durable. */
   public long enqueue(String journal, String type, String message) {
     return new Journal(client, journal).append(type, message);
   }
 
-  /** For the consumer {@code default}, and waiting a second. */
+  /**
+   * Processes one batch of up to {@code most} entries as the consumer named {@code default}.
+   * Returns the number of entries completed, or 0 if none arrive within one second.
+   */
   public int processEntries(String journal, int most,
       Function<List<Journal.Entry>, Result> processor) {
     return processEntries(journal, "default", most, Duration.ofSeconds(1), processor);
   }
 
   /**
-   * Gives the next entries to the processor, once and on this thread, and returns how many it has
-   * done. The position has moved by then; the client's first node keeps it. When the processor
-   * throws, so does this, and the entries come again.
+   * Passes the consumer's next batch to the processor on the calling thread, advances the
+   * consumer's position, and returns the number of entries completed. The client's first node
+   * stores the position. If the processor throws, the exception propagates and the batch is
+   * redelivered.
    *
-   * @param wait without a batch within so long the processor is not called, and the result is 0
-   * @throws GapException once, when entries were gone before they were processed
+   * @param most the maximum number of entries in the batch
+   * @param wait how long to wait for entries before returning 0 without calling the processor
+   * @throws GapException once per gap, if entries were deleted before they were processed
    */
   public int processEntries(String journal, String consumer, int most, Duration wait,
       Function<List<Journal.Entry>, Result> processor) {
@@ -129,7 +137,7 @@ public final class Journals {
       if (ready != null) {
         down = true;
         feed.close();
-        first.completeExceptionally(Failure.error("unavailable", "the node has ended the stream"));
+        first.completeExceptionally(Failure.error("unavailable", "the node closed the stream"));
         last.complete(null);
       }
     }

@@ -3,9 +3,14 @@ package coterie;
 import coterie.internal.Json;
 import java.util.List;
 
-/** Who holds a lock. The mode is exclusive, shared or semaphore. An idle one is free to take. */
+/**
+ * The current state of a lock.
+ *
+ * @param mode {@code exclusive}, {@code shared} or {@code semaphore}
+ * @param idle true if the lock is free, but a node has cached it for its next caller
+ */
 public record LockInfo(String name, String mode, List<Holder> holders, int waiters, boolean idle) {
-  /** One owner. */
+  /** One holder of a lock, with its node, fencing token and label. */
   public record Holder(String node, long fence, String label) { }
 
   static LockInfo of(Json j) {

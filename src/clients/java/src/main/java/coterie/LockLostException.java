@@ -1,10 +1,10 @@
 package coterie;
 
-/** A hold has ended before its owner gave it back: another may own the lock by now. */
+/** Thrown when a lock was lost before its holder released it. Someone else may hold it now. */
 public final class LockLostException extends CoterieException {
   private static final long serialVersionUID = 1;
 
-  /** The cause may be null. */
+  /** Creates the exception. {@code cause} may be null. */
   public LockLostException(String message, Throwable cause) {
     super("lock_lost", message, cause);
   }

@@ -3,7 +3,10 @@ package coterie;
 import coterie.internal.Request;
 import java.time.Duration;
 
-/** How a lock is asked for. Without options: alone, and waiting for ever. */
+/**
+ * Options for acquiring a lock. By default, the lock is exclusive and {@code lock} waits
+ * indefinitely. This builder is not thread-safe.
+ */
 public final class LockOptions {
   private Duration patience;
   private Boolean shared;
@@ -11,30 +14,31 @@ public final class LockOptions {
   private String label;
   private Duration delay;
 
+  /** Sets how long to wait for the lock if someone else holds it. */
   public LockOptions waitAtMost(Duration span) {
     patience = span;
     return this;
   }
 
-  /** Beside others who share it. */
+  /** Requests a shared (read) lock, which several clients can hold at once. */
   public LockOptions shared() {
     shared = true;
     return this;
   }
 
-  /** It is a semaphore. All who use it name the same number. */
+  /** Requests one permit of a semaphore of this size. All users must specify the same size. */
   public LockOptions permits(int count) {
     permits = count;
     return this;
   }
 
-  /** What the owner is called where the lock is shown. */
+  /** Sets a description of the holder, which appears in lock listings. */
   public LockOptions label(String text) {
     label = text;
     return this;
   }
 
-  /** When the owner is gone without giving it back, nobody gets it for so long. */
+  /** Sets how long the lock stays unavailable if its holder disappears without releasing it. */
   public LockOptions delay(Duration span) {
     delay = span;
     return this;

@@ -10,7 +10,10 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 
-/** Locks that threads own, as {@link java.util.concurrent.locks.Lock}s. */
+/**
+ * Provides distributed locks that implement {@link java.util.concurrent.locks.Lock}. A lock is
+ * released automatically if the thread that holds it exits. This class is thread-safe.
+ */
 public final class LockService {
   private final Client client;
   private final Transport transport;
@@ -35,7 +38,8 @@ public final class LockService {
         look.setIn(TimeUnit.SECONDS.toNanos(1));
       } else if (owned.get(owner) == this) {
         transport.threads().execute(() -> {
-          Log.warn(owner.thread().getName() + " has ended with the lock " + owner.name(), null);
+          Log.warn("releasing lock " + owner.name() + " because thread "
+              + owner.thread().getName() + " exited without unlocking it", null);
           release();
         });
       }
@@ -57,7 +61,10 @@ public final class LockService {
     transport = client.transport();
   }
 
-  /** The same name is the same lock anywhere. A name costs nothing while it is not locked. */
+  /**
+   * Returns the cluster-wide lock with this name, without acquiring it. A lock uses no cluster
+   * resources until it is acquired.
+   */
   public ClusterLock getLockForName(String name) {
     return new Named(Objects.requireNonNull(name, "name"));
   }
@@ -109,7 +116,7 @@ public final class LockService {
 
     @Override
     public Condition newCondition() {
-      throw new UnsupportedOperationException("a cluster lock has no conditions");
+      throw new UnsupportedOperationException("cluster locks do not support newCondition()");
     }
 
     @Override
@@ -140,7 +147,7 @@ public final class LockService {
         return false;
       }
       if (!mine.hold.isValid()) {
-        throw new LockLostException(name + " was lost: unlock it first", null);
+        throw new LockLostException("lock " + name + " was lost: unlock it before relocking", null);
       }
       mine.count++;
       return true;
@@ -156,7 +163,7 @@ public final class LockService {
     private Owned mine() {
       var mine = owned.get(me());
       if (mine == null) {
-        throw new IllegalMonitorStateException("this thread has not locked " + name);
+        throw new IllegalMonitorStateException("the current thread does not hold lock " + name);
       }
       return mine;
     }

@@ -3,7 +3,7 @@ package coterie;
 import coterie.internal.Json;
 import java.util.Map;
 
-/** A member, as one node sees it. The address is that for other nodes, not that of the API. */
+/** A cluster member. {@code address} is its address for other nodes, not that of its HTTP API. */
 public record Member(String name, String id, String address, String state, String role,
     boolean leader, boolean passive, String version, Map<String, String> tags) {
   static Member of(Json j) {

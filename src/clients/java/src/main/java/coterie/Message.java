@@ -3,14 +3,20 @@ package coterie;
 import coterie.internal.Json;
 import java.nio.charset.StandardCharsets;
 
-/** The sender is a node. Seq counts its messages in one boot: where it jumps, some were lost. */
+/**
+ * A message received on a publish/subscribe channel.
+ *
+ * @param sender the node on which the message was published
+ * @param boot an identifier that changes whenever that node restarts
+ * @param seq the sequence number since that restart; a jump means that messages were lost
+ */
 public record Message(String channel, String sender, String boot, long seq, byte[] bytes) {
   static Message of(Json j) {
     return new Message(j.text("channel"), j.text("sender"), j.text("boot"), j.number("seq"),
         j.bytes("body"));
   }
 
-  /** The body as UTF-8. */
+  /** Returns the body decoded as UTF-8. */
   public String text() {
     return new String(bytes, StandardCharsets.UTF_8);
   }

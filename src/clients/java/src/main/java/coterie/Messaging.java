@@ -4,7 +4,7 @@ import coterie.internal.Json;
 import coterie.internal.Request;
 import java.util.function.Consumer;
 
-/** Short messages to who listens now. Each arrives at most once. */
+/** Publish/subscribe with at-most-once delivery and no storage. This class is thread-safe. */
 public final class Messaging {
   private final Client client;
   private final Registry<Listening> listeners = new Registry<>();
@@ -15,26 +15,34 @@ public final class Messaging {
     this.client = client;
   }
 
+  /** Sends a string, encoded as UTF-8, to the channel's current subscribers. */
   public void publish(String channel, String text) {
     publish(channel, Request.utf8(text));
   }
 
+  /** Sends a binary message to the channel's current subscribers. */
   public void publish(String channel, byte[] bytes) {
     client.transport().call(new Request("POST", "messages", channel).body(bytes));
   }
 
-  /** All messages of the channel, also this client's own. */
+  /** Returns a watch of all messages on the channel, including those that this client publishes. */
   public Watch<Message> watch(String channel) {
     return messages(channel, false);
   }
 
-  /** The listener hears what is published at other nodes than the one at which it listens. */
+  /**
+   * Subscribes to the messages published on other nodes. The listener does not receive messages
+   * from any client of the node that it is connected to; use {@link #watch} to receive those too.
+   *
+   * @throws CoterieException with the code {@code exists} if this listener is already registered
+   *     for the channel
+   */
   public Subscription registerListener(String channel, Consumer<Message> listener) {
     return listeners.add(new Listening(channel, listener),
         () -> messages(channel, true).listen(listener));
   }
 
-  /** As closing its subscription. */
+  /** Closes the listener's subscription to the channel. Does nothing if it is not registered. */
   public void unregisterListener(String channel, Consumer<Message> listener) {
     listeners.close(new Listening(channel, listener));
   }

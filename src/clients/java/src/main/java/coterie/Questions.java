@@ -6,34 +6,42 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 
-/** Questions to all nodes, or to one. A node has one answerer for a channel. */
+/** Request/reply messaging with one node or all nodes. This class is thread-safe. */
 public final class Questions {
   private final Client client;
 
-  /** The sender is a node, which waits for as long as the patience says. */
+  /** A request from the node {@code sender}, which waits up to {@code patience} for the reply. */
   public record Question(String sender, Duration patience, byte[] bytes) {
-    /** The body as UTF-8. */
+    /** Returns the body decoded as UTF-8. */
     public String text() {
       return new String(bytes, StandardCharsets.UTF_8);
     }
   }
 
-  /** The result is answered, failed, nobody, late, gone, outdated or busy. */
+  /**
+   * One node's reply to a request.
+   *
+   * @param result {@code answered}, {@code failed} (the body is the handler's error),
+   *     {@code nobody} (the node has no handler), {@code late} (timed out), {@code gone} (the node
+   *     or handler went away), {@code outdated} (the node's version lacks request/reply) or
+   *     {@code busy} (too many pending requests)
+   */
   public record Answer(String node, String result, byte[] bytes) {
+    /** Returns whether the node's handler replied successfully. */
     public boolean isAnswered() {
       return result.equals("answered");
     }
 
-    /** The body as UTF-8. */
+    /** Returns the body decoded as UTF-8. */
     public String text() {
       return new String(bytes, StandardCharsets.UTF_8);
     }
   }
 
-  /** Answers one question at a time. What it throws is told to who has asked. */
+  /** Handles requests one at a time, on a callback thread of the client. */
   @FunctionalInterface
   public interface Answerer {
-    /** Gives the answer's body. */
+    /** Returns the body of the reply. If this throws, the requester receives the error text. */
     byte[] answer(Question question) throws Exception;
   }
 
@@ -41,19 +49,32 @@ public final class Questions {
     this.client = client;
   }
 
-  /** An answer for each living node, after so long at the latest. */
+  /**
+   * Sends a request to all live nodes and returns one answer per node. A node that does not reply
+   * within the timeout {@code patience} has the result {@code late}.
+   */
   public List<Answer> askAll(String channel, byte[] question, Duration patience) {
     return asking(null, channel, question, patience);
   }
 
+  /**
+   * Sends a request to the named node and returns its answer. The result is {@code late} if the
+   * node does not reply within the timeout {@code patience}.
+   */
   public Answer ask(String node, String channel, byte[] question, Duration patience) {
     if (node.isEmpty()) {
-      throw new IllegalArgumentException("the node's name is empty");
+      throw new IllegalArgumentException("the node name is empty: name a node or use askAll()");
     }
     return asking(node, channel, question, patience).get(0);
   }
 
-  /** Returns when a node has the answerer. */
+  /**
+   * Registers a responder on one node and returns its subscription. Each node accepts one responder
+   * per channel.
+   *
+   * @throws CoterieException with the code {@code exists} if every node known to the client already
+   *     has one
+   */
   public Subscription answer(String channel, Answerer answerer) {
     Objects.requireNonNull(answerer);
     return Worker.start(client, null, new Request("POST", "work/questions", channel), 1,

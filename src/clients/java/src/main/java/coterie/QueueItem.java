@@ -4,7 +4,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 
-/** An entry to add to a queue. */
+/** An entry to add to a queue. This builder is not thread-safe. */
 public final class QueueItem {
   private final Map<String, Object> members = new HashMap<>();
 
@@ -12,31 +12,35 @@ public final class QueueItem {
     members.put("message", message);
   }
 
+  /** Sets an application-defined type, which workers receive with the message. */
   public QueueItem type(String type) {
     return with("type", type);
   }
 
-  /** A second entry with this key adds nothing, and gets the first one's id. */
+  /**
+   * Sets an idempotency key. Within the queue's deduplication window, adding an entry with the same
+   * key adds nothing and returns the original id.
+   */
   public QueueItem key(String key) {
     return with("key", key);
   }
 
-  /** Entries of one group are done one after the other. */
+  /** Sets the entry's group. Entries with the same group are processed one at a time. */
   public QueueItem group(String group) {
     return with("group", group);
   }
 
-  /** 0 to 9, the highest first; else 4. */
+  /** Sets the priority, from 0 to 9. Higher priorities are delivered first. The default is 4. */
   public QueueItem priority(int priority) {
     return with("priority", priority);
   }
 
-  /** It is due after so long. */
+  /** Sets how long to wait before the entry becomes ready for delivery. */
   public QueueItem delay(Duration span) {
     return with("delay_ms", span);
   }
 
-  /** It is dropped when it was not begun within so long. */
+  /** Discards the entry if processing has not started within this time after it was added. */
   public QueueItem expires(Duration span) {
     return with("expires_ms", span);
   }

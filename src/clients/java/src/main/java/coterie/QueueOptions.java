@@ -4,16 +4,22 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 
-/** How a queue repeats, and what it holds at most. What is not said gets its default. */
+/**
+ * A queue's retry policy and limits. Unset options use their defaults. This builder is not
+ * thread-safe.
+ */
 public final class QueueOptions {
   private final Map<String, Object> members = new HashMap<>();
 
-  /** After so many failures an entry is put aside. */
+  /** Sets the number of failed attempts after which an entry is dead-lettered (default: 10). */
   public QueueOptions attempts(int count) {
     return with("attempts", count);
   }
 
-  /** Pauses between attempts double from the one to the other. */
+  /**
+   * Sets the retry backoff, which doubles from {@code first} (default: 10 s) up to {@code longest}
+   * (default: 1 h).
+   */
   public QueueOptions backoff(Duration first, Duration longest) {
     return with("pause_ms", first).with("longest_pause_ms", longest);
   }
@@ -23,7 +29,7 @@ public final class QueueOptions {
     return backoff(first, longest);
   }
 
-  /** For how long a key is remembered. */
+  /** Sets how long the queue remembers idempotency keys (default: 10 minutes). */
   public QueueOptions dedupWindow(Duration span) {
     return with("key_window_ms", span);
   }
@@ -33,6 +39,7 @@ public final class QueueOptions {
     return dedupWindow(span);
   }
 
+  /** Sets the maximum number of entries, including dead letters (default: 1,000,000). */
   public QueueOptions maxEntries(long count) {
     return with("most_entries", count);
   }
@@ -42,6 +49,7 @@ public final class QueueOptions {
     return maxEntries(count);
   }
 
+  /** Sets the maximum total size of the entries, including dead letters (default: 1 GiB). */
   public QueueOptions maxBytes(long count) {
     return with("most_bytes", count);
   }
@@ -51,7 +59,10 @@ public final class QueueOptions {
     return maxBytes(count);
   }
 
-  /** A longer queue, or an entry that is due for longer, is a warning of the cluster. */
+  /**
+   * Makes the cluster report a warning if the queue is longer than {@code length} (default:
+   * 100,000) or a ready entry has waited longer than {@code age} (default: 1 h).
+   */
   public QueueOptions warnBeyond(long length, Duration age) {
     return with("warn_length", length).with("warn_age_ms", age);
   }

@@ -13,7 +13,7 @@ final class Registry<K> {
   Subscription add(K key, Supplier<Subscription> start) {
     synchronized (this) {
       if (all.containsKey(key) && (all.get(key) == null || !all.get(key).ended().isSet())) {
-        throw Failure.error("exists", key + " is registered already");
+        throw Failure.error("exists", key + " is already registered: unregister it first");
       }
       all.put(key, null);
     }

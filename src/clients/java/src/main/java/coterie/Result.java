@@ -6,7 +6,10 @@ import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.Map;
 
-/** How a piece of work has ended. A handler that throws has said {@link #again(String)}. */
+/**
+ * The immutable outcome that a {@link Handler} returns for a work item. Throwing from a handler has
+ * the same effect as {@link #retry(String)}.
+ */
 public final class Result {
   private static final int MOST_CHARACTERS = 1000;
 
@@ -18,16 +21,21 @@ public final class Result {
     this.more = more;
   }
 
+  /** Reports that the work item was processed successfully. */
   public static Result done() {
     return new Result("done", Map.of());
   }
 
-  /** A job's history keeps the message. */
+  /** Reports success with a message. For a job run, the message is stored in the job's history. */
   public static Result done(String message) {
     return new Result("done", Map.of("message", shortened(message)));
   }
 
-  /** An entry comes again after a pause, and so does a journal's batch. A run has failed. */
+  /**
+   * Reports a failure that should be retried. A queue entry or journal batch is redelivered after a
+   * backoff; a queue entry with no attempts left is dead-lettered. A job run fails, and is retried
+   * only if the job has {@link JobConfig#retries}.
+   */
   public static Result retry(String why) {
     return new Result("again", Map.of("message", shortened(why)));
   }
@@ -37,6 +45,12 @@ public final class Result {
     return retry(why);
   }
 
+  /**
+   * Reports a failure, and retries the queue entry or journal batch after the given backoff instead
+   * of the default one.
+   *
+   * @throws IllegalArgumentException if the backoff is negative or longer than 10 years
+   */
   public static Result retry(String why, Duration backoff) {
     return new Result("again", Map.of("message", shortened(why), "pause_ms", checked(backoff)));
   }
@@ -46,7 +60,10 @@ public final class Result {
     return retry(why, backoff);
   }
 
-  /** An entry of a queue is put aside. Anything else takes it as again. */
+  /**
+   * Dead-letters a queue entry without further attempts. For a job run or journal batch, this has
+   * the same effect as {@link #retry(String)}.
+   */
   public static Result reject(String why) {
     return new Result("failed", Map.of("message", shortened(why)));
   }
@@ -56,7 +73,10 @@ public final class Result {
     return reject(why);
   }
 
-  /** Hands the work back without counting an attempt. A run that was told to stop is lost. */
+  /**
+   * Returns the work item for redelivery without counting a failed attempt. A job run that was
+   * asked to stop is recorded as lost or aborted instead.
+   */
   public static Result requeue() {
     return new Result("back", Map.of());
   }
@@ -66,7 +86,10 @@ public final class Result {
     return requeue();
   }
 
-  /** Of a journal's batch: it is done up to the entry with this id, and the rest comes again. */
+  /**
+   * Marks a journal batch as processed up to and including the entry with this id. The remaining
+   * entries are redelivered.
+   */
   public static Result partial(long lastDone) {
     return new Result("again", Map.of("upto", lastDone));
   }
@@ -99,7 +122,7 @@ public final class Result {
 
   private static Duration checked(Duration pause) {
     if (pause.isNegative() || pause.toDays() > 3650) {
-      throw new IllegalArgumentException("a pause is 0 to 10 years");
+      throw new IllegalArgumentException("the backoff must be 0 to 10 years, but is " + pause);
     }
     return pause;
   }

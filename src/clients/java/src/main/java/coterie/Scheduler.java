@@ -12,7 +12,10 @@ import java.util.Optional;
 import java.util.UUID;
 import java.util.stream.Stream;
 
-/** Jobs stay in the cluster until they are removed. Each time of one is run by one runner. */
+/**
+ * The cluster's job scheduler. Jobs are stored in the cluster, and each run is executed by one
+ * registered runner. This class is thread-safe.
+ */
 public final class Scheduler {
   /** The node has the real limit: its places. */
   private static final int MOST_RUNS = 1000;
@@ -21,11 +24,22 @@ public final class Scheduler {
   private final Transport transport;
   private final Registry<String> runners = new Registry<>();
 
-  /** A run to do now. Stop is set when it is cancelled, or may be given to another: end then. */
+  /**
+   * A job run to execute now.
+   *
+   * @param fence a fencing token that increases with each attempt
+   * @param stop set when the handler must return, because of a cancellation, a shutdown or an
+   *     expiring lease
+   */
   public record Run(String job, Instant scheduled, int attempt, long fence,
       Map<String, Object> parameters, Signal stop) { }
 
-  /** Only a job that was asked for by its id has its parameters. */
+  /**
+   * A scheduled job and its state.
+   *
+   * @param runnable whether the job's runner is registered on an active node
+   * @param parameters filled in only by {@link Scheduler#getJobDetails}
+   */
   public record Job(String id, String runner, String schedule, Optional<Instant> next,
       Optional<Instant> last, Optional<String> lastOutcome, boolean paused, boolean runnable,
       long version, Map<String, Object> parameters) {
@@ -36,7 +50,7 @@ public final class Scheduler {
     }
   }
 
-  /** A line of a job's history. It has no outcome while it runs. */
+  /** One run in a job's history. {@code outcome} is empty while the run is in progress. */
   public record PastRun(Instant scheduled, Optional<Instant> started, Optional<Duration> took,
       Optional<String> outcome, int attempt, long fence, Optional<String> node, String message) {
     static PastRun of(Json j) {
@@ -52,8 +66,11 @@ public final class Scheduler {
   }
 
   /**
-   * Returns when a node has the runner. A node has one runner of a key: this fails with
-   * {@code exists} when all of the client's nodes have one, or this client has.
+   * Registers a job runner under the name {@code key} on one node, and returns its subscription.
+   * The handler may be called concurrently. Each node accepts one runner per name.
+   *
+   * @throws CoterieException with the code {@code exists} if this client, or every node known to
+   *     it, already has a runner with this name
    */
   public Subscription registerJobRunner(String key, Handler<Run> runner) {
     Objects.requireNonNull(runner);
@@ -65,66 +82,89 @@ public final class Scheduler {
         }));
   }
 
-  /** As closing its subscription. Its jobs stay. */
+  /** Closes the runner's subscription, if it is registered. Its jobs remain scheduled. */
   public void unregisterJobRunner(String key) {
     runners.close(key);
   }
 
-  /** False when there is a job with that id: it stays as it is. So all may do this at first. */
+  /**
+   * Creates a job and returns true, or returns false and changes nothing if the id already exists.
+   * Every instance of an application can therefore call this at startup.
+   */
   public boolean scheduleJob(String id, JobConfig config) {
     var answer = transport.callUnless("exists", putting(id, config).header("If-None-Match", "*"));
     return answer != null && answer.json().flag("changed");
   }
 
-  /** Gives the id. */
+  /** Creates a job with a random id and returns that id. */
   public String scheduleJobWithGeneratedId(JobConfig config) {
     var id = UUID.randomUUID().toString();
     scheduleJob(id, config);
     return id;
   }
 
-  /** Adds or replaces it, and no time is missed or doubled. False when it was there like that. */
+  /**
+   * Creates or replaces a job, without skipping or duplicating a scheduled run. Returns false if an
+   * identical job already existed.
+   */
   public boolean putJob(String id, JobConfig config) {
     return transport.json(putting(id, config)).flag("changed");
   }
 
-  /** With its history. Nothing happens when there is none. */
+  /** Removes the job and its run history. Does nothing if the job does not exist. */
   public void unscheduleJob(String id) {
     transport.callUnless("not_found", new Request("DELETE", "jobs", id));
   }
 
+  /** Returns the job with its parameters, or empty if it does not exist. */
   public Optional<Job> getJobDetails(String id) {
     return Optional.ofNullable(transport.callUnless("not_found", Request.get("jobs", id)))
         .map(answer -> Job.of(answer.json()));
   }
 
+  /** Returns all jobs, without their parameters. */
   public Stream<Job> jobs() {
     return transport.items(Request.get("jobs"), Job::of);
   }
 
+  /** Returns the jobs that use the named runner, without their parameters. */
   public Stream<Job> getJobsByJobRunnerKey(String key) {
     return transport.items(Request.get("jobs").option("runner", key), Job::of);
   }
 
+  /**
+   * Skips the job's scheduled runs until {@link #resume} is called.
+   *
+   * @throws CoterieException with the code {@code not_found} if the job does not exist
+   */
   public void pause(String id) {
     transport.call(new Request("PATCH", "jobs", id).json(Map.of("paused", true)));
   }
 
+  /**
+   * Resumes a paused job.
+   *
+   * @throws CoterieException with the code {@code not_found} if the job does not exist
+   */
   public void resume(String id) {
     transport.call(new Request("PATCH", "jobs", id).json(Map.of("paused", false)));
   }
 
-  /** Does not wait for the run. */
+  /**
+   * Triggers one extra run of the job, without waiting for it.
+   *
+   * @throws CoterieException with the code {@code not_found} if the job does not exist
+   */
   public void runNow(String id) {
     transport.call(new Request("POST", "runs", id));
   }
 
-  /** Asks its runs to stop, and says how many there are. */
+  /** Asks the job's current runs to stop, and returns how many runs were affected. */
   public int cancelRuns(String id) {
     return (int) transport.json(new Request("DELETE", "runs", id)).number("count");
   }
 
-  /** The newest first. */
+  /** Returns up to {@code limit} of the job's runs, newest first. */
   public List<PastRun> history(String id, int limit) {
     return transport.json(Request.get("runs", id).option("limit", limit))
         .objects("items", PastRun::of);

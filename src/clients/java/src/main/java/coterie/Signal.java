@@ -8,7 +8,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 
-/** Something that happens once, and stays so. */
+/** A thread-safe flag that the client sets at most once, e.g. when a lock is lost. */
 public final class Signal {
   private final CountDownLatch latch = new CountDownLatch(1);
   private final List<Runnable> actions = new ArrayList<>();
@@ -25,22 +25,26 @@ public final class Signal {
     this(executor, () -> { });
   }
 
+  /** Returns whether the signal has been set, without blocking. */
   public boolean isSet() {
     look.run();
     return latch.getCount() == 0;
   }
 
-  /** Waits until it is set. */
+  /** Blocks until the signal is set. */
   public void await() throws InterruptedException {
     latch.await();
   }
 
-  /** False when it is not set after so long. */
+  /** Blocks until the signal is set and returns true, or returns false after the given timeout. */
   public boolean await(Duration most) throws InterruptedException {
     return isSet() || latch.await(Threads.nanos(most), TimeUnit.NANOSECONDS) || isSet();
   }
 
-  /** The action runs on a thread of the client's callbacks; if it is set already, here and now. */
+  /**
+   * Runs the action on a callback thread when the signal is set. If it is already set, the action
+   * runs immediately on the calling thread.
+   */
   public void onSet(Runnable action) {
     synchronized (actions) {
       if (latch.getCount() > 0) {

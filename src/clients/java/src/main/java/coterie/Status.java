@@ -5,7 +5,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** The node that has answered, and its cluster. Details has all that the node says. */
+/**
+ * The status of the responding node and its view of the cluster. {@code details} contains the
+ * complete JSON response.
+ */
 public record Status(String cluster, String node, String state, boolean ready, boolean quorum,
     Optional<String> leader, List<String> warnings, String version, Map<String, Object> details) {
   static Status of(Json j) {

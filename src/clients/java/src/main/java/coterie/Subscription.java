@@ -2,19 +2,25 @@ package coterie;
 
 import java.util.Optional;
 
-/** A listener or a worker. It goes on through failures of nodes until it is closed. */
+/** A thread-safe handle for a listener or worker, which reconnects as needed until it is closed. */
 public interface Subscription extends AutoCloseable {
-  /** Is set when it was closed, or has failed for good. */
+  /** Returns a signal that is set when the subscription has closed or has failed permanently. */
   Signal ended();
 
-  /** Why it has ended by itself: its token was removed, say. That is logged, too. */
+  /**
+   * Returns the error that stopped the subscription permanently, such as a revoked token, or empty
+   * if there was none. The error is also logged.
+   */
   Optional<CoterieException> failure();
 
   /**
-   * Ends it, and waits for calls that run, unless one of them is the caller. A worker asks for no
-   * more work and hands back what it has not begun. Calls that take longer than the client's drain
-   * are told to stop and are interrupted. A listener then gets as long again, while a worker keeps
-   * its work until its handlers have returned.
+   * Stops the subscription and waits for running callbacks, unless it is called from one. A worker
+   * stops accepting work and requeues items that have not started.
+   *
+   * <p>Callbacks that outlast {@link Coterie.Builder#drain} are asked to stop and are interrupted.
+   * For a listener, this method then waits up to one more drain period. For a worker, it waits
+   * until all handlers have returned, so that their items are not delivered to another worker
+   * meanwhile.
    */
   @Override
   void close();

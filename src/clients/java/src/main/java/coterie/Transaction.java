@@ -8,63 +8,81 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 
-/** Changes of several values under one revision: all or none. */
+/**
+ * A set of key-value operations that {@link #commit()} applies atomically, at one revision. This
+ * builder is not thread-safe.
+ */
 public final class Transaction {
   private final Transport transport;
   private final List<Map<String, ?>> conditions = new ArrayList<>();
   private final List<Map<String, ?>> changes = new ArrayList<>();
   private Guard guard;
 
-  /** The result is what the last change gives: a sum, or how many keys it has met. */
+  /**
+   * The result of a committed transaction. {@code result} describes the last operation: the
+   * counter's new value for {@code add}, and otherwise the number of keys affected.
+   */
   public record Done(long revision, long result) { }
 
   Transaction(Transport transport) {
     this.transport = transport;
   }
 
-  /** 0: the key is not there. */
+  /** Requires the key to have this revision. 0 means that the key must not exist. */
   public Transaction ifRevision(String key, long revision) {
     conditions.add(Map.of("key", key, "revision", revision));
     return this;
   }
 
+  /** Requires the guard's lock to still be held when the transaction commits. */
   public Transaction guard(Guard by) {
     guard = by;
     return this;
   }
 
+  /** Adds an operation that sets the key to a string, encoded as UTF-8. */
   public Transaction put(String key, String text) {
     return then(Map.of("op", "put", "key", key, "value", text));
   }
 
+  /** Adds an operation that sets the key to a binary value. */
   public Transaction put(String key, byte[] bytes) {
     return then(Map.of("op", "put", "key", key, "value_hex", HexFormat.of().formatHex(bytes)));
   }
 
+  /** Adds an operation that sets the key and makes it expire after {@code ttl}. */
   public Transaction put(String key, byte[] bytes, Duration ttl) {
     return then(Map.of("op", "put", "key", key, "value_hex", HexFormat.of().formatHex(bytes),
         "ttl_ms", ttl));
   }
 
+  /** Adds an operation that removes the key. */
   public Transaction remove(String key) {
     return then(Map.of("op", "remove", "key", key));
   }
 
+  /** Adds an operation that removes all keys that start with the prefix. */
   public Transaction removePrefix(String prefix) {
     return then(Map.of("op", "remove_prefix", "key", prefix));
   }
 
-  /** Counts a decimal number up. */
+  /** Adds an operation that increments a decimal counter. A missing key counts as 0. */
   public Transaction add(String key, long amount) {
     return then(Map.of("op", "add", "key", key, "amount", amount));
   }
 
-  /** The value ends after so long from now. */
+  /** Adds an operation that resets the key's time to live without changing its value. */
   public Transaction touch(String key, Duration ttl) {
     return then(Map.of("op", "touch", "key", key, "ttl_ms", ttl));
   }
 
-  /** Throws {@link OtherRevisionException} when a condition does not hold. */
+  /**
+   * Applies all operations atomically, and returns the new revision and the last operation's
+   * result.
+   *
+   * @throws OtherRevisionException if a key does not have the expected revision
+   * @throws LockLostException if the guarding lock is no longer held
+   */
   public Done commit() {
     var done = transport.json(new Request("POST", "transactions").guard(guard)
         .json(Map.of("if", conditions, "then", changes)));

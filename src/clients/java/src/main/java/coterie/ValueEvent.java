@@ -2,23 +2,26 @@ package coterie;
 
 import java.nio.charset.StandardCharsets;
 
-/** What a watch of values tells. The key and the bytes are empty where its kind has none. */
+/** An event of a key-value watch. {@code key} and {@code bytes} are empty if they do not apply. */
 public record ValueEvent(Kind kind, String key, long revision, byte[] bytes) {
-  /** A watch begins with RESET, the VALUEs and LISTED, and again when it has missed changes. */
+  /**
+   * The type of a watch event. A watch starts with {@code RESET}, one {@code VALUE} per key, and
+   * {@code LISTED}. It repeats that sequence if it has missed changes.
+   */
   public enum Kind {
-    /** Forget all that this watch has told. */
+    /** Discard your local copy of the watched keys. A full listing follows. */
     RESET,
-    /** A value as it stands. */
+    /** An existing key and its value, sent as part of the listing. */
     VALUE,
-    /** All values were told, as of this revision. */
+    /** The listing is complete as of this event's revision. Changes follow. */
     LISTED,
-    /** A key has a new value. */
+    /** A key was created or updated. */
     PUT,
-    /** A key was removed, or its time has ended. */
+    /** A key was removed or has expired. */
     REMOVED
   }
 
-  /** The value as UTF-8. */
+  /** Returns the value decoded as UTF-8. */
   public String text() {
     return new String(bytes, StandardCharsets.UTF_8);
   }

@@ -67,7 +67,7 @@ final class ValueSource implements Source<ValueEvent> {
       onDown(out);
     } else if (bytes > MOST_HELD_BACK) {
       after = null;
-      throw new IllegalStateException("a revision is too large to hold back");
+      throw new IllegalStateException("the changes of one revision exceed 64 MiB");
     }
   }
 

@@ -6,7 +6,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
 
-/** Values by key, the same on all nodes. Changes return the key's new revision. */
+/** The cluster's replicated key-value store. Reads are linearizable. This class is thread-safe. */
 public final class Values {
   private final Client client;
   private final Transport transport;
@@ -16,30 +16,48 @@ public final class Values {
     transport = client.transport();
   }
 
+  /** Returns the key's value and revision, or empty if the key does not exist. */
   public Optional<Value> get(String key) {
     return Optional.ofNullable(transport.callUnless("not_found", Request.get("values", key)))
         .map(answer -> new Value(key,
             Long.parseLong(answer.headers().get("etag").replaceAll("\\D", "")), answer.body()));
   }
 
+  /** Sets the key to a string, encoded as UTF-8, and returns its new revision. */
   public long put(String key, String text) {
     return put(key, text, new WriteOptions());
   }
 
+  /** Sets the key to a binary value and returns its new revision. */
   public long put(String key, byte[] bytes) {
     return put(key, bytes, new WriteOptions());
   }
 
+  /**
+   * Sets the key to a string, with a TTL or conditions, and returns its new revision.
+   *
+   * @throws OtherRevisionException if the key does not have the expected revision
+   * @throws LockLostException if the guarding lock is no longer held
+   */
   public long put(String key, String text, WriteOptions options) {
     return put(key, Request.utf8(text), options);
   }
 
+  /**
+   * Sets the key to a binary value, with a TTL or conditions, and returns its new revision.
+   *
+   * @throws OtherRevisionException if the key does not have the expected revision
+   * @throws LockLostException if the guarding lock is no longer held
+   */
   public long put(String key, byte[] bytes, WriteOptions options) {
     return transport.json(options.on(new Request("PUT", "values", key).body(bytes)))
         .number("revision");
   }
 
-  /** False when the key has another revision. 0: only when it is not there. */
+  /**
+   * Sets the key only if it has the given revision; 0 means that it must not exist. Returns false
+   * on a revision mismatch.
+   */
   public boolean compareAndPut(String key, long revision, String text) {
     try {
       put(key, text, new WriteOptions().ifRevision(revision));
@@ -49,42 +67,56 @@ public final class Values {
     }
   }
 
-  /** False when it was not there. */
+  /** Removes the key and returns whether it existed. */
   public boolean remove(String key) {
     return remove(key, new WriteOptions());
   }
 
+  /**
+   * Removes the key if the conditions are met, and returns whether it existed.
+   *
+   * @throws OtherRevisionException if the key does not have the expected revision
+   * @throws LockLostException if the guarding lock is no longer held
+   */
   public boolean remove(String key, WriteOptions options) {
     var request = options.on(new Request("DELETE", "values", key));
     return transport.callUnless("not_found", request) != null;
   }
 
-  /** In the order of keys. Pages are read as the stream is used, so later ones may be newer. */
+  /**
+   * Returns the values whose keys start with the prefix, in key order. The stream fetches pages
+   * lazily, so it is not a consistent snapshot.
+   */
   public Stream<Value> list(String prefix) {
     return transport.items(below(prefix),
         j -> new Value(j.text("key"), j.number("revision"), j.bytes("value")));
   }
 
-  /** As list, without reading the values. */
+  /** Returns the keys that start with the prefix, in order, without fetching their values. */
   public Stream<String> keys(String prefix) {
     return transport.items(below(prefix).option("keys_only", true).option("limit", 1000),
         j -> j.text("key"));
   }
 
+  /** Returns an empty transaction. Nothing is sent until {@link Transaction#commit()}. */
   public Transaction transaction() {
     return new Transaction(transport);
   }
 
-  /** The values with that prefix, and then each change once. */
+  /** Returns a watch that lists the keys with this prefix and then reports each change once. */
   public Watch<ValueEvent> watch(String prefix) {
     return new Watch<>(client, () -> new ValueSource(() -> below(prefix), null));
   }
 
-  /** The changes after that revision; a RESET when the cluster has them no more. */
+  /**
+   * Returns a watch of the changes under this prefix after the given revision. If the cluster no
+   * longer retains those changes, the watch starts with {@code RESET} and a full listing.
+   */
   public Watch<ValueEvent> watch(String prefix, long after) {
     return new Watch<>(client, () -> new ValueSource(() -> below(prefix), after));
   }
 
+  /** Returns a watch that reports one key's current value and then each change to it once. */
   public Watch<ValueEvent> watchKey(String key) {
     return new Watch<>(client, () -> new ValueSource(() -> Request.get("values", key), null));
   }

@@ -8,10 +8,11 @@ import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /**
- * Events in their order, one at a time. Each subscriber has a stream of its own, which goes on at
- * another node when it is cut. While 1 MiB waits for a subscriber its stream is not read.
+ * A thread-safe source of events. Each subscriber has its own connection, which fails over
+ * automatically, and receives events in order, one at a time. The client stops reading from that
+ * connection while 1 MiB of events is waiting for the subscriber.
  *
- * @param <T> an event
+ * @param <T> the type of the events
  */
 public final class Watch<T> implements Flow.Publisher<T> {
   private final Client client;
@@ -22,13 +23,20 @@ public final class Watch<T> implements Flow.Publisher<T> {
     this.sources = sources;
   }
 
-  /** Returns at once. Closing the client completes the subscriber. */
+  /**
+   * Subscribes without waiting for a connection. The subscriber receives {@code onError} after a
+   * permanent failure, and {@code onComplete} when the client is closed.
+   */
   @Override
   public void subscribe(Flow.Subscriber<? super T> subscriber) {
     new Delivery<>(client, sources.get(), Objects.requireNonNull(subscriber)).start();
   }
 
-  /** Returns when a node has the listener. What the listener throws is logged, and it stays. */
+  /**
+   * Calls the listener for each event, on a callback thread. This method blocks until the watch is
+   * connected and returns its subscription. If the listener throws, the exception is logged and
+   * delivery continues.
+   */
   public Subscription listen(Consumer<? super T> listener) {
     Objects.requireNonNull(listener);
     var delivery = new Delivery<>(client, sources.get(), new Flow.Subscriber<T>() {
@@ -42,13 +50,13 @@ public final class Watch<T> implements Flow.Publisher<T> {
         try {
           listener.accept(event);
         } catch (RuntimeException e) {
-          Log.warn("a listener has failed", e);
+          Log.warn("a listener threw an exception; it remains subscribed", e);
         }
       }
 
       @Override
       public void onError(Throwable why) {
-        Log.warn("a listener hears no more", why);
+        Log.warn("a subscription failed permanently; its listener receives no more events", why);
       }
 
       @Override

@@ -12,13 +12,23 @@ import java.util.Optional;
 import java.util.UUID;
 import java.util.stream.Stream;
 
-/** Each entry is done by one worker at a time, and at least once. */
+/**
+ * A durable work queue. Each entry is delivered at least once, to one worker at a time. This class
+ * is thread-safe.
+ */
 public final class WorkQueue {
   private final Client client;
   private final Transport transport;
   private final String name;
 
-  /** The fence is larger for each taking. The error is that of the last attempt. */
+  /**
+   * An entry of a work queue.
+   *
+   * @param key the idempotency key
+   * @param attempt the attempt number, which starts at 1 and increases after each failure
+   * @param fence a fencing token that increases with each delivery
+   * @param error the reason for the last failure
+   */
   public record Entry(long id, Instant created, String type, String message, Optional<String> key,
       Optional<String> group, int priority, int attempt, long fence, Optional<String> error) {
     static Entry of(Json j) {
@@ -29,14 +39,25 @@ public final class WorkQueue {
     }
   }
 
-  /** An entry that a handler has. Stop is set before another worker can get it: end then. */
+  /**
+   * A queue entry delivered to a handler. Return promptly once {@code stop} is set, because the
+   * entry may then be delivered to another worker.
+   */
   public record Work(Entry entry, Signal stop) {
     public String message() {
       return entry.message();
     }
   }
 
-  /** The length counts what is due, behind another of its group, or for later. */
+  /**
+   * The statistics of a queue.
+   *
+   * @param length the number of entries that are ready, delayed, or blocked by their group
+   * @param due the number of entries that are ready for delivery
+   * @param taken the number of entries being processed
+   * @param aside the number of dead letters
+   * @param oldest the age of the oldest ready entry
+   */
   public record Info(String name, long length, long due, long taken, long aside, Duration oldest,
       Optional<String> warning) {
     static Info of(Json j) {
@@ -51,16 +72,30 @@ public final class WorkQueue {
     transport = client.transport();
   }
 
-  /** Gives its id. It is durable then, and there once, however often the request was repeated. */
+  /**
+   * Adds an entry and returns its id once it is durable. The client's automatic retries do not
+   * create duplicates.
+   *
+   * @throws CoterieException with the code {@code limit} if the queue is full
+   */
   public long add(String message) {
     return add(new QueueItem(message));
   }
 
+  /**
+   * Adds an entry with options and returns its id once it is durable.
+   *
+   * @throws CoterieException with the code {@code limit} if the queue is full
+   */
   public long add(QueueItem item) {
     return addAll(List.of(item)).get(0);
   }
 
-  /** All or none. */
+  /**
+   * Adds the entries atomically and returns their ids once they are durable.
+   *
+   * @throws CoterieException with the code {@code limit} if they do not fit
+   */
   public List<Long> addAll(List<QueueItem> items) {
     var request = new Request("POST", "queues", name).option("batch", true)
         .key(UUID.randomUUID().toString())
@@ -68,7 +103,10 @@ public final class WorkQueue {
     return transport.json(request).list("ids").stream().map(Long.class::cast).toList();
   }
 
-  /** Returns when a node has the worker. It does so many entries at a time. */
+  /**
+   * Starts a worker that calls the handler for each entry, on up to {@code concurrency} threads at
+   * once. Returns when the worker is registered. Close the subscription to stop it.
+   */
   public Subscription work(int concurrency, Handler<Work> handler) {
     Objects.requireNonNull(handler);
     var request = new Request("POST", "work/queues", name).option("at_a_time", concurrency);
@@ -76,18 +114,18 @@ public final class WorkQueue {
         (line, stop) -> handler.handle(new Work(Entry.of(line.object("entry")), stop)));
   }
 
-  /** Empty when there is no such queue yet. */
+  /** Returns the queue's statistics, or empty if the queue does not exist. */
   public Optional<Info> info() {
     return Optional.ofNullable(transport.callUnless("not_found", Request.get("queues", name)))
         .map(answer -> Info.of(answer.json()));
   }
 
-  /** Sets all options, for all who use the queue. */
+  /** Replaces the queue's options cluster-wide. Unset options are reset to their defaults. */
   public void configure(QueueOptions options) {
     transport.call(new Request("PUT", "queues", name).json(options.members()));
   }
 
-  /** What has failed for good, and waits for a person. */
+  /** Returns the entries that were rejected or that failed too many times. */
   public Stream<Entry> deadLetters() {
     return transport.items(Request.get("aside", name), Entry::of);
   }
@@ -97,17 +135,24 @@ public final class WorkQueue {
     return deadLetters();
   }
 
-  /** False when that entry is not aside. */
+  /**
+   * Moves a dead letter back into the queue and resets its attempt count. Returns false if there is
+   * no dead letter with this id.
+   */
   public boolean retry(long id) {
     return order("POST", id);
   }
 
-  /** False when there is no such entry. */
+  /**
+   * Removes a waiting or dead-lettered entry, and returns whether it existed.
+   *
+   * @throws CoterieException with the code {@code held} if a worker is processing the entry
+   */
   public boolean remove(long id) {
     return order("DELETE", id);
   }
 
-  /** Removes the queue with its entries; it must have no workers. False when there is none. */
+  /** Deletes the queue and its entries, and returns whether it existed. Fails if it has workers. */
   public boolean drop() {
     return transport.callUnless("not_found", new Request("DELETE", "queues", name)) != null;
   }

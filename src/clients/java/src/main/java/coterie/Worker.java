@@ -159,7 +159,7 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
       shift.pieces.values().forEach(piece -> piece.lease.renew(until));
       // Lines that are this late would only bring work that is over before it begins.
       if (type.equals("work") && until - System.nanoTime() <= 0) {
-        abandon(shift, Failure.error("timeout", "work came too late"));
+        abandon(shift, Failure.error("timeout", "a work item's lease expired before it arrived"));
       }
     }
     advance();
@@ -179,7 +179,7 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
   public void onFailed(CoterieException why) {
     failure = why;
     if (hasBegun) {
-      transport.threads().warn("the worker for " + request + " has ended", why);
+      transport.threads().warn("the worker for " + request + " failed permanently", why);
     }
     stopTaking();
   }
@@ -238,8 +238,8 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
   private void onDrained() {
     // Closing the stream would give running work to another worker.
     if (impatient && !running.stream().allMatch(Piece::waitsForClose)) {
-      transport.threads().warn("closing waits for a handler for " + request
-          + " that ignores its stop", null);
+      transport.threads().warn("close() is still waiting for a handler for " + request
+          + " that is ignoring its stop signal", null);
       drain.setIn(Exchange.SILENCE);
       return;
     }
@@ -286,21 +286,21 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
   }
 
   private void run(Piece piece) {
-    var result = Result.retry("the handler has failed");
+    var result = Result.retry("the handler failed");
     piece.runsOn(Thread.currentThread());
     boolean begins = piece.lease.isValid() || !piece.line.has("ticket");
     try {
       result = Objects.requireNonNull(
           begins ? task.run(piece.line, piece.lease.lost()) : Result.requeue(),
-          "a handler's result");
+          "the handler returned null instead of a Result");
     } catch (Exception e) {
       result = Result.retry(e.toString());
       if (!piece.line.has("ticket")) {
         var why = e instanceof CoterieException known ? known
-            : new CoterieException("retention_gap", "a gap was not dealt with", e);
+            : new CoterieException("retention_gap", "onGap() failed to handle a journal gap", e);
         transport.loop().post(() -> onFailed(why));
       } else if (piece.lease.isValid()) {
-        Log.warn("a handler for " + request + " has failed", e);
+        Log.warn("a handler for " + request + " threw an exception", e);
       }
     } finally {
       piece.runsOn(null);
@@ -344,7 +344,8 @@ final class Worker implements Feed.Reader, Subscription, Client.Part {
         .whenComplete((answer, error) -> transport.loop().post(() -> {
           then.run();
           if (error instanceof CoterieException why && !(why instanceof LockLostException)) {
-            transport.threads().warn("a result for " + request + " may not have counted", why);
+            transport.threads().warn("cannot report the outcome of a work item for " + request
+                + "; it may be redelivered", why);
             abandon(shift, why);
           }
           advance();

@@ -3,25 +3,28 @@ package coterie;
 import coterie.internal.Request;
 import java.time.Duration;
 
-/** The conditions of a change of one value, and how long the value stays. */
+/** The conditions and TTL of a write to one key. This builder is not thread-safe. */
 public final class WriteOptions {
   private Long expected;
   private Duration life;
   private Guard guard;
 
-  /** Else {@link OtherRevisionException}. 0: only when the key is not there. */
+  /**
+   * Makes the write throw {@link OtherRevisionException} unless the key has this revision. 0 means
+   * that the key must not exist.
+   */
   public WriteOptions ifRevision(long revision) {
     expected = revision;
     return this;
   }
 
-  /** For a put: the value ends after so long. */
+  /** Makes the key expire after this duration. This option applies only to {@code put}. */
   public WriteOptions ttl(Duration span) {
     life = span;
     return this;
   }
 
-  /** Else {@link LockLostException}. */
+  /** Makes the write throw {@link LockLostException} if the guard's lock is no longer held. */
   public WriteOptions guard(Guard by) {
     guard = by;
     return this;

@@ -1,8 +1,11 @@
 /**
- * The client of coterie's HTTP API. Begin at {@link coterie.Coterie#connect}.
+ * The Java client for coterie. Start with {@link coterie.Coterie#connect}.
  *
- * <p>Services, holds and subscriptions may be used by any thread; options are plain builders.
- * Failures are {@link coterie.CoterieException}s. Calls that are limited by the client's timeout
- * keep an interrupt for later, for a change that is abandoned half way would be indeterminate.
+ * <p>The client, its services, holds and subscriptions are thread-safe; option builders and
+ * transactions are not. Failed calls throw {@link coterie.CoterieException}.
+ *
+ * <p>Waiting for a lock or for leadership can be interrupted. Calls that are bounded by the
+ * client's timeout run to completion and preserve the thread's interrupt status, because abandoning
+ * a write would leave its outcome unknown.
  */
 package coterie;

@@ -16,8 +16,8 @@ public record Address(Path path, String host, int port, boolean tls) {
 
   /** The messages do not repeat the text, which may have a secret by mistake. */
   public static Address parse(String text) {
-    var forms = "an address is http://HOST:PORT, https://HOST:PORT, or the path of a socket or of"
-        + " a data directory";
+    var forms = "invalid node address: use http://HOST:PORT, https://HOST:PORT, or the path of"
+        + " a socket or data directory";
     if (!text.contains("://")) {
       if (text.isEmpty() || text.matches("[^/]*:\\d+|cot_[^/]*")) {
         throw new IllegalArgumentException(forms);

@@ -63,7 +63,7 @@ final class Call implements Exchange.Receiver {
     if (unsure == null) {
       return last;
     }
-    var message = request + " may have been done: " + unsure.getMessage();
+    var message = request + " may or may not have been applied: " + unsure.getMessage();
     return new IndeterminateException(message, last);
   }
 }

@@ -55,12 +55,12 @@ public final class Discovery {
       }
     });
     if (live.isEmpty()) {
-      throw Failure.error("no_node", "no node answers on this machine, in " + directories
+      throw Failure.error("no_node", "no node responds on this machine; searched " + directories
           + ": start one with `coterie dev`, or set COTERIE_API");
     }
     if (names.size() > 1 || ids.size() > 1) {
       throw Failure.error("several_clusters", "nodes of several clusters run on this machine ("
-          + String.join(", ", shown) + "): set COTERIE_API to those that are meant");
+          + String.join(", ", shown) + "): set COTERIE_API to the nodes of one cluster");
     }
     return live;
   }
@@ -142,9 +142,9 @@ public final class Discovery {
           return Integer.parseUnsignedInt(line.split("\\s+")[2]);
         }
       }
-      throw new IOException("the status of this process has no user");
+      throw new IOException("/proc/self/status contains no Uid line");
     } catch (IOException e) {
-      throw new CoterieException("no_node", "nodes are found only on Linux: set COTERIE_API", e);
+      throw new CoterieException("no_node", "node discovery requires Linux: set COTERIE_API", e);
     }
   }
 }

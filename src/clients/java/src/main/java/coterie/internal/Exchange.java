@@ -140,7 +140,7 @@ public final class Exchange implements Link.User {
       timer.setAt(due);
     } else {
       reused = false;
-      var why = new IOException("it is silent");
+      var why = new IOException("the node did not respond in time");
       if (link != null) {
         link.fail(why);
       } else {
@@ -183,7 +183,7 @@ public final class Exchange implements Link.User {
     var answer = parser.response();
     Failure failure = null;
     if (parser.isStream() && endLine == null) {
-      failure = Failure.ofCut(node, new EOFException("its stream was cut"), true);
+      failure = Failure.ofCut(node, new EOFException("the stream closed unexpectedly"), true);
     } else if (parser.isStream() && endLine.has("error")) {
       var problem = endLine.object("error");
       failure = Failure.ofProblem(problem,

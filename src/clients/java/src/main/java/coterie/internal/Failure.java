@@ -34,10 +34,11 @@ public record Failure(CoterieException error, Kind kind, long pause) {
 
   static Failure ofCut(Address node, IOException why, boolean hasLeft) {
     if (!hasLeft && why instanceof SSLException) {
-      var error = new CoterieException("tls", "no TLS with " + node + ": " + why.getMessage(), why);
+      var error = new CoterieException("tls",
+          "the TLS connection to " + node + " failed: " + why.getMessage(), why);
       return new Failure(error, Kind.ELSEWHERE, 0);
     }
-    var error = new CoterieException("unreachable", "no answer of " + node + ": " + why, why);
+    var error = new CoterieException("unreachable", "no response from " + node + ": " + why, why);
     return new Failure(error, hasLeft ? Kind.UNSURE : Kind.SAFE, 0);
   }
 
@@ -48,8 +49,8 @@ public record Failure(CoterieException error, Kind kind, long pause) {
           after == null ? 0 : after.matches("[1-9]\\d{0,3}") ? Long.parseLong(after) : 1);
     }
     // A proxy's error does not say what the node behind it has done.
-    var error = error("bad_answer", node + " has answered with status " + answer.status()
-        + ", and not as a coterie node does");
+    var error = error("bad_answer", node + " responded with HTTP status " + answer.status()
+        + " but no coterie error: check the API address and any proxy");
     return new Failure(error, answer.status() >= 500 ? Kind.UNSURE : Kind.FINAL, 0);
   }
 

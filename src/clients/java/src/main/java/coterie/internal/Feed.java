@@ -90,7 +90,7 @@ public final class Feed implements Exchange.Receiver {
 
   @Override
   public void onAnswer(Response answer) {
-    reopen(Failure.error("unavailable", "the node has ended the stream"));
+    reopen(Failure.error("unavailable", "the node closed the stream"));
   }
 
   @Override

@@ -24,7 +24,7 @@ public final class Json {
     if (JsonReader.read(new String(bytes, StandardCharsets.UTF_8)) instanceof Map<?, ?> object) {
       return new Json(object);
     }
-    throw new IllegalArgumentException("this JSON is no object");
+    throw new IllegalArgumentException("the JSON value is not an object");
   }
 
   public boolean has(String name) {
@@ -121,7 +121,7 @@ public final class Json {
         || value instanceof Number number && Double.isFinite(number.doubleValue())) {
       out.append(value);
     } else {
-      throw new IllegalArgumentException("JSON has no form for " + value);
+      throw new IllegalArgumentException("cannot encode this value as JSON: " + value);
     }
   }
 

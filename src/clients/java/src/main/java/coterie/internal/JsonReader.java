@@ -110,7 +110,7 @@ final class JsonReader {
 
   private void require(boolean good) {
     if (!good) {
-      throw new IllegalArgumentException("this is no JSON: see character " + at);
+      throw new IllegalArgumentException("invalid JSON at character " + at);
     }
   }
 }

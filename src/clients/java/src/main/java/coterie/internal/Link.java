@@ -114,7 +114,7 @@ final class Link {
     } catch (IOException e) {
       fail(e);
     } catch (RuntimeException | OutOfMemoryError e) {
-      fail(new IOException("the answer can't be read: " + e, e));
+      fail(new IOException("cannot parse the response: " + e, e));
     }
   }
 
@@ -128,7 +128,7 @@ final class Link {
     var bytes = loop.buffer();
     int count = tls == null ? channel.read(bytes) : tls.read(bytes);
     if (count < 0 || count == 0 && writeFailed) {
-      throw new EOFException("the connection has ended");
+      throw new EOFException("the connection was closed");
     }
     if (count > 0) {
       user.onBytes(bytes.flip());

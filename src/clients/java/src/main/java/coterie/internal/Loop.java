@@ -115,7 +115,7 @@ public final class Loop {
         link.close();
       }
     } catch (IOException e) {
-      Log.warn("the client can't wait for its sockets", e);
+      Log.warn("the client's I/O thread stopped because it cannot poll its sockets", e);
     }
   }
 
@@ -135,7 +135,7 @@ public final class Loop {
     try {
       task.run();
     } catch (RuntimeException | OutOfMemoryError e) {
-      threads.warn("the client has failed to serve a connection", e);
+      threads.warn("unexpected error on the client's I/O thread", e);
     }
   }
 }

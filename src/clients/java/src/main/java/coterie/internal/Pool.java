@@ -30,7 +30,7 @@ final class Pool {
 
     @Override
     public void onBytes(ByteBuffer bytes) throws IOException {
-      throw new IOException("an answer without a request");
+      throw new IOException("received unexpected data on an idle connection");
     }
 
     @Override

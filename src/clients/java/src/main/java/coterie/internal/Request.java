@@ -53,7 +53,7 @@ public final class Request {
       encoded.get(bytes);
       return bytes;
     } catch (CharacterCodingException e) {
-      throw new IllegalArgumentException("a text has half of a surrogate pair", e);
+      throw new IllegalArgumentException("cannot encode a string with an unpaired surrogate", e);
     }
   }
 
@@ -82,7 +82,8 @@ public final class Request {
   public Request header(String name, String value) {
     if (value.isEmpty() || !value.equals(value.strip())
         || value.chars().anyMatch(Character::isISOControl)) {
-      throw new IllegalArgumentException(name + " has to be printable, without space at its ends");
+      throw new IllegalArgumentException("invalid " + name
+          + ": use a non-empty string without control characters or leading or trailing spaces");
     }
     headers.append(name).append(": ").append(value).append("\r\n");
     return this;

@@ -9,7 +9,7 @@ public record Response(int status, Map<String, String> headers, byte[] body) {
     try {
       return Json.parse(body);
     } catch (IllegalArgumentException e) {
-      throw new CoterieException("bad_answer", "the answer is not that of a coterie node", e);
+      throw new CoterieException("bad_answer", "invalid JSON response: check the API address", e);
     }
   }
 }

@@ -40,7 +40,7 @@ final class ResponseParser {
         takeBody(bytes);
       } else {
         char c = (char) (bytes.get() & 0xff);
-        require(++framing <= MOST_HEAD, "its head is too long");
+        require(++framing <= MOST_HEAD, "the headers exceed 64 KiB");
         if (c == '\n') {
           takeLine(text.toString().strip());
           text.setLength(0);
@@ -82,11 +82,11 @@ final class ResponseParser {
       headers.put(parts[0].toLowerCase(Locale.ROOT), parts[1].strip());
     } else if (stage == Stage.SIZE) {
       left = Long.parseLong(line.split(";", 2)[0].strip(), 16);
-      require(left >= 0, "a chunk has no size");
+      require(left >= 0, "a chunk size is negative");
       framing = 0;
       stage = left == 0 ? Stage.TRAILERS : Stage.CHUNK;
     } else if (stage == Stage.CHUNK_END) {
-      require(line.isEmpty(), "a chunk is longer than it says");
+      require(line.isEmpty(), "a chunk exceeds its declared size");
       stage = Stage.SIZE;
     } else if (line.isEmpty()) {
       stage = Stage.DONE;
@@ -105,7 +105,7 @@ final class ResponseParser {
       stage = Stage.SIZE;
     } else if (headers.containsKey("content-length")) {
       left = Long.parseLong(headers.get("content-length"));
-      require(left >= 0, "it has no length");
+      require(left >= 0, "Content-Length is negative");
       stage = left == 0 ? Stage.DONE : Stage.BODY;
     } else {
       left = Long.MAX_VALUE;
@@ -139,7 +139,7 @@ final class ResponseParser {
 
   private static void require(boolean good, String otherwise) throws IOException {
     if (!good) {
-      throw new IOException("the answer can't be read: " + otherwise);
+      throw new IOException("cannot parse the response: " + otherwise);
     }
   }
 }

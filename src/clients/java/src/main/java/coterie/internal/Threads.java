@@ -70,7 +70,7 @@ public final class Threads implements Executor {
         try {
           task.run();
         } catch (RuntimeException e) {
-          Log.warn("a callback has failed", e);
+          Log.warn("a callback threw an exception", e);
         }
       });
     } catch (RejectedExecutionException e) {
@@ -90,7 +90,7 @@ public final class Threads implements Executor {
     if (!joinAll(patience)) {
       made.forEach(Thread::interrupt);
       if (!joinAll(patience)) {
-        Log.warn("a callback ignores its interrupt: its thread outlives close()", null);
+        Log.warn("a callback ignored its interrupt and is still running after close()", null);
       }
     }
   }

@@ -55,7 +55,7 @@ public final class Tls {
         }
       }
       if (store.size() == 0) {
-        throw new IOException("it has none");
+        throw new IOException("the file contains no certificates");
       }
       var trust = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
       trust.init(store);
@@ -63,7 +63,7 @@ public final class Tls {
       context.init(null, trust.getTrustManagers(), null);
       return context;
     } catch (IOException | GeneralSecurityException e) {
-      throw new IllegalArgumentException("the certificates in " + file + " can't be used: " + e, e);
+      throw new IllegalArgumentException("cannot load CA certificates from " + file + ": " + e, e);
     }
   }
 
@@ -90,7 +90,7 @@ public final class Tls {
       }
       try {
         if (engine.wrap(from, out.clear()).getStatus() != Status.OK) {
-          throw new IOException("TLS has ended");
+          throw new IOException("the TLS connection was closed");
         }
       } finally {
         out.flip();
@@ -113,7 +113,7 @@ public final class Tls {
       if (result.bytesConsumed() > 0) {
         steps++;
       } else if (!in.hasRemaining()) {
-        throw new IOException("a record of TLS is too large");
+        throw new IOException("a TLS record is too large");
       } else {
         int count = channel.read(in);
         if (count <= 0) {
