@@ -147,7 +147,7 @@ def main() -> None:
                 finish()
             if lint:
                 check("checkstyle finds nothing", *lint.result())
-                for example, says in (("Hello", "hello under fence"), ("Examples", "leads 3 members")):
+                for example, says in (("Hello", "hello with fencing token"), ("Examples", "leads 3 members")):
                     good, out = run("java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}", example,
                                     COTERIE_API=",".join(str(folder / node) for node in "abc"))
                     check(f"the README's {example} runs", good and says in out and "WARNING" not in out, out)
