@@ -1,7 +1,8 @@
-// Asio's completion tokens for all functions named async_..., and its executors for callbacks. docs/how-to/async.md.
+// Asio support: completion tokens for all `async_` functions, and Asio executors for callbacks. See
+// docs/how-to/async.md.
 //
-// The only header that includes Asio: Boost's (1.77 or later) when COTERIE_BOOST_ASIO is defined or there is no other,
-// else the standalone one (1.19 or later). The library itself does not know which.
+// This is the only header that includes Asio. It uses standalone Asio (1.19 or later) by default, and Boost.Asio (1.77
+// or later) if COTERIE_BOOST_ASIO is defined or standalone Asio is not installed. The same library works with both.
 #pragma once
 
 #include <cstddef>
@@ -47,8 +48,8 @@ using their_error_code = std::error_code;
 namespace coterie {
 namespace detail {
 
-/// What the node may still post to one execution context. When that is destroyed first, calls are cancelled and their
-/// handlers destroyed without being called, as those of Asio's own operations are.
+/// Tracks the operations that may still post to an execution context. If the context is destroyed first, the calls are
+/// cancelled and their handlers are destroyed without being invoked, as with Asio's own operations.
 class asio_users final : public their_asio::execution_context::service {
  public:
   struct user {
@@ -59,7 +60,7 @@ class asio_users final : public their_asio::execution_context::service {
   static inline their_asio::execution_context::id id;
 
   explicit asio_users(their_asio::execution_context& c) : service(c) {}
-  /// Nothing for an executor that has no context.
+  /// Registers `u` with the executor's context. Does nothing if the executor has no context.
   template <class Executor>
   static void add(const Executor& e, std::shared_ptr<user> u) {
     using their_asio::execution::context_t;
@@ -78,7 +79,7 @@ class asio_users final : public their_asio::execution_context::service {
     }
     all_.push_back(std::move(u));
   }
-  // The destructor of a handler may begin further calls.
+  // Loops because the destructor of a handler may start further calls.
   void shutdown() override {
     while (!all_.empty())
       for (const auto& u : std::exchange(all_, {})) u->abandon();
@@ -86,7 +87,7 @@ class asio_users final : public their_asio::execution_context::service {
 
   std::mutex mutex_;
   std::vector<std::shared_ptr<user>> all_;
-  std::size_t tidy_at_ = 0;  // then those go that nobody else has
+  std::size_t tidy_at_ = 0;  // At this size, keep() removes the entries that are no longer referenced elsewhere.
 };
 
 template <class Executor>
@@ -107,13 +108,14 @@ class asio_poster final : public asio_users::user {
   std::optional<Executor> executor_;
 };
 
-/// One call, from its beginning to its handler. Until then the handler's executor has work.
+/// The state of one asynchronous call. It counts as outstanding work on the handler's executor until the handler runs.
 template <class T, class Handler>
 class asio_call final : public asio_users::user, public std::enable_shared_from_this<asio_call<T, Handler>> {
  public:
   explicit asio_call(Handler h) : work_(their_asio::get_associated_executor(h)), handler_(std::move(h)) {}
 
-  /// Before it begins. `is_harmless`: every kind of cancellation can be granted; else only the terminal one.
+  /// Connects the cancellation slot before the call starts. If `is_harmless` is true, the call supports every
+  /// cancellation type; otherwise it supports only terminal cancellation.
   void prepare(bool is_harmless) {
     asio_users::add(work_->get_executor(), this->shared_from_this());
     if (auto slot = their_asio::get_associated_cancellation_slot(*handler_); slot.is_connected())
@@ -127,7 +129,7 @@ class asio_call final : public asio_users::user, public std::enable_shared_from_
     const std::scoped_lock lock(mutex_);
     pending_ = std::move(p);
   }
-  /// On any thread.
+  /// Stores the result and posts the handler to its executor. May be called from any thread.
   void finish(call_result<T> r) {
     const std::scoped_lock lock(mutex_);
     if (!work_) return;
@@ -153,7 +155,7 @@ class asio_call final : public asio_users::user, public std::enable_shared_from_
   }
 
   void call_handler() {
-    std::unique_lock lock(mutex_);  // finish() is over then, and touches the executor no more
+    std::unique_lock lock(mutex_);  // Waits until finish() has stopped using the executor.
     const auto work = std::move(*work_);
     work_.reset();
     lock.unlock();
@@ -174,7 +176,8 @@ class asio_call final : public asio_users::user, public std::enable_shared_from_
   }
 
   std::mutex mutex_;
-  std::optional<their_asio::executor_work_guard<executor_type>> work_;  // nothing = it is over
+  // Empty once the call has completed or been abandoned.
+  std::optional<their_asio::executor_work_guard<executor_type>> work_;
   std::optional<Handler> handler_;
   std::optional<call_result<T>> result_{};
   pending_call pending_{};
@@ -214,8 +217,9 @@ struct token_of_asio {
 
 }  // namespace detail
 
-/// For callbacks that are to run on an executor of Asio: `node.kv().watch("k", {}, f, coterie::on(strand))`. It does
-/// not keep `run()` from returning. Once that executor's context is destroyed they are dropped.
+/// Returns an executor that posts callbacks to the Asio executor `e`, for example `node.kv().watch("k", {}, f,
+/// coterie::on(strand))`. It does not keep `io_context::run()` from returning. Callbacks are dropped once the execution
+/// context has been destroyed.
 template <class Executor>
 executor on(const Executor& e) {
   const auto poster = std::make_shared<detail::asio_poster<Executor>>(e);

@@ -1,4 +1,4 @@
-// Calls that no thread waits for: what the functions named async_... give. docs/how-to/async.md.
+// The types behind the non-blocking `async_` functions. See docs/how-to/async.md.
 #pragma once
 
 #include <concepts>
@@ -21,7 +21,7 @@ namespace detail {
 struct call_failure {
   std::error_code code{};
   std::string what{};
-  std::exception_ptr thrown{};  ///< by the form that waits
+  std::exception_ptr thrown{};  ///< The exception that the blocking function would have thrown.
 };
 
 struct call_state {
@@ -29,28 +29,29 @@ struct call_state {
   virtual void cancel() noexcept = 0;
 };
 
-/// coterie/asio.hpp defines it. If the compiler calls it incomplete, include that header.
+/// Defined in coterie/asio.hpp. If the compiler reports that this type is incomplete, include that header.
 template <class Token>
 struct token_of_asio;
 
-/// The last argument is a completion token, not one of these.
+/// Distinguishes a completion token from an optional argument of one of the given types.
 template <class Token, class... Arguments>
 concept token_but = (!std::is_convertible_v<Token, Arguments> && ...);
 
 }  // namespace detail
 
-/// What came of a call: its value, or why there is none.
+/// The result of an asynchronous call: either a value or an error.
 template <class T>
-class [[nodiscard("it may be an error")]] call_result {
+class [[nodiscard("check the result for an error")]] call_result {
  public:
   using value_type = std::conditional_t<std::is_void_v<T>, std::monostate, T>;
 
+  /// Returns true if the call succeeded.
   explicit operator bool() const noexcept { return !failure_.code; }
-  /// An errc, or std::errc::operation_canceled.
+  /// Returns the error, which is an errc or std::errc::operation_canceled. The code is empty after success.
   std::error_code code() const noexcept { return failure_.code; }
-  /// What happened and what to do; empty after success.
+  /// Returns a message that describes the failure and how to fix it, or an empty string after success.
   const std::string& what() const noexcept { return failure_.what; }
-  /// Throws coterie::error, as the form that waits does.
+  /// Returns the value. If the call failed, throws the same coterie::error as the blocking function.
   value_type& value() {
     if (failure_.code) std::rethrow_exception(failure_.thrown);
     return value_;
@@ -63,12 +64,13 @@ class [[nodiscard("it may be an error")]] call_result {
   detail::call_failure failure_;
 };
 
-/// A call that has begun. It goes on without this object. Copies are the same call. Thread-safe.
+/// A handle for cancelling an asynchronous call that has started. Destroying the handle does not cancel the call.
+/// Copies refer to the same call. Thread-safe.
 class pending_call {
  public:
   pending_call() noexcept = default;
-  /// Ends the call with std::errc::operation_canceled, unless it has a result already. Never waits. A change may be
-  /// done all the same; a lock that was just being granted is released at once.
+  /// Completes the call with std::errc::operation_canceled, unless it already has a result. Never blocks. A cancelled
+  /// write may still be applied. A lock that is granted concurrently with the cancellation is released immediately.
   void cancel() const noexcept {
     if (const auto s = state_.lock()) s->cancel();
   }
@@ -79,24 +81,25 @@ class pending_call {
   std::weak_ptr<detail::call_state> state_;
 };
 
-/// A call that has not begun, with copies of its arguments. It does what the function without `async_` does, and fails
-/// in the same ways, but never with in_callback. It ends exactly once: with closed when the node ends first. Move-only,
-/// and begun once.
+/// An asynchronous call that has not started yet. It owns copies of its arguments, is move-only, and can be started
+/// once. It has the same effect and errors as the blocking function, except that it never fails with in_callback. A
+/// started call completes exactly once; if the node stops first, it fails with closed.
 template <class T>
-class [[nodiscard("nothing is done before start(), or a completion token")]] async_call {
+class [[nodiscard("the call does nothing until you call start() or pass a completion token")]] async_call {
  public:
   async_call(async_call &&) noexcept = default;
   async_call& operator=(async_call&&) noexcept = default;
   ~async_call() = default;
 
-  /// What call_within is for calls that wait; that does not count here.
+  /// Sets the timeout of this call and returns the call. call_within does not affect asynchronous calls.
   async_call within(ms limit)&& {
     limit_ = limit < ms(1) ? ms(1) : limit;
     return std::move(*this);
   }
 
-  /// Begins it, and never waits. `f`, which may be move-only, gets the call_result<T>: on the executor, or where the
-  /// node's callbacks run. Once the node has stopped, and with it its thread for these, it is called inside start().
+  /// Starts the call without blocking. On completion, `f` receives the call_result<T> on the executor `on`, or by
+  /// default where the node's callbacks run. `f` may be move-only. If the node and its callback thread have already
+  /// stopped, `f` runs inside start().
   template <std::invocable<call_result<T>> Function>
   pending_call start(Function f, executor on = {})&& {
     struct ending {
@@ -110,7 +113,7 @@ class [[nodiscard("nothing is done before start(), or a completion token")]] asy
     });
   }
 
-  /// Begins it as Asio's own operations do, with the signature void(error_code, T). Needs coterie/asio.hpp.
+  /// Starts the call as an Asio operation with the completion signature void(error_code, T). Requires coterie/asio.hpp.
   template <class Token>
   auto operator()(Token token)&& {
     return detail::token_of_asio<Token>::begin(std::move(*this), std::move(token));
@@ -120,7 +123,8 @@ class [[nodiscard("nothing is done before start(), or a completion token")]] asy
   friend struct detail::maker;
   template <class>
   friend struct detail::token_of_asio;
-  /// Called once, on any thread, the node's loop and the one that begins or cancels included. It must not wait.
+  /// Receives the result once and must not block. It may run on any thread, including the node's event loop and the
+  /// thread that starts or cancels the call.
   using finish = std::function<void(call_result<T>)>;
   using beginning = std::function<pending_call(std::optional<ms> limit, finish)>;
   async_call(beginning b, executor callbacks, bool is_harmless)
@@ -130,7 +134,7 @@ class [[nodiscard("nothing is done before start(), or a completion token")]] asy
   beginning begin_;
   executor callbacks_;
   std::optional<ms> limit_{};
-  bool is_harmless_;  // when it is cancelled nothing stays of it
+  bool is_harmless_;  // True if cancelling the call leaves no side effects.
 };
 
 }  // namespace coterie

@@ -1,6 +1,6 @@
-// A new cluster from the state of an old one: from a snapshot (`coterie cluster snapshot`), or from the data directory
-// of a member when the majority is lost for good. Both make the data directory of the new cluster's first node; nothing
-// that runs is touched.
+// Disaster recovery: creates a new cluster from a snapshot (`coterie cluster snapshot`), or from a member's data
+// directory after the quorum is permanently lost. Both functions write the data directory of the new cluster's first
+// node and do not affect running nodes. See docs/how-to/backup-and-disaster-recovery.md.
 #pragma once
 
 #include <cstdint>
@@ -12,33 +12,34 @@
 
 namespace coterie {
 
-/// The first node of the new cluster. It is the only voter until others join it (seeds = its address).
+/// Describes the first node of the new cluster. It is the only voter until other nodes join with its address as a seed.
 struct new_home {
-  std::filesystem::path local_home{};  ///< its data directory: new, or empty
-  std::string name{};                  ///< shown to people
-  std::string advertise{};             ///< HOST or HOST:PORT, where others reach it; the port is 7400 unless given
-  std::string cluster{};               ///< name of the new cluster; that of the old one when empty
+  std::filesystem::path local_home{};  ///< The node's data directory, which must be empty or not exist yet.
+  std::string name{};                  ///< The node's display name.
+  std::string advertise{};             ///< HOST or HOST:PORT at which peers reach the node (default port 7400).
+  std::string cluster{};               ///< The new cluster's name. If empty, the old name is kept.
 };
 
-/// What was made. The new cluster has an id of its own: nodes of the old one never merge with it.
+/// Describes the restored cluster. It has a new cluster id, so nodes of the old cluster never merge with it.
 struct restored {
-  std::string cluster;      ///< its name
-  std::string cluster_id;   ///< 32 hexadecimal digits
-  std::uint64_t index = 0;  ///< its state is the old one's after this log entry; fences and journal ids go on rising
-  std::string warning{};    ///< entries that may be missing, and API tokens that are valid again; may be empty
+  std::string cluster;     ///< The name of the new cluster.
+  std::string cluster_id;  ///< The id of the new cluster, as 32 hexadecimal digits.
+  /// The index of the last log entry that was restored. Fencing tokens and journal ids continue to increase.
+  std::uint64_t index = 0;
+  std::string warning{};  ///< Warns about possibly missing entries and API tokens that are valid again. May be empty.
 };
 
-/// Reads a snapshot file to its end and checks all of it before the new home becomes one. Throws coterie::error:
-/// bad_argument when the file is damaged, cut off or none, exists when the home holds a node, unavailable when it can't
-/// be written. Blocks for as long as the disk takes.
+/// Creates a data directory from a snapshot file, and blocks until it is written. The whole file is verified before the
+/// directory becomes usable. Fails with bad_argument if the file is corrupt, truncated or not a snapshot, exists if the
+/// directory already contains a node, and unavailable if the directory cannot be written.
 [[gnu::visibility("default")]] restored restore_snapshot(const std::filesystem::path& snapshot, const new_home&);
 [[gnu::visibility("default")]] restored restore_snapshot(const std::filesystem::path& snapshot, const new_home&,
                                                          std::error_code&);
 
-/// The same from the data directory of a node that is stopped, when no majority of the old cluster will ever come back.
-/// Everything in its log is taken as committed. What others had acknowledged and this node had not received is lost, so
-/// take the member with the longest log (`applied` in its status). The directory is only read, but must not be in use:
-/// exists otherwise.
+/// Creates a data directory from `home`, the data directory of a stopped node, which is only read. Use it only if the
+/// old cluster can never regain its quorum. Every entry in the node's log is treated as committed. Acknowledged writes
+/// that the node had not received are lost, so choose the member with the longest log (`applied` in its status). Fails
+/// like restore_snapshot(), and with exists if a running node is using `home`.
 [[gnu::visibility("default")]] restored recover_from_home(const std::filesystem::path& home, const new_home&);
 [[gnu::visibility("default")]] restored recover_from_home(const std::filesystem::path& home, const new_home&,
                                                           std::error_code&);

@@ -1,4 +1,4 @@
-// Caches: values computed and kept by each node for itself, and forgotten on all nodes when one of them says so.
+// In-process caches with cluster-wide invalidation. Each node loads and stores its own values. See
 // docs/services/caches.md.
 #pragma once
 
@@ -24,90 +24,97 @@
 
 namespace coterie {
 
-/// How long a cache keeps what. Give it an expiry or a limit: a cache with neither grows with its keys, which is a
-/// warning in the log, and counted in the metrics. Other nodes should give it the same, else that is an event.
+/// The expiry, eviction and consistency settings of a cache. Set an expiry or a size limit: a cache with neither grows
+/// without bound, which is reported in the log and the metrics. Use the same settings on all nodes; a mismatch raises
+/// the event `cache.settings_differ`.
 struct cache_settings {
-  std::optional<std::size_t> max_entries{};  ///< above it one goes that is seldom asked for
-  std::optional<ms> expire_after_access{};   ///< since the last get or put
-  std::optional<ms> expire_after_write{};    ///< since it was loaded or put
-  bool local = false;                        ///< the cache is this node's alone: nothing is sent or received
-  bool synchronous = false;  ///< put, remove, ... wait until every live node has applied them; see invalidate_and_wait
-  /// A node that has heard no majority for so long, or lacks an invalidation, may miss what others invalidate. Until
-  /// that is over its cache keeps nothing, and each get loads. At least 500 ms.
+  std::optional<std::size_t> max_entries{};  ///< The capacity. Beyond it, rarely used entries are evicted.
+  std::optional<ms> expire_after_access{};   ///< An entry expires this long after its last get or put.
+  std::optional<ms> expire_after_write{};    ///< An entry expires this long after it was loaded or put.
+  bool local = false;                        ///< If true, the cache neither sends nor receives invalidations.
+  /// If true, writes and removals block until every live node has applied them, like cache::invalidate_and_wait().
+  bool synchronous = false;
+  /// How long the cache is trusted while the node has no contact with a quorum or is missing an invalidation. After
+  /// this time, the cache is bypassed and every get() calls the loader until the node recovers. At least 500 ms.
   ms max_staleness{2'000};
-  bool serve_unverified = false;  ///< then it goes on with what it has
-  /// A get of a value as old as that gives it, and has it loaded again by a thread of the node.
+  bool serve_unverified = false;  ///< If true, cached values are still served after max_staleness is exceeded.
+  /// Enables refresh-ahead: when get() finds a value older than this, it returns the value and reloads it in the
+  /// background.
   std::optional<ms> refresh_after_write{};
-  std::optional<std::uint64_t> max_weight{};  ///< total weight of all values, by the weigher; instead of max_entries
-  bool flushable = true;                      ///< false: cache_manager::flush_all leaves it alone
-  bool statistics = true;                     ///< false: stats() are all zero
-  /// What is put goes to the other nodes, which keep it too; what a node loads stays there. Of several puts at once the
-  /// latest stays, on all nodes. For small values that are seldom changed: of those above 64 KiB, or of another
-  /// schema_version than a node has, that node only forgets what it had.
+  /// The maximum total weight of all values, as computed by the cache's weigher. Cannot be combined with max_entries.
+  std::optional<std::uint64_t> max_weight{};
+  bool flushable = true;   ///< If false, cache_manager::flush_all() skips this cache.
+  bool statistics = true;  ///< If false, cache::stats() returns zeros.
+  /// If true, put() replicates the value to the other nodes instead of invalidating it there, and the last writer wins.
+  /// Loaded values are not replicated. Use it for small values that rarely change. If a value exceeds 64 KiB or a node
+  /// has a different schema_version, that node only invalidates the key.
   bool by_copy = false;
   friend bool operator==(const cache_settings&, const cache_settings&) = default;
 };
 
 struct entry_terms;
-/// What one entry has of its own. A function of the host says it of each value that is loaded, put or copied.
+/// The TTL and tags of one cache entry. The `per_entry` function of cache_manager::get() returns them for each value
+/// that is loaded, put or replicated.
 using entry_options = entry_terms;
 /// Older name of entry_options.
 struct entry_terms {
-  /// Since it was loaded or put. What cache_settings says holds, too: the first end counts.
+  /// This entry's TTL, measured from its load or put. If the cache also sets an expiry, the earlier one applies.
   std::optional<ms> expire_after{};
-  std::vector<std::string> marks{};  ///< for cache::remove_marked, as "space 42"
+  std::vector<std::string> marks{};  ///< The entry's tags for cache::remove_tagged(), such as "tenant 42".
 };
 
-/// What happened in a cache of this node since it was created.
+/// The counters of a cache on this node since the cache was created.
 struct cache_stats {
   std::uint64_t hits = 0, misses = 0;
   std::uint64_t loads = 0, load_failures = 0;
-  std::uint64_t evictions = 0;  ///< by max_entries
+  std::uint64_t evictions = 0;  ///< The number of entries evicted because the cache was full.
+  /// The numbers of invalidations received from and sent to other nodes.
   std::uint64_t invalidations_in = 0, invalidations_out = 0;
-  std::uint64_t stale_loads_dropped = 0;  ///< loaded values not kept, because of an invalidation in between
+  /// The number of loaded values that were not cached because the key was invalidated during the load.
+  std::uint64_t stale_loads_dropped = 0;
 };
 
-/// A change of this node's contents.
+/// Describes a change to a cache's contents on this node.
 template <class K>
 struct cache_event {
-  /// What can happen.
+  /// The type of the change.
   enum class kind { added, updated, removed, evicted, expired, cleared };
   kind what = kind::added;
-  std::optional<K> key;  ///< nothing for cleared
-  bool remote = false;   ///< another node asked for it
+  std::optional<K> key;  ///< The affected key, or nullopt if the whole cache was cleared.
+  bool remote = false;   ///< True if another node caused the change.
 };
 
 namespace detail {
 
-/// A cache without its types: keys are encoded, values are opaque. What is behind cache<K, V>.
+/// The type-erased implementation of cache<K, V>, with serialized keys and opaque values.
 class [[gnu::visibility("default")]] cache_core {
  public:
   using value = std::shared_ptr<const void>;
   struct happening {
-    int what = 0;  ///< cache_event::kind
+    int what = 0;  ///< A value of cache_event::kind.
     std::optional<std::string> key;
     bool remote = false;
   };
   struct impl;
   explicit cache_core(std::shared_ptr<impl>) noexcept;
 
-  /// As get, of a value that is there. Null: get knows.
+  /// The fast path of get(). Returns the cached value, or null if the caller must fall back to get().
   value find(std::string_view key) const;
   struct borrowed {
     const void* what = nullptr;
     void* loan = nullptr;
   };
-  /// As find, without a reference. What is not null stays until its loan is given back.
+  /// Like find(), but without reference counting. A non-null value stays valid until give_back() is called.
   borrowed borrow(std::string_view key) const noexcept;
   static void give_back(void* loan) noexcept;
   value get(const std::string& key, const std::function<value()>& load);
-  /// `load` gets the places in `keys` of those that are absent.
+  /// Returns the values of all keys. `load` receives the indexes in `keys` of those that are not cached.
   std::vector<value> get_all(const std::vector<std::string>& keys,
                              const std::function<std::vector<value>(const std::vector<std::size_t>&)>& load);
   value peek(const std::string& key) const;
   void put(const std::string& key, value);
   bool put_if_absent(const std::string& key, value);
-  /// Only while the value is this very object.
+  /// Replace or remove the entry only if its value is still the object that `expected` points to.
   bool replace_if(const std::string& key, const value& expected, value);
   bool remove_if(const std::string& key, const value& expected);
   bool remove(const std::string& key);
@@ -122,14 +129,14 @@ class [[gnu::visibility("default")]] cache_core {
   cache_stats stats() const;
   const std::string& name() const noexcept;
   subscription on_event(std::function<void(const happening&)>, executor);
-  /// The loader of whoever created the cache first, of the type that the handle knows.
+  /// Returns the loader with which the cache was created. The typed handle casts it to its real type.
   const void* loader() const noexcept;
 
  private:
   std::shared_ptr<impl> impl_;
 };
 
-/// A borrowed value, until the end of a scope.
+/// A scope guard that keeps a borrowed cache value alive.
 template <class V>
 class cache_loan {
  public:
@@ -145,14 +152,14 @@ class cache_loan {
   cache_core::borrowed borrowed_;
 };
 
-/// What only the headers know of a cache.
+/// The type-dependent operations of a cache, which the templates pass to the library.
 struct cache_types {
   std::type_index type;
   std::shared_ptr<const void> loader;
   std::function<cache_core::value(const std::string& key, const cache_core::value& old)> reload;
   std::function<std::uint64_t(const std::string& key, const void* value)> weigh{};
   bool one_key = false;
-  // Only values with a serializer use these.
+  // The following members are set only if the value type has a serializer.
   std::uint32_t schema = 0;
   void (*encode)(const void* value, bytes& out) = nullptr;
   cache_core::value (*decode)(std::span<const std::byte>) = nullptr;
@@ -170,7 +177,7 @@ std::string encode_key(const K& key) {
     return std::string(text_of(out));
   }
 }
-/// f(what encode_key gives). Strings and integers need no memory for that.
+/// Calls `f` with the serialized key. Does not allocate for string and integer keys.
 template <class K, class F>
 auto with_key(const K& key, F f) {
   if constexpr (std::same_as<K, std::string>) {
@@ -191,27 +198,29 @@ K decode_key(const std::string& key) {
 
 }  // namespace detail
 
-/// A cache that loads what it lacks. A handle: copies, and others got by the same name, are the same cache.
-/// Thread-safe. Values are immutable and shared. Everything here works on this node's contents; removing and putting
-/// also make the other nodes forget the key. Only with cache_settings::synchronous do put and remove wait. Without it
-/// they are never refused for being too many: the others then forget the whole cache instead of its keys.
+/// A handle to a read-through cache. All handles with the same name refer to the same cache. Values are immutable and
+/// shared. Thread-safe. Calls fail with closed after the node has stopped.
 ///
-/// A get that begins after a remove has returned (here), or was applied (on another node), never gives a value whose
-/// load began before it. Fails with closed once the node has stopped.
+/// All functions work on this node's contents; writes and removals also invalidate the key on the other nodes. They
+/// block only if cache_settings::synchronous is set. Otherwise, if invalidations pile up, the other nodes clear the
+/// whole cache instead of the call failing.
+///
+/// Once a node has applied a removal, a later get() on that node never returns a value whose load began before it.
 template <class K, class V>
 class cache {
  public:
-  /// The value; loads it when it is absent, once for all callers at a time. What the loader throws is thrown to all of
-  /// them and nothing is kept. A loader that gets its own key again fails with in_callback.
+  /// Returns the key's value, calling the loader on a miss. Concurrent callers share one load. If the loader throws,
+  /// all of them receive the exception and nothing is cached. A loader that requests its own key fails with
+  /// in_callback.
   std::shared_ptr<const V> get(const K& key) {
     if (auto v = detail::with_key(key, [&](std::string_view k) { return core_.find(k); })) return cast(std::move(v));
     return cast(core_.get(detail::encode_key(key), [&]() -> detail::cache_core::value {
       return std::make_shared<const V>((*static_cast<const std::function<V(const K&)>*>(core_.loader()))(key));
     }));
   }
-  /// As `f(*get(key))`, but quicker, for no reference is counted. The value stays until `f` returns or throws, whatever
-  /// becomes of its entry; a reference that `f` returns is copied. `f` runs on this thread and holds no lock: it may
-  /// wait, and use any cache. This handle has to outlive the call.
+  /// Returns `f(*get(key))`, but is faster because it avoids reference counting. The value stays valid until `f`
+  /// returns or throws, even if the entry is removed. If `f` returns a reference, the result is copied. `f` runs on
+  /// this thread with no lock held, so it may block and use any cache. This handle must outlive the call.
   template <std::invocable<const V&> F>
   auto visit(const K& key, F&& f) {
     const detail::cache_loan<V> loan(detail::with_key(key, [&](std::string_view k) { return core_.borrow(k); }));
@@ -219,8 +228,8 @@ class cache {
       return std::invoke(std::forward<F>(f), *v);
     return std::invoke(std::forward<F>(f), *get(key));
   }
-  /// Those of several keys, in their order. What is absent is loaded by one call of `load`, which gives a value for
-  /// each key that it gets, in the same order; else it fails with bad_argument.
+  /// Returns the values of several keys, in the same order. All missing keys are passed to a single call of `load`,
+  /// which must return one value per key, in order. Fails with bad_argument if it returns a different number.
   std::vector<std::shared_ptr<const V>> get_all(const std::vector<K>& keys,
                                                 const std::function<std::vector<V>(const std::vector<K>&)>& load) {
     std::vector<std::string> encoded;
@@ -230,7 +239,7 @@ class cache {
       for (const auto i : places) absent.push_back(keys[i]);
       auto loaded = load(absent);
       if (loaded.size() != absent.size())
-        throw error(make_error_code(errc::bad_argument), "a loader gave another number of values than it got keys");
+        throw error(make_error_code(errc::bad_argument), "the get_all loader must return exactly one value per key");
       std::vector<detail::cache_core::value> values;
       for (std::size_t i = 0; i < loaded.size(); ++i) values.push_back(std::make_shared<const V>(std::move(loaded[i])));
       return values;
@@ -239,17 +248,18 @@ class cache {
     for (const auto& v : found) r.push_back(cast(v));
     return r;
   }
-  /// The value if it is there. Does not load, and does not count as access.
+  /// Returns the cached value, or null on a miss. Does not call the loader or count as an access.
   std::shared_ptr<const V> peek(const K& key) const { return cast(core_.peek(detail::encode_key(key))); }
+  /// Returns true if the key is cached on this node.
   bool contains(const K& key) const { return peek(key) != nullptr; }
 
-  /// Sets it here; the others forget theirs.
+  /// Stores the value on this node and invalidates the key on the others (but see cache_settings::by_copy).
   void put(const K& key, V v) { core_.put(detail::encode_key(key), std::make_shared<const V>(std::move(v))); }
-  /// Only if it is absent here; true when it was set.
+  /// Like put(), but only if the key is not cached on this node. Returns true if the value was stored.
   bool put_if_absent(const K& key, V v) {
     return core_.put_if_absent(detail::encode_key(key), std::make_shared<const V>(std::move(v)));
   }
-  /// Only if this value is here; true when it was replaced.
+  /// Like put(), but only if this node's cached value equals `expected`. Returns true if the value was replaced.
   bool replace(const K& key, const V& expected, V v) requires std::equality_comparable<V> {
     const auto encoded = detail::encode_key(key);
     const auto fresh = std::make_shared<const V>(std::move(v));
@@ -260,10 +270,11 @@ class cache {
     }
   }
 
-  /// Forgets the key here before it returns, and on all other nodes soon after (one message; a lost one is found and
-  /// repaired within about 2 s of contact). True when it was here. Remove after the change is committed, never before.
+  /// Invalidates the key on this node immediately and on the other nodes asynchronously. A lost invalidation is
+  /// repaired within about 2 s once the nodes are in contact. Returns true if the key was cached on this node. Call it
+  /// after committing the change to your database, or a concurrent load could cache the old value again.
   bool remove(const K& key) { return core_.remove(detail::encode_key(key)); }
-  /// Only if this value is here.
+  /// Invalidates the key only if this node's cached value equals `expected`. Returns true if it did.
   bool remove(const K& key, const V& expected) requires std::equality_comparable<V> {
     const auto encoded = detail::encode_key(key);
     for (;;) {
@@ -272,29 +283,32 @@ class cache {
       if (core_.remove_if(encoded, now)) return true;
     }
   }
-  /// Forgets everything, everywhere.
+  /// Invalidates all entries of this cache on all nodes.
   void remove_all() { core_.remove_all(); }
-  /// As remove, for all entries with that mark (entry_options), which has 1 to 255 bytes of printable UTF-8 (bad_name).
-  /// A cache by_copy forgets everything, and so does a node whose cache knows no marks.
+  /// Invalidates all entries that have the tag (see entry_options) on all nodes. A cache that uses by_copy, or was
+  /// created without a `per_entry` function, is cleared completely. Fails with bad_name unless the tag is 1 to 255
+  /// bytes of printable UTF-8.
   void remove_tagged(std::string_view tag) { core_.remove_marked(tag); }
   /// Older name of remove_tagged().
   void remove_marked(std::string_view tag) { remove_tagged(tag); }
-  /// remove, and returns once every live node has applied it. Fails with indeterminate when that takes longer, and with
-  /// limit when 65 536 calls wait for this node already (both go on by themselves), in_callback.
+  /// Invalidates the key and blocks until every live node has applied the invalidation. Fails with indeterminate after
+  /// `timeout`, and with limit if 65,536 calls are already pending on this node; in both cases the invalidation
+  /// continues in the background. Fails with in_callback on the node's callback thread.
   void invalidate_and_wait(const K& key, ms timeout = ms(5'000)) {
     core_.invalidate_and_wait(detail::encode_key(key), timeout);
   }
   void invalidate_and_wait(const K& key, ms timeout, std::error_code& ec) {
     core_.invalidate_and_wait(detail::encode_key(key), timeout, ec);
   }
-  /// The same, but only when a lock is held by that fence, else lock_lost and nothing is removed. Waits for a majority.
+  /// The fenced form of invalidate_and_wait(). Unless the lock is still held with this fencing token, it fails with
+  /// lock_lost and invalidates nothing. Needs a quorum.
   void invalidate_and_wait(const held_lock& by, const K& key, ms timeout = ms(5'000)) {
     core_.invalidate_and_wait(by, detail::encode_key(key), timeout);
   }
   void invalidate_and_wait(const held_lock& by, const K& key, ms timeout, std::error_code& ec) {
     core_.invalidate_and_wait(by, detail::encode_key(key), timeout, ec);
   }
-  /// These two without a thread that waits (coterie/async.hpp), and with a completion token (coterie/asio.hpp).
+  /// The asynchronous forms of invalidate_and_wait(). The overloads with a completion token require coterie/asio.hpp.
   async_call<void> async_invalidate(const K& key, ms timeout) {
     return core_.async_invalidate({}, detail::encode_key(key), timeout);
   }
@@ -308,17 +322,19 @@ class cache {
     return async_invalidate(by, key, timeout)(std::move(token));
   }
 
-  /// What is here now, in no order.
+  /// Returns the keys that are cached on this node, in no particular order.
   std::vector<K> keys() const {
     std::vector<K> r;
     for (const auto& k : core_.keys()) r.push_back(detail::decode_key<K>(k));
     return r;
   }
-  /// Counts since the cache was created.
+  /// Returns this node's counters since the cache was created.
   cache_stats stats() const { return core_.stats(); }
+  /// Returns the name of the cache.
   const std::string& name() const noexcept { return core_.name(); }
 
-  /// Every change of this node's contents. An entry that expires is told when it is noticed.
+  /// Calls `f` for every change to the cache's contents on this node. An expiry is reported when the cache detects it,
+  /// which can be after the expiry time.
   subscription on_event(std::function<void(const cache_event<K>&)> f, executor on = {}) {
     return core_.on_event(
         [f = std::move(f)](const detail::cache_core::happening& h) {
@@ -338,17 +354,18 @@ class cache {
   detail::cache_core core_;
 };
 
-/// What a local_cache takes as keys.
+/// The requirements for a local_cache key: operator== and std::hash.
 template <class K>
 concept hashable = std::equality_comparable<K> && requires(const K& key) {
   { std::hash<K>()(key) } -> std::convertible_to<std::size_t>;
 };
 
-/// A cache of this node alone, whose keys need std::hash and == instead of a serializer. Otherwise as cache. Of keys
-/// with the same hash only one is kept at a time.
+/// A read-through cache that is private to this node. It works like cache, but its keys need std::hash and operator==
+/// instead of a serializer. Keys with the same hash evict each other. Thread-safe.
 template <hashable K, class V>
 class local_cache {
  public:
+  /// Returns the key's value, calling the loader on a miss. See cache::get().
   std::shared_ptr<const V> get(const K& key) {
     const place at(key);
     for (;;) {
@@ -359,38 +376,48 @@ class local_cache {
               entry{key, (*static_cast<const std::function<V(const K&)>*>(core_.loader()))(key)});
         });
       if (auto v = value_of(e, key)) return v;
-      core_.remove_if(std::string(at.text()), e);  // another key of that hash
+      core_.remove_if(std::string(at.text()), e);  // The entry belongs to a different key with the same hash.
     }
   }
+  /// Returns `f(*get(key))` without reference counting. See cache::visit().
   template <std::invocable<const V&> F>
   auto visit(const K& key, F&& f) {
     if (const detail::cache_loan<entry> loan(core_.borrow(place(key).text())); loan.get() && loan.get()->key == key)
       return std::invoke(std::forward<F>(f), loan.get()->value);
     return std::invoke(std::forward<F>(f), *get(key));
   }
+  /// Returns the cached value, or null on a miss. Does not call the loader.
   std::shared_ptr<const V> peek(const K& key) const {
     return value_of(core_.peek(std::string(place(key).text())), key);
   }
+  /// Returns true if the key is cached.
   bool contains(const K& key) const { return peek(key) != nullptr; }
+  /// Stores the value, replacing any cached value of the key.
   void put(const K& key, V v) {
     core_.put(std::string(place(key).text()), std::make_shared<const entry>(entry{key, std::move(v)}));
   }
+  /// Invalidates the key. Returns true if it was cached.
   bool remove(const K& key) {
     const bool was_here = contains(key);
     core_.remove(std::string(place(key).text()));
     return was_here;
   }
+  /// Invalidates all entries.
   void remove_all() { core_.remove_all(); }
+  /// Invalidates all entries that have the tag. See cache::remove_tagged().
   void remove_tagged(std::string_view tag) { core_.remove_marked(tag); }
   /// Older name of remove_tagged().
   void remove_marked(std::string_view tag) { remove_tagged(tag); }
+  /// Returns the cached keys, in no particular order.
   std::vector<K> keys() const {
     std::vector<K> r;
     for (const auto& at : core_.keys())
       if (const auto e = core_.peek(at)) r.push_back(static_cast<const entry*>(e.get())->key);
     return r;
   }
+  /// Returns the counters since the cache was created.
   cache_stats stats() const { return core_.stats(); }
+  /// Returns the name of the cache.
   const std::string& name() const noexcept { return core_.name(); }
 
  private:
@@ -400,7 +427,7 @@ class local_cache {
     K key;
     V value;
   };
-  /// The key of the core: the hash.
+  /// The hash of a key, which serves as the key in the underlying cache_core.
   class place {
    public:
     explicit place(const K& key) : hash_(std::hash<K>()(key)) {}
@@ -416,17 +443,19 @@ class local_cache {
   detail::cache_core core_;
 };
 
-/// One value, loaded when it is needed, forgotten on all nodes by reset(). Otherwise as a cache with one key.
+/// A single lazily loaded value that reset() invalidates on all nodes. It behaves like a cache with one key.
+/// Thread-safe.
 template <class V>
 class cached_reference {
  public:
-  /// As cache.
+  /// Returns the value, loading it if it is not cached. See cache::get().
   std::shared_ptr<const V> get() {
     if (auto v = core_.find({})) return cast(std::move(v));
     return cast(core_.get({}, [&]() -> detail::cache_core::value {
       return std::make_shared<const V>((*static_cast<const std::function<V()>*>(core_.loader()))());
     }));
   }
+  /// Returns `f(*get())` without reference counting. See cache::visit().
   template <std::invocable<const V&> F>
   auto visit(F&& f) {
     const detail::cache_loan<V> loan(core_.borrow({}));
@@ -434,9 +463,9 @@ class cached_reference {
       return std::invoke(std::forward<F>(f), *v);
     return std::invoke(std::forward<F>(f), *get());
   }
-  /// The value if it is there; does not load it.
+  /// Returns the cached value, or null if there is none. Does not load it.
   std::shared_ptr<const V> peek() const { return cast(core_.peek({})); }
-  /// Forgets the value here before it returns, and on all other nodes soon after, as cache::remove.
+  /// Invalidates the value on this node immediately and on the other nodes asynchronously, like cache::remove().
   void reset() { core_.remove_all(); }
 
  private:
@@ -448,16 +477,20 @@ class cached_reference {
   detail::cache_core core_;
 };
 
-/// The caches of a node. Thread-safe.
+/// Creates and manages the caches of a node. Obtain it from node::caches(). Thread-safe.
 class [[gnu::visibility("default")]] cache_manager {
  public:
   struct impl;
 
-  /// The cache of that name, created on the first call; later calls give the same one and keep its first loader. The
-  /// loader runs on the thread that gets, several at a time for different keys, and may wait. Unless it is local the
-  /// name is the same cache on every node. Fails with exists when it is there with other types or settings, bad_name,
-  /// limit (1 024 caches), closed, in_callback. `weigher`: for cache_settings::max_weight; a value weighs 1 at least.
-  /// `per_entry` gives each entry an expiry of its own, or marks. `S`: for cache_settings::by_copy.
+  /// Returns the named cache, creating it on the first call. Later calls keep the original loader. Caches with the same
+  /// name on different nodes invalidate each other unless they are local.
+  ///
+  /// `loader` runs on the thread that calls cache::get(). It may block and may run concurrently for different keys.
+  /// `weigher` returns a value's weight (counted as at least 1) for cache_settings::max_weight. `per_entry` returns an
+  /// entry's TTL and tags. `S` serializes values for cache_settings::by_copy.
+  ///
+  /// Fails with exists if the cache was created with other types or settings, limit if the node has 1,024 caches,
+  /// bad_argument for invalid settings, and with bad_name, closed or in_callback.
   template <class K, class V, class S = default_serializer<V>>
   requires serializer_for<default_serializer<K>, K> cache<K, V> get(
       std::string_view name, std::function<V(const K&)> loader, cache_settings settings = {},
@@ -485,7 +518,8 @@ class [[gnu::visibility("default")]] cache_manager {
       };
     return cache<K, V>(open(name, std::move(t), settings, std::move(of_entry)));
   }
-  /// One of this node alone, for keys without a serializer; cache_settings::local is set.
+  /// Like get(), but returns a cache that is private to this node and whose keys need no serializer.
+  /// cache_settings::local is always set.
   template <hashable K, class V>
   local_cache<K, V> local(std::string_view name, std::function<V(const K&)> loader, cache_settings settings = {},
                           std::function<std::uint64_t(const K&, const V&)> weigher = {},
@@ -511,7 +545,7 @@ class [[gnu::visibility("default")]] cache_manager {
       };
     return local_cache<K, V>(open(name, std::move(t), settings, std::move(of_entry)));
   }
-  /// The same as get for a single value.
+  /// Like get(), but returns a cache for a single value, which `supplier` loads.
   template <class V>
   cached_reference<V> reference(std::string_view name, std::function<V()> supplier, cache_settings settings = {}) {
     const auto load = std::make_shared<const std::function<V()>>(std::move(supplier));
@@ -522,9 +556,9 @@ class [[gnu::visibility("default")]] cache_manager {
     return cached_reference<V>(open(name, std::move(t), settings));
   }
 
-  /// Forgets all contents of all caches here that are flushable, on this node alone.
+  /// Clears every flushable cache on this node. Other nodes are not affected.
   void flush_all();
-  /// Names of the caches of this node.
+  /// Returns the names of this node's caches.
   std::vector<std::string> names() const;
 
  private:

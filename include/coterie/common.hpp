@@ -1,4 +1,4 @@
-// What all services share: units, executors, subscriptions. Needs std only, as every public header; knows no service.
+// Types that all services share: time units, executors, timeouts and subscriptions.
 #pragma once
 
 #include <chrono>
@@ -13,37 +13,42 @@
 
 namespace coterie {
 
+/// A duration in milliseconds.
 using ms = std::chrono::milliseconds;
-using wall_time = std::chrono::sys_time<std::chrono::milliseconds>;  ///< UTC
+using wall_time = std::chrono::sys_time<std::chrono::milliseconds>;  ///< A point in time, in UTC.
 
-/// Where callbacks run: takes a function and has it run once, soon, on whatever thread it likes, but not inside this
-/// call, which may come from any thread and must not block. Without one, callbacks run on one thread of the node.
+/// A function that decides where callbacks run. It must schedule its argument to run once, soon, on any thread. It must
+/// not run the argument inline or block, and it may be called from any thread. If no executor is given, callbacks run
+/// on the node's callback thread.
 using executor = std::function<void(std::function<void()>)>;
 
-/// What a node knows by itself: told at once and without a majority, so it may be out of date.
+/// The result of a read from this node's local replica. Such a read needs no quorum, so the value may be out of date.
 template <class T>
 struct stale {
   T value{};
-  std::uint64_t index = 0;  ///< it is the state after this entry of the log, or a later one
-  /// Nothing is missing from it that was committed longer ago than this before the node answered. Nothing = that is not
-  /// known: the node has heard of no majority since its start.
+  std::uint64_t index = 0;  ///< The value reflects the replicated log at least up to this index.
+  /// An upper bound on staleness: the value includes every change that was committed more than `age` before the read.
+  /// It is nullopt if the node has had no contact with a quorum since it started.
   std::optional<ms> age{};
 };
 
-/// A lock that the caller owns, and the fence by which it does, as cluster_mutex::guard() and lock_lease::guard() give
-/// it: guards effects that only the present owner may have.
+/// The name and fencing token of a lock that the caller holds, as returned by cluster_mutex::guard() and
+/// lock_lease::guard(). Pass it to a write to make that write fail with lock_lost if the lock is no longer held.
 struct held_lock {
   std::string name;
   std::uint64_t fence = 0;
 };
 
-/// While it lives, calls of this thread that wait, and were given no time-out of their own, have so long, instead of
-/// node_options::call_timeout: `call_within limit(200ms);`. Then they fail as they do after that, and say so. Also
-/// calls that would wait for ever, for their turn (`lock()`, `journal::process`): with errc::timeout. The innermost
-/// counts. The node looks ten times a second, so they may take 0.1 s longer. Less than 1 ms counts as that.
+/// Overrides node_options::call_timeout for the current thread while this object exists, for example `call_within
+/// limit(200ms);`. It applies to blocking calls that have no timeout argument. Calls that would otherwise wait
+/// indefinitely, such as cluster_mutex::lock() and journal::process(), fail with errc::timeout after this limit.
+///
+/// If scopes are nested, the innermost one applies. The node checks timeouts every 100 ms, so a call may take that much
+/// longer. A limit below 1 ms is treated as 1 ms.
 class [[gnu::visibility("default")]] call_within {
  public:
-  [[nodiscard("it counts as long as it lives: give it a name")]] explicit call_within(ms limit) noexcept;
+  [[nodiscard("the timeout lasts only as long as this object: store it in a variable")]] explicit call_within(
+      ms limit) noexcept;
   ~call_within();
   call_within(const call_within&) = delete;
   call_within& operator=(const call_within&) = delete;
@@ -54,26 +59,27 @@ class [[gnu::visibility("default")]] call_within {
 
 namespace detail {
 struct subscription_state;
-/// The library's way to constructors that hosts have no use for.
+/// Gives the library access to the private constructors of public classes.
 struct maker;
 }  // namespace detail
 
-/// Keeps a callback registered for as long as it lives. The calls of one subscription come one at a time and in order.
-/// What a callback throws is logged, and the subscription goes on. A call that waits (a lock, an enqueue, ...) fails
-/// with errc::in_callback inside a callback on the node's own thread, unless its documentation says otherwise. On an
-/// executor of the host it may wait. Move-only; not thread-safe itself.
+/// Keeps a callback registered until this object is destroyed. The calls of one subscription run one at a time and in
+/// order. If the callback throws, the exception is logged and the subscription continues.
+///
+/// On the node's callback thread, blocking calls fail with errc::in_callback unless documented otherwise. A callback
+/// that runs on an application's executor may block. A subscription is move-only and is not thread-safe.
 class [[gnu::visibility("default"),
-        nodiscard("the callback ends with this object: keep it, or detach()")]] subscription {
+        nodiscard("discarding the subscription cancels it: store it or call detach()")]] subscription {
  public:
-  /// Registers nothing.
+  /// Creates an empty subscription.
   subscription() noexcept;
   subscription(subscription &&) noexcept;
   subscription& operator=(subscription&&) noexcept;
-  /// Ends it: no call begins any more, one that is running is waited for (unless this is that call's own thread).
+  /// Unregisters the callback. Blocks until a running call has returned, unless the callback itself is the caller.
   ~subscription();
-  /// Lets the callback go on until the node stops.
+  /// Keeps the callback registered until the node stops, even after this object is destroyed.
   void detach() noexcept;
-  /// Whether something is registered.
+  /// Returns true if this object holds a registered callback.
   explicit operator bool() const noexcept;
 
  private:

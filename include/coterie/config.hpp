@@ -1,5 +1,5 @@
-// A value that all nodes have and that lasts, such as settings that people change: a journal, and its newest entry in
-// memory. docs/services/journals.md.
+// A typed, durable value that all nodes share, such as application settings. It is stored in a journal, and each node
+// caches the latest version in memory. See docs/services/journals.md.
 #pragma once
 
 #include <algorithm>
@@ -25,7 +25,8 @@ namespace coterie {
 
 namespace detail {
 
-/// Bytes as entries of a journal, which are text: parts in hexadecimal. The type is "SCHEMA PART OF".
+/// Encodes a value as journal entries. Entries hold text, so the value is split into hexadecimal parts. Each entry's
+/// type consists of three numbers: the schema version, the part number and the number of parts.
 class config_entries {
  public:
   using items = std::vector<std::pair<std::string, std::string>>;
@@ -34,7 +35,7 @@ class config_entries {
   static items split(std::span<const std::byte> value, std::uint32_t schema) {
     if (value.size() > max_size)
       throw error(make_error_code(errc::limit),
-                  "the value has " + std::to_string(value.size()) + " bytes, at most 65536 are allowed");
+                  "the value has " + std::to_string(value.size()) + " bytes, but the limit is 65536");
     const auto parts = value.empty() ? 1 : (value.size() + part_size - 1) / part_size;
     items r;
     for (std::size_t i = 0; i < parts; ++i) {
@@ -44,7 +45,7 @@ class config_entries {
     return r;
   }
 
-  /// The newest value of that schema in a part of the journal, and where it begins.
+  /// The result of newest(): the latest complete value with the requested schema, and the index of its first entry.
   struct found {
     std::size_t at = 0;
     bytes value;
@@ -104,14 +105,15 @@ class config_entries {
 
 }  // namespace detail
 
-/// The value of one name. Thread-safe; copies, and others made with the same name, are the same. `S` is its serializer;
-/// who expects another schema_version goes on with the last value of its own.
+/// A handle to a named, replicated value. Copies, and objects created with the same name, refer to the same value. `S`
+/// is the serializer. A node ignores values written with a different S::schema_version and keeps the latest value of
+/// its own version. Thread-safe.
 template <class T, class S = default_serializer<T>>
 requires serializer_for<S, T>
 class config {
  public:
-  /// `name`: of a journal that nothing else uses, up to 240 characters. `initial`: until something is set. Fails like
-  /// node::open_journal, and in_callback.
+  /// Opens the value. `name` is a journal name of up to 240 characters that nothing else uses. get() returns `initial`
+  /// until a value is set. Fails like node::open_journal(), and with in_callback.
   config(node& n, std::string_view name, T initial = {})
       : journal_(n.open_journal(name)),
         initial_(std::make_shared<const T>(std::move(initial))),
@@ -120,15 +122,15 @@ class config {
             {.local = true})),
         changed_(std::make_shared<const subscription>(journal_.on_ready([r = newest_]() mutable { r.reset(); }))) {}
 
-  /// What was set last, as far as this node has heard: usually some milliseconds after set() on another one. Needs no
-  /// majority. Reads the disk after a change: then it fails on the node's callback thread with in_callback, and with
-  /// unavailable until the node has its part of the log.
+  /// Returns the latest value that this node has received, which usually lags a set() on another node by milliseconds.
+  /// Needs no quorum. The first call after a change reads the disk; that call fails with in_callback on the node's
+  /// callback thread, and with unavailable until the node has received the log.
   std::shared_ptr<const T> get() {
     auto c = newest_.get();
     return c->value ? std::shared_ptr<const T>(c, &*c->value) : initial_;
   }
-  /// Durable on a majority when it returns, and kept for ten years. At most 64 KiB. Of two at once the later one stays.
-  /// Fails like journal::enqueue.
+  /// Stores a value of up to 64 KiB, and blocks until it is durable on a quorum. The value is retained for ten years.
+  /// If two calls race, the last writer wins. Fails like journal::enqueue().
   void set(const T& value) {
     bytes out;
     S().encode(value, out);
@@ -142,8 +144,8 @@ class config {
   struct content {
     std::optional<T> value;
   };
-  /// The cursor stays before the newest value, so that it is found again after a restart, and before the last thousand
-  /// entries, among which other versions of this host find theirs.
+  /// Reads the latest value. The cursor is kept before that value, so that it is found again after a restart, and
+  /// before the last 1,000 entries, so that other versions of the application can find values with their own schema.
   static content read(journal j) {
     constexpr std::size_t kept = 1'000;
     content c;
@@ -155,13 +157,13 @@ class config {
         auto done = list.size() - std::min(list.size(), kept);
         const auto most = done;
         if (f) done = std::min(done, f->at);
-        if (done == 0 && waiting > list.size()) done = most;  // what other versions have set since fills it
+        if (done == 0 && waiting > list.size()) done = most;  // Newer values of other schemas fill the batch.
         return done > 0 ? processed::partial(list[done - 1].id) : processed::failure(list.front().id);
       };
       try {
         passed = j.process(10'000, look);
       } catch (const retention_gap_error&) {
-        // Told once. What is left is newer.
+        // A gap is reported only once, and the remaining entries are newer, so continue reading.
       }
     }
     return c;

@@ -1,9 +1,13 @@
-/* A node in a program of any language that can call C. docs/reference/c.md.
+/* The C API, which embeds a node in any language that can call C. See docs/reference/c.md. The C++ headers document the
+ * guarantees and errors of each operation.
  *
- * All functions are thread-safe, but for those that set options; nothing may use a handle that is being freed. No
- * exception leaves them, and none may leave a callback. Names and keys end with a zero; values have a size, and may
- * hold anything. Arguments are copied. A NULL for a handle or a name is COTERIE_BAD_ARGUMENT; what frees takes it, and
- * does nothing. Spans are in milliseconds. The C++ headers say what each call promises. */
+ * All functions are thread-safe, except those that set options. Do not use a handle while it is being freed. No
+ * function throws, and callbacks must not throw. Functions that return int return a coterie_code unless documented
+ * otherwise.
+ *
+ * Names and keys are NUL-terminated strings. Values have an explicit size and may contain any bytes. Arguments are
+ * copied, and durations are in milliseconds. A NULL handle or name causes COTERIE_BAD_ARGUMENT, except that freeing
+ * NULL does nothing. */
 #ifndef COTERIE_COTERIE_H
 #define COTERIE_COTERIE_H
 
@@ -15,7 +19,7 @@ extern "C" {
 #endif
 #pragma GCC visibility push(default)
 
-/* Those below 100 are the ones of coterie/error.hpp. Later versions may have more. */
+/* Result codes. Those from 1 to 99 match coterie::errc; see docs/reference/errors.md. Later versions may add codes. */
 enum coterie_code {
   COTERIE_OK = 0,
   COTERIE_NO_QUORUM = 1,
@@ -38,23 +42,24 @@ enum coterie_code {
   COTERIE_BAD_ARGUMENT = 18,
   COTERIE_UNAVAILABLE = 19,
   COTERIE_CANCELLED = 100,
-  COTERIE_FAILED = 101 /* no memory, no thread, ... */
+  COTERIE_FAILED = 101 /* Any other failure, such as running out of memory or threads. */
 };
 
-/* Why the last function of this thread that gave a code other than COTERIE_OK did so, and what to do. Valid until the
- * next one does. */
+/* Returns the message of the last error code that a function returned on this thread. The string is valid until the
+ * next error on this thread. */
 const char* coterie_why(void);
 
-/* What lists hold, and what callbacks get. Each function says what its members mean. Both texts are followed by a
- * zero. */
+/* One element of a call's result, or one event for a callback. Each function documents what the members mean. `name`
+ * and `value` are both NUL-terminated. */
 typedef struct coterie_item {
   const char* name;
   const char* value;
-  size_t size; /* of the value */
+  size_t size; /* The size of `value` in bytes, without the terminating NUL. */
   uint64_t number;
   uint64_t more;
 } coterie_item;
 
+/* Opaque handles. The caller frees each of them, except coterie_stop, which is a borrowed stop token. */
 typedef struct coterie_options coterie_options;
 typedef struct coterie_node coterie_node;
 typedef struct coterie_call coterie_call;
@@ -62,102 +67,134 @@ typedef struct coterie_lease coterie_lease;
 typedef struct coterie_subscription coterie_subscription;
 typedef struct coterie_stop coterie_stop;
 
-/* ---- calls: whatever needs other nodes begins one, and does not wait. NULL, without memory, is COTERIE_FAILED. */
+/* ---- Asynchronous calls
+ *
+ * An operation that needs other nodes returns a coterie_call without blocking. Its result consists of a code, a number
+ * and a list of items. If memory runs out, the call is NULL, and waiting for it returns COTERIE_FAILED. */
 
-/* Waits until it is over, also in a callback, and gives its code. */
+/* Blocks until the call completes and returns its code. May be used inside a callback. */
 int coterie_call_wait(coterie_call*);
-/* Instead: `f` is called once when it is over, on the node's thread for callbacks; in this function when the node is
- * closed. The call may be freed there, or before. COTERIE_EXISTS: it has such a function. */
+/* Registers `f` to run once on the node's callback thread when the call completes. If the node is already closed, `f`
+ * runs inside this function. The call may be freed inside `f` or earlier. Returns COTERIE_EXISTS if the call already
+ * has a callback. */
 int coterie_call_then(coterie_call*, void (*f)(void* user, coterie_call*), void* user);
-/* Ends it with COTERIE_CANCELLED, unless it is over. A change may be done all the same. */
+/* Completes the call with COTERIE_CANCELLED, unless it has already completed. A cancelled write may still be
+ * applied. */
 void coterie_call_cancel(coterie_call*);
-/* One that is not over goes on. A lock that it got, and that was not taken from it, is given back. */
+/* Frees the handle without cancelling the call. A lock that the call acquires is released, unless it was taken with
+ * coterie_call_take_lease(). */
 void coterie_call_free(coterie_call*);
-/* What came of it; 0 and NULL until it is over with COTERIE_OK. Items live as long as the call. */
+/* Returns the call's result number, or 0 unless the call has completed with COTERIE_OK. */
 uint64_t coterie_call_number(coterie_call*);
+/* Returns the number of result items, or 0 unless the call has completed with COTERIE_OK. */
 size_t coterie_call_count(coterie_call*);
+/* Returns the result item at `index`, or NULL if there is none. The item is valid until the call is freed. */
 const coterie_item* coterie_call_item(coterie_call*, size_t index);
 
-/* ---- a node */
+/* ---- Nodes */
 
+/* Creates node options with default values. Returns NULL if memory runs out. */
 coterie_options* coterie_options_new(void);
+/* Frees the options. A node that was started with them is not affected. */
 void coterie_options_free(coterie_options*);
-/* Settings have the names of `coterie run` (`data`, `bind`, `seeds`, ...). A list gets one more item; an item of
- * `tag` is KEY=VALUE. */
+/* Sets a string option, named as for `coterie run` (`data`, `bind`, `seeds`, ...). For a list, each call appends one
+ * element. `tag` takes KEY=VALUE. Returns COTERIE_BAD_ARGUMENT if the option is unknown or is not a string. */
 int coterie_options_text(coterie_options*, const char* name, const char* text);
-/* Numbers, spans, and switches (0 or 1). */
+/* Sets an option that is a number, a duration in milliseconds, or a boolean (0 or 1). */
 int coterie_options_number(coterie_options*, const char* name, int64_t number);
 
-/* Warnings and errors go to standard error. */
+/* Starts a node and stores its handle in `*node`, or NULL on failure. The node logs warnings and errors to standard
+ * error. */
 int coterie_node_start(const coterie_options*, coterie_node** node);
-/* Stops it and frees it. Calls under way end with COTERIE_CLOSED; they, leases and subscriptions are freed by their
- * own functions, also later. COTERIE_IN_CALLBACK: nothing was done. */
+/* Stops and frees the node. Pending calls complete with COTERIE_CLOSED. Calls, leases and subscriptions must still be
+ * freed, before or after this. Inside a callback, it does nothing and returns COTERIE_IN_CALLBACK. */
 int coterie_node_close(coterie_node*);
-/* Number: 1 = it is ready, 0 = not within that time. */
+/* Completes with the result number 1 when the node is ready, or with 0 if `timeout` elapses first. */
 coterie_call* coterie_node_wait_ready(coterie_node*, int64_t timeout);
+/* Activates a passive node so that it takes work again. */
 coterie_call* coterie_node_activate(coterie_node*, int64_t timeout);
+/* Makes the node passive, after giving work in progress `drain` milliseconds to finish. */
 coterie_call* coterie_node_passivate(coterie_node*, int64_t drain);
-/* Items: name; value: "alive", ...; number: 1 = it leads. */
+/* Lists the cluster's members. In each item, `name` is the node's name, `value` is its state (such as "alive"), and
+ * `number` is 1 for the leader. */
 coterie_call* coterie_node_members(coterie_node*);
 
-/* ---- callbacks: those that get an item come on one thread of the node, in order. The item lives until they return. */
+/* ---- Callbacks */
 
+/* Receives events in order on the node's callback thread. The item is valid until the listener returns. */
 typedef void (*coterie_listener)(void* user, const coterie_item*);
-/* Waits for a callback under way on another thread; none begins afterwards. */
+/* Cancels and frees the subscription. Blocks until a callback that is running on another thread has returned. */
 void coterie_subscription_free(coterie_subscription*);
-/* Whether work has to end: after waiting so long for that, of 0 now. The stop lives until its callback returns. */
+/* Returns 1 if the work has been asked to stop, and otherwise 0. Waits up to `wait` milliseconds for a stop request; 0
+ * checks without blocking. A token that was passed to a callback is valid until that callback returns. */
 int coterie_stop_requested(const coterie_stop*, int64_t wait);
 
-/* ---- values. Items: name: the key; value; number: its revision. `ttl` of 0 is for ever. */
+/* ---- Key-value store
+ *
+ * In each item, `name` is the key, `value` is its value and `number` is its revision. A `ttl` of 0 means no expiry. */
 
-/* One item, or none. */
+/* Reads a key. The result has one item, or none if the key does not exist. */
 coterie_call* coterie_kv_get(coterie_node*, const char* key);
-/* Number: the revision to watch from. */
+/* Lists the keys that start with `prefix`, one item each. The result number is the revision at which to start a
+ * watch. */
 coterie_call* coterie_kv_list(coterie_node*, const char* prefix);
-/* Number: its revision. */
+/* Sets a key's value and TTL. The result number is the new revision. */
 coterie_call* coterie_kv_put(coterie_node*, const char* key, const void* value, size_t size, int64_t ttl);
-/* Only while the key has that revision (0 = there is none). Number: the new one; 0 = it was not put. */
+/* Sets a key only if it has the given revision; 0 requires that it does not exist. The result number is the new
+ * revision, or 0 on a revision mismatch. */
 coterie_call* coterie_kv_put_if(coterie_node*, const char* key, uint64_t revision, const void* value, size_t size,
                                 int64_t ttl);
-/* Number: 1 = it was there. */
+/* Deletes a key. The result number is 1 if the key existed, and otherwise 0. */
 coterie_call* coterie_kv_remove(coterie_node*, const char* key);
+/* Resets a key's TTL. The result number is 1 if the key exists, and otherwise 0. */
 coterie_call* coterie_kv_touch(coterie_node*, const char* key, int64_t ttl);
-/* Number: the sum, to be read as int64_t. */
+/* Atomically adds `amount` to a counter. The result number is the new value; cast it to int64_t. `ttl` applies only if
+ * this call creates the key. */
 coterie_call* coterie_kv_add(coterie_node*, const char* key, int64_t amount, int64_t ttl);
 
-/* As a position: nothing that is there already. */
+/* Pass this as `after` to receive only future changes or entries. */
 #define COTERIE_FROM_NOW UINT64_MAX
+/* The type of a watch event. COTERIE_ENDED means that the key expired, and COTERIE_MISSED that events were lost. */
 enum coterie_change { COTERIE_PUT = 0, COTERIE_REMOVED = 1, COTERIE_ENDED = 2, COTERIE_MISSED = 3 };
-/* Changes after a revision; more: a coterie_change. After COTERIE_MISSED none comes: list again. */
+/* Calls the listener for each change to a key with `prefix` after the revision `after`. The item's `more` is a
+ * coterie_change. No events follow COTERIE_MISSED: list the keys again and start a new watch. */
 int coterie_kv_watch(coterie_node*, const char* prefix, uint64_t after, coterie_listener, void* user,
                      coterie_subscription**);
 
-/* ---- locks and elections */
+/* ---- Locks and leader election */
 
-/* Number: the fence. COTERIE_HELD when others have it for longer than `wait`; a negative one is without bound. */
+/* Acquires a lock. The result number is the fencing token. Fails with COTERIE_HELD if the lock is not acquired within
+ * `wait`. A negative `wait` means no timeout. */
 coterie_call* coterie_lock(coterie_node*, const char* name, int64_t wait);
-/* Takes the lock from a call that got it; NULL when it has none. */
+/* Transfers the lock from a completed coterie_lock() call to the caller. Returns NULL if the call holds no lock. */
 coterie_lease* coterie_call_take_lease(coterie_call*);
+/* Returns the fencing token, which increases with each new owner of the lock. */
 uint64_t coterie_lease_fence(const coterie_lease*);
-/* For how long it is certainly held; 0 = it is lost. */
+/* Returns how many milliseconds the lease stays valid without another renewal, or 0 if the lock is lost. */
 int64_t coterie_lease_left(const coterie_lease*);
-/* Requested no later than another owner is possible. It lives as long as the lease. */
+/* Returns a stop token that is triggered when the lock is lost, with the guarantees of cluster_mutex::lost() in
+ * coterie/locks.hpp. The token is valid until the lease is freed. */
 const coterie_stop* coterie_lease_lost(const coterie_lease*);
-/* Gives the lock back, and does not wait. */
+/* Releases the lock and frees the lease, without blocking. */
 void coterie_lease_free(coterie_lease*);
 
-/* Calls `f` whenever this node leads, on a thread of its own. `f` has to return when its stop is requested. */
+/* Campaigns in the named election. Whenever this node is the leader, `f` runs on a dedicated thread. It must return
+ * when its stop token is triggered. */
 int coterie_stand(coterie_node*, const char* name, void (*f)(void* user, uint64_t fence, const coterie_stop*),
                   void* user, coterie_subscription**);
-/* One item, or none: name: the node that leads, or owns that lock; number: its fence. */
+/* Looks up an election's leader or a lock's owner. The result has no item if there is none. Otherwise, the item's
+ * `name` is the node, `value` is the label and `number` is the fencing token. */
 coterie_call* coterie_leader(coterie_node*, const char* name);
 
-/* ---- queues and journals. Items: name: the type; value: the message; number: the id. `key` and `group` may be NULL.
- */
+/* ---- Queues and journals
+ *
+ * In each item, `name` is the entry's type, `value` is its message and `number` is its id. */
 
-/* Number: the id. */
+/* Adds an entry that becomes ready after `delay`. The idempotency key `key` and the ordering group `group` may be NULL.
+ * The result number is the entry's id. */
 coterie_call* coterie_queue_add(coterie_node*, const char* queue, const char* type, const char* message, size_t size,
                                 const char* key, const char* group, int64_t delay);
+/* The outcomes that a queue handler can return. */
 enum coterie_work {
   COTERIE_DONE = 0,                  /* The entry is complete and leaves the queue. */
   COTERIE_RETRY = 1,                 /* Retry after the backoff; dead-letter after the last attempt. */
@@ -165,22 +202,27 @@ enum coterie_work {
   COTERIE_TRY_AGAIN = COTERIE_RETRY, /* Older name of COTERIE_RETRY. */
   COTERIE_REFUSED = COTERIE_REJECT   /* Older name of COTERIE_REJECT. */
 };
-/* Calls `f` for entries, so many at a time, each on a thread of its own; more: the fence. `f` gives a coterie_work,
- * and may write why to its last argument, which has room for 1 000 bytes with the zero. */
+/* Starts a worker that calls `f` for up to `concurrency` entries in parallel, each on its own thread. The item's `more`
+ * is the fencing token. `f` returns a coterie_work and may write an error message to `why`, which holds 1,000 bytes
+ * including the terminating NUL. */
 int coterie_queue_work(coterie_node*, const char* queue, uint32_t concurrency,
                        int (*f)(void* user, const coterie_item*, const coterie_stop*, char* why), void* user,
                        coterie_subscription**);
 
-/* Number: the id. */
+/* Appends an entry to a journal. The idempotency key `key` may be NULL. The result number is the entry's id. */
 coterie_call* coterie_journal_append(coterie_node*, const char* journal, const char* type, const char* message,
                                      size_t size, const char* key);
-/* The entries after an id (0 = from the oldest), and all that come; more: 1 = entries before this one are gone. */
+/* Calls the listener for each existing and future entry after the id `after`; 0 starts at the oldest entry. The item's
+ * `more` is 1 if entries before it were missed because they are no longer retained. */
 int coterie_journal_follow(coterie_node*, const char* journal, uint64_t after, coterie_listener, void* user,
                            coterie_subscription**);
 
-/* ---- messages. Items: name: the sender; value; number: as the sender counts. */
+/* ---- Publish/subscribe */
 
+/* Sends a message to all other live nodes, at most once and without blocking. */
 int coterie_publish(coterie_node*, const char* channel, const void* body, size_t size);
+/* Subscribes to a channel. In each item, `name` is the sending node, `value` is the message body and `number` is the
+ * sender's sequence number. */
 int coterie_listen(coterie_node*, const char* channel, coterie_listener, void* user, coterie_subscription**);
 
 #pragma GCC visibility pop

@@ -1,4 +1,4 @@
-// All of coterie's C++ API.
+// Includes the whole C++ API except coterie/asio.hpp. See docs/reference/cpp.md for the conventions that it follows.
 #pragma once
 
 #include "coterie/async.hpp"       // IWYU pragma: export

@@ -1,4 +1,4 @@
-// One leader of a name in the whole cluster, for work that only one node may do. docs/services/leader-election.md.
+// Leader election, for work that only one node may do at a time. See docs/services/leader-election.md.
 #pragma once
 
 #include <functional>
@@ -13,33 +13,41 @@
 
 namespace coterie {
 
-/// The election of one name, from node::election. A handle: copies are the same election. Thread-safe.
-class [[gnu::visibility("default"), nodiscard("a handle is no candidate: call stand()")]] election {
+/// A handle to a named election, returned by node::election(). Copies refer to the same election. Thread-safe.
+class [[gnu::visibility("default"), nodiscard("call campaign() to become a candidate")]] election {
  public:
-  /// A term of office. Its stop is requested when the node's lease ends, before another leader can begin, and when the
-  /// node stops, is passivated, or the subscription ends. The lock guards effects as cluster_mutex::guard() does.
-  /// A std::stop_callback on the token must be quick, as on cluster_mutex::lost(), and must not end the subscription.
-  /// The end of the node waits for terms, so none may stop it.
+  /// The function that runs while this node is the leader. Use the held_lock for fenced writes. The function must
+  /// return when the stop token is triggered. That happens when the node's lease expires (before another leader can
+  /// start), when the node stops or is passivated, and when the subscription is destroyed.
+  ///
+  /// A std::stop_callback on the token must not block or destroy the subscription. The function must not stop the node,
+  /// because stopping waits for it to return.
   using term = std::function<void(const held_lock&, std::stop_token)>;
-  /// Makes this node a candidate, and calls the function whenever it leads, on a thread of its own, where it may wait.
-  /// When that returns or throws, the next candidate leads and this one stands again. Never waits: without a majority,
-  /// and while the node is passive, it just does not lead. The end of the subscription waits for a term under way.
-  /// `label`: what all see of this leader, as its address; up to 255 bytes. Throws bad_name, closed, and limit: a node
-  /// has up to 1 000 candidates.
+  /// Makes this node a candidate and returns without blocking. Whenever the node is elected, `lead` runs on a dedicated
+  /// thread, where it may block. When it returns or throws, the next candidate becomes the leader and this one
+  /// campaigns again. A node that is passive or has no quorum is not elected. Destroying the subscription withdraws the
+  /// candidate and waits for `lead` to return.
+  ///
+  /// `label` is up to 255 bytes that all nodes can read, such as the leader's address. Fails with bad_name, with
+  /// closed, or with limit if the node already has 1,000 candidates.
   subscription campaign(term lead, std::string label = {}) { return stand(std::move(lead), std::move(label)); }
   /// Older name of campaign().
   subscription stand(term, std::string label = {});
 
-  /// Who leads now; nothing = nobody. Waits for a majority, and fails as cluster_mutex::info does.
+  /// Returns the current leader, or nullopt if there is none. Needs a quorum and has the same errors as
+  /// cluster_mutex::info().
   std::optional<lock_info> leader() const;
   std::optional<lock_info> leader(std::error_code&) const;
+  /// The asynchronous form of leader(). See coterie/async.hpp.
   async_call<std::optional<lock_info>> async_leader() const;
   auto async_leader(auto token) const { return async_leader()(std::move(token)); }
 
-  /// Tells who leads, or that nobody does: when this node first knows it, and then at each change that it hears of. It
-  /// may skip short terms. Needs no majority, so a node that is cut off tells nothing new. Throws closed, limit.
+  /// Calls the function with the current leader (nullopt if there is none) as soon as this node knows it, and again
+  /// after each change. Short leaderships may be skipped. The watch needs no quorum, so on a partitioned node it
+  /// reports no changes. Fails with closed or limit.
   subscription watch(std::function<void(const std::optional<lock_info>&)>, executor = {});
 
+  /// Returns the name of the election.
   const std::string& name() const noexcept { return name_; }
 
  private:

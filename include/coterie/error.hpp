@@ -1,6 +1,5 @@
-// What can go wrong, as a caller sees it. Calls that wait for the cluster throw coterie::error, and most have a form
-// that sets a std::error_code& instead. This header needs std only and is the one vocabulary of errors in the whole
-// code base.
+// Error codes and exceptions. Blocking calls throw coterie::error, and most have an overload that sets a
+// std::error_code& instead. See docs/reference/errors.md for when to retry.
 #pragma once
 
 #include <cstddef>
@@ -13,42 +12,43 @@
 
 namespace coterie {
 
-/// Error conditions of the cluster services. Zero is success and not listed.
+/// The error codes of all services. Zero means success and has no enumerator.
 enum class errc {
-  no_quorum = 1,   ///< no contact with a majority of the voters: nothing was done
-  timeout,         ///< it was not possible in the time that the call had: nothing was done
-  lock_lost,       ///< the lease ended before the lock was released
-  not_owner,       ///< the caller does not hold the lock it wants to release
-  limit,           ///< an argument or a queue is over its limit; the message names the limit
-  bad_name,        ///< a name has forbidden characters or a wrong length
-  bad_cron,        ///< a cron expression does not parse; see cron_error::position()
-  no_runner,       ///< no active node has the job's runner
-  passive,         ///< the node is passive or stopping and takes no such work
-  retention_gap,   ///< entries after the cursor were removed by age; see retention_gap_error
-  closed,          ///< the node has stopped, or has failed
-  indeterminate,   ///< it may have been done, or be done yet: look before you repeat it, or repeat it with its key
-  in_callback,     ///< a blocking call from a callback on the node's own thread
-  exists,          ///< something of that name exists already
-  no_shared_home,  ///< the node was started without a shared home
-  not_found,       ///< no such job, lock, cache or node
-  held,            ///< the lock is held by another owner
-  bad_argument,    ///< an argument makes no sense; the message says which and why
-  unavailable,     ///< this node can't serve the call in its present state (starting, forming)
+  no_quorum = 1,   ///< The node cannot reach a majority of the voters. Nothing was changed.
+  timeout,         ///< The call could not be completed within its timeout. Nothing was changed.
+  lock_lost,       ///< The caller no longer holds the lock, for example because its lease expired.
+  not_owner,       ///< The caller tried to release a lock that it does not hold.
+  limit,           ///< A size, rate or capacity limit was exceeded. The message names the limit.
+  bad_name,        ///< A name contains forbidden characters, or is empty or too long.
+  bad_cron,        ///< A cron expression is invalid. See cron_error::position().
+  no_runner,       ///< No active node has registered the job's runner.
+  passive,         ///< The node is passive or stopping and does not accept this kind of work.
+  retention_gap,   ///< The requested history is no longer retained. See retention_gap_error.
+  closed,          ///< The node has stopped or failed. A write that was in progress may have been applied.
+  indeterminate,   ///< The write may or may not take effect. Retry only if it is idempotent.
+  in_callback,     ///< The function would block and is not allowed in this callback.
+  exists,          ///< An object with this name already exists.
+  no_shared_home,  ///< The node was started without a shared directory (node_options::shared_home).
+  not_found,       ///< The requested object, such as a job, key or node, does not exist.
+  held,            ///< The lock is held by another owner, or a worker is using the queue or entry.
+  bad_argument,    ///< An argument is invalid. The message says which one and why.
+  unavailable,     ///< The node cannot serve the call in its current state, for example while starting.
 };
 
-/// The category of errc; its name is "coterie". Thread-safe, never throws.
+/// Returns the error category of errc, whose name is "coterie". Thread-safe.
 [[gnu::visibility("default")]] const std::error_category& coterie_category() noexcept;
 
+/// Converts an errc to a std::error_code.
 inline std::error_code make_error_code(errc e) noexcept { return {static_cast<int>(e), coterie_category()}; }
 
-/// The thrown form of every failure; code() is an errc, what() says what happened and what to do.
+/// The exception that failed calls throw. code() returns an errc, and what() describes the failure and how to fix it.
 class [[gnu::visibility("default")]] error : public std::system_error {
  public:
   using std::system_error::system_error;
 };
 
-/// Thrown once by journal::process when entries after the cursor were already removed by age, and by a watch of the
-/// kv store that begins behind a change which the node does not know any more.
+/// Reports that history is missing. journal::process() throws it once if retention removed entries that the cursor had
+/// not reached. kv_store::watch() throws it if the node no longer has the changes after the requested revision.
 class [[gnu::visibility("default")]] retention_gap_error : public error {
  public:
   retention_gap_error(std::uint64_t first_lost, std::uint64_t first_available)
@@ -57,30 +57,30 @@ class [[gnu::visibility("default")]] retention_gap_error : public error {
         first_available_(first_available) {}
   retention_gap_error(std::uint64_t first_lost, std::uint64_t first_available, const std::string& what)
       : error(make_error_code(errc::retention_gap), what), first_lost_(first_lost), first_available_(first_available) {}
-  /// The smallest id that may have been lost.
+  /// Returns the smallest id that may have been lost.
   std::uint64_t first_lost() const noexcept { return first_lost_; }
-  /// The smallest id that can still be read; the cursor now stands just before it.
+  /// Returns the smallest id that can still be read. The next journal::process() resumes at this id.
   std::uint64_t first_available() const noexcept { return first_available_; }
 
  private:
-  /// With a zero at its end: what std::system_error appends says the same again.
+  /// The message ends in a NUL character, which hides the redundant text that std::system_error appends.
   static std::string what_is_gone(std::uint64_t from, std::uint64_t next) {
     const auto first = std::to_string(from);
     if (next <= from)
-      return "entries from " + first + " on are gone: the cluster was restored from an older state" + '\0';
-    if (next == from + 1) return "entry " + first + " was removed by age" + '\0';
-    return "entries " + first + " to " + std::to_string(next - 1) + " were removed by age" + '\0';
+      return "entries from " + first + " onward were lost because the cluster was restored from a backup" + '\0';
+    if (next == from + 1) return "entry " + first + " was removed by the retention policy" + '\0';
+    return "entries " + first + " to " + std::to_string(next - 1) + " were removed by the retention policy" + '\0';
   }
   std::uint64_t first_lost_;
   std::uint64_t first_available_;
 };
 
-/// Thrown for a cron expression that does not parse.
+/// Thrown when a cron expression cannot be parsed.
 class [[gnu::visibility("default")]] cron_error : public error {
  public:
   cron_error(std::size_t position, const std::string& what)
       : error(make_error_code(errc::bad_cron), what), position_(position) {}
-  /// Byte offset of the offending part in the expression.
+  /// Returns the byte offset of the invalid part of the expression.
   std::size_t position() const noexcept { return position_; }
 
  private:

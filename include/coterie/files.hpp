@@ -1,5 +1,5 @@
-// Files that others read while they are written: whole or not at all. For what hosts share in their shared home, where
-// a file system may do less than a local one does. Knows no node.
+// Atomic file replacement, for files that other nodes may read at the same time, such as those in a shared directory on
+// a network file system. These functions do not need a node.
 #pragma once
 
 #include <cstddef>
@@ -12,18 +12,21 @@
 
 namespace coterie {
 
-/// Puts a file with this content in the place of `path`: a new file beside it is written, synced and renamed. Whoever
-/// reads with atomic_read() meanwhile gets the old content or the new one; of several writers the last one wins. It
-/// begins with 32 bytes of its own, so other programs can't read the content as it is. A symbolic link is replaced, not
-/// followed. Throws coterie::error with the reason: not_found without the directory, limit when there is no room, else
-/// unavailable, and the old file is still there; indeterminate when the new one is, but may be gone after a power loss.
-/// Takes as long as the file system does. A crash may leave a file `.coterie-*.part`, which nobody needs.
+/// Atomically replaces the file at `path` by writing, syncing and renaming a temporary file in the same directory. A
+/// concurrent atomic_read() returns either the old or the new content, and the last of several writers wins. The file
+/// starts with a 32-byte header, so read it with atomic_read(). A symbolic link is replaced, not followed. The call
+/// blocks for as long as the file system does. A crash may leave a `.coterie-*.part` file, which is safe to delete.
+///
+/// Fails with not_found if the directory is missing, limit if there is no space, and unavailable for other I/O errors;
+/// the old file is unchanged in these cases. Fails with indeterminate if the new file is in place but may not survive a
+/// power loss.
 [[gnu::visibility("default")]] void atomic_write(const std::filesystem::path& path, std::span<const std::byte> content);
 [[gnu::visibility("default")]] void atomic_write(const std::filesystem::path& path, std::span<const std::byte> content,
                                                  std::error_code&);
 
-/// The content that atomic_write() put there. Throws coterie::error: not_found when there is no such file, bad_argument
-/// when it was cut off or changed, or is none of atomic_write(), else unavailable.
+/// Returns the content of a file that atomic_write() wrote. Fails with not_found if the file does not exist,
+/// bad_argument if it is truncated, modified or was not written by atomic_write(), and unavailable for other I/O
+/// errors.
 [[gnu::visibility("default")]] std::vector<std::byte> atomic_read(const std::filesystem::path& path);
 [[gnu::visibility("default")]] std::vector<std::byte> atomic_read(const std::filesystem::path& path, std::error_code&);
 

@@ -1,4 +1,4 @@
-// Keeps an index of the host up to date from a journal: a search index, a table, whatever each node has for itself.
+// Keeps a node's local index, such as a search index or a table, up to date from a journal. See
 // docs/services/journals.md.
 #pragma once
 
@@ -15,80 +15,86 @@
 
 namespace coterie {
 
-/// What index_functions::rebuild is to do.
+/// The arguments of index_functions::rebuild.
 struct index_rebuild {
-  std::uint64_t position = 0;                                               ///< to be stored with the new index
-  std::stop_token stop{};                                                   ///< the feed ends: return soon, or throw
-  std::function<void(std::uint64_t done, std::uint64_t total)> progress{};  ///< shown by index_feed::progress
+  /// The journal position to store with the rebuilt index.
+  std::uint64_t position = 0;
+  /// Triggered when the feed stops. The rebuild should then return or throw promptly.
+  std::stop_token stop{};
+  /// Call this to report the rebuild's progress, which index_feed::progress() returns.
+  std::function<void(std::uint64_t done, std::uint64_t total)> progress{};
 };
 
-/// The host's index, as the feed needs it. One call at a time, on a thread of the feed, which may wait for the node.
-/// What they throw is no end: the feed says so, pauses, asks for the position again and goes on from there.
+/// The callbacks through which a feed updates the application's index. They run one at a time on the feed's thread and
+/// may make blocking calls. If one throws, the feed reports the error, backs off, calls `position` again and resumes
+/// from there.
 struct index_functions {
-  /// The last id that is in the index. It is stored with the index and changes with it, so that they can't differ. 0 =
-  /// there is no index yet.
+  /// Returns the id of the last journal entry in the index, or 0 if there is no index yet. Store this id atomically
+  /// with the index so that the two cannot diverge.
   std::function<std::uint64_t()> position{};
-  /// Takes entries in, and stores the id of the last one as the position. Some may come a second time.
+  /// Adds entries to the index and stores the last entry's id as the position. An entry may be delivered more than
+  /// once.
   std::function<void(std::span<const journal_entry>)> add{};
-  /// Makes the index anew from the host's own data, and stores the position that it is given when all is in; until then
-  /// 0 is stored, or the old index stays in place, so that after a crash half an index is none. Or empties the index
-  /// and stores 0: then it gets all entries that the journal has. Called without an index, when entries behind the
-  /// position are gone, and when the host wants it.
+  /// Rebuilds the index from the application's own data and then stores index_rebuild::position. Until the rebuild is
+  /// complete, keep the old index or store position 0, so that a partial index is never used after a crash.
+  /// Alternatively, clear the index and store position 0 to have all retained entries replayed.
+  ///
+  /// The feed calls this if there is no index, if entries after the stored position are no longer retained, and after
+  /// index_feed::rebuild().
   std::function<void(const index_rebuild&)> rebuild{};
 };
 
-/// How a feed works.
+/// The batching and retry settings of an index_feed.
 struct index_feed_options {
-  std::size_t batch = 100;   ///< entries at once, 1 to 10 000
-  ms first_pause{1'000};     ///< after an error; each further one in a row doubles it ...
-  ms longest_pause{60'000};  ///< ... up to this
+  std::size_t batch = 100;   ///< The maximum number of entries per batch, from 1 to 10,000.
+  ms first_pause{1'000};     ///< The backoff after an error. It doubles with each consecutive error.
+  ms longest_pause{60'000};  ///< The maximum backoff after errors.
 };
 
-/// What a feed does.
+/// The current activity of an index_feed.
 enum class index_state {
-  rebuilding,
-  catching_up,  ///< entries are behind
-  current,      ///< all that this node knows is in the index
-  retrying,     ///< something failed: see index_progress::error
-  stopped,      ///< by stop(), or with the node
+  rebuilding,   ///< The index is being rebuilt.
+  catching_up,  ///< Some journal entries have not been indexed yet.
+  current,      ///< The index contains every entry that this node has received.
+  retrying,     ///< The feed is retrying after an error. See index_progress::error.
+  stopped,      ///< The feed or its node was stopped.
 };
 
-/// The name of a state.
+/// Returns the name of the state.
 [[gnu::visibility("default")]] const char* to_string(index_state) noexcept;
 
-/// For people and pages.
+/// The status of an index_feed, for monitoring.
 struct index_progress {
   index_state state = index_state::catching_up;
-  std::uint64_t position = 0;         ///< the last id that is in the index
-  std::uint64_t behind = 0;           ///< entries after it, as this node knows
-  std::uint64_t done = 0, total = 0;  ///< as the last rebuild said
-  std::uint64_t failures = 0;         ///< in a row
-  std::string error{};                ///< the last failure's message; empty = none since
+  std::uint64_t position = 0;         ///< The id of the last journal entry in the index.
+  std::uint64_t behind = 0;           ///< The number of entries on this node that are not indexed yet.
+  std::uint64_t done = 0, total = 0;  ///< The progress that the latest rebuild reported.
+  std::uint64_t failures = 0;         ///< The number of consecutive failures.
+  std::string error{};                ///< The latest error message. Empty once the feed has recovered.
 };
 
-/// Feeds an index for as long as it lives. Thread-safe.
+/// Applies a journal's entries to an index on a background thread until this object is destroyed. Thread-safe.
 class [[gnu::visibility("default")]] index_feed {
  public:
-  /// Begins at once, also before the node is ready. Throws bad_argument when a function is missing or an option makes
-  /// no sense.
-  [[nodiscard("the feed ends with this object: keep it")]] index_feed(const journal&, index_functions,
-                                                                      index_feed_options = {});
-  [[nodiscard("the feed ends with this object: keep it")]] index_feed(const journal&, index_functions,
-                                                                      index_feed_options, std::error_code&);
+  /// Starts the feed immediately, even if the node is not ready yet. Fails with bad_argument if a callback is missing
+  /// or an option is invalid.
+  [[nodiscard("discarding the feed stops it")]] index_feed(const journal&, index_functions, index_feed_options = {});
+  [[nodiscard("discarding the feed stops it")]] index_feed(const journal&, index_functions, index_feed_options,
+                                                           std::error_code&);
   index_feed(index_feed &&) noexcept;
   index_feed& operator=(index_feed&&) noexcept;
-  /// stop().
+  /// Stops the feed by calling stop().
   ~index_feed();
 
-  /// Makes the index anew as soon as the function that runs is done. Never waits.
+  /// Requests a rebuild of the index, which starts after the current callback returns. Never blocks.
   void rebuild() noexcept;
-  /// Never waits.
+  /// Returns the feed's current status. Never blocks.
   index_progress progress() const;
-  /// After it, everything that was acknowledged before the call, on any node, is in the index; false when that took
-  /// longer than `timeout`. Waits for a majority. Throws closed, in_callback.
-  [[nodiscard("false: entries may be missing yet")]] bool wait_current(ms timeout);
-  [[nodiscard("false: entries may be missing yet")]] bool wait_current(ms timeout, std::error_code&);
-  /// No function is called any more; one that runs is waited for, unless this is called inside it.
+  /// Blocks until the index contains every entry that was acknowledged on any node before this call. Returns false if
+  /// `timeout` elapses first. Needs a quorum. Fails with closed or in_callback.
+  [[nodiscard("false means that the wait timed out")]] bool wait_current(ms timeout);
+  [[nodiscard("false means that the wait timed out")]] bool wait_current(ms timeout, std::error_code&);
+  /// Stops the feed. Blocks until a running callback has returned, unless that callback is the caller.
   void stop() noexcept;
 
  private:

@@ -1,5 +1,5 @@
-// Jobs: code that runs at certain times, each time once in the whole cluster. docs/services/jobs.md has the exact
-// promises.
+// Scheduled jobs. Each scheduled run is assigned to one node of the cluster. See docs/services/jobs.md for the
+// guarantees.
 #pragma once
 
 #include <chrono>
@@ -23,258 +23,291 @@ namespace detail {
 class job_core;
 }
 
-// ---- when ----------------------------------------------------------------------------------------------------------
+// ---- Schedules
 
-/// When a time comes that the clocks of its zone leave out, for they are set forward.
+/// How to handle a local time that does not exist because daylight saving time moves the clocks forward.
 enum class dst_gap {
-  shift,          ///< as much later: 02:30 comes at 03:30
-  skip,           ///< not on that day
-  at_transition,  ///< when the clocks are set forward: 02:30 comes at 03:00
+  shift,          ///< Run later by the length of the gap: a 02:30 job runs at 03:30.
+  skip,           ///< Skip the run on that day.
+  at_transition,  ///< Run when the clocks change: a 02:30 job runs at 03:00.
 };
-/// When a time comes that the clocks of its zone show twice, for they are set back.
+/// How to handle a local time that occurs twice because the clocks move back at the end of daylight saving time.
 enum class dst_overlap {
-  automatic,  ///< twice if second, minute or hour holds `*`, `-` or `/`, otherwise the first time only
-  first,
-  both,
+  automatic,  ///< Run twice if the second, minute or hour field contains `*`, `-` or `/`; otherwise like `first`.
+  first,      ///< Run only at the first occurrence.
+  both,       ///< Run at both occurrences.
 };
 
-/// A day without runs: a date, or one of each year, as December / 25.
+/// A day that is excluded from a schedule: a specific date, or a day of every year such as `December / 25`.
 using day_off = std::variant<std::chrono::year_month_day, std::chrono::month_day>;
 
-/// At the times of a cron expression in Quartz's grammar: `second minute hour day-of-month month day-of-week [year]`.
+/// A schedule defined by a cron expression in Quartz syntax: `second minute hour day-of-month month day-of-week
+/// [year]`.
 struct cron_schedule {
   std::string expression{};
-  std::string zone = "UTC";  ///< a name of the system's time zone database, as Europe/Berlin; in any case
+  std::string zone = "UTC";  ///< A case-insensitive name from the system's time zone database, such as Europe/Berlin.
   dst_gap gap = dst_gap::shift;
   dst_overlap overlap = dst_overlap::automatic;
-  std::optional<wall_time> begin{}, end{};  ///< no time before `begin`, none from `end` on
-  std::vector<day_off> except{};            ///< in that zone; at most 366
+  std::optional<wall_time> begin{}, end{};  ///< The schedule applies from `begin` (inclusive) to `end` (exclusive).
+  std::vector<day_off> except{};            ///< Up to 366 days to skip, in the schedule's time zone.
   friend bool operator==(const cron_schedule&, const cron_schedule&) = default;
 };
+/// A short name for cron_schedule.
 using cron = cron_schedule;
 
-/// At first + k * every: no drift, and a failover keeps the grid. At least 100 ms.
+/// A fixed-rate schedule that runs at `first + k * every`. The times do not drift, even after a failover.
 struct interval {
-  ms every{};
-  std::optional<wall_time> first{};  ///< nothing = when it is scheduled
-  std::optional<wall_time> end{};    ///< no time from then on
-  std::vector<day_off> except{};     ///< in UTC
+  ms every{};                        ///< The period, at least 100 ms.
+  std::optional<wall_time> first{};  ///< The time of the first run. Defaults to when the job is scheduled.
+  std::optional<wall_time> end{};    ///< No run is scheduled at or after this time.
+  std::vector<day_off> except{};     ///< Days to skip, in UTC.
   friend bool operator==(const interval&, const interval&) = default;
 };
 
-/// One time.
+/// A schedule with a single run.
 struct once {
-  std::optional<wall_time> at{};  ///< nothing = when it is scheduled
+  std::optional<wall_time> at{};  ///< The time of the run. Defaults to when the job is scheduled.
   friend bool operator==(const once&, const once&) = default;
 };
 
+/// Defines when a job runs.
 using schedule = std::variant<cron_schedule, interval, once>;
 
-/// The first time strictly after `after`; nothing = never. A schedule without a beginning of its own begins at `after`.
-/// Asks no node; for a zone other than UTC it reads this machine's time zone database ($TZDIR, or /usr/share/zoneinfo).
-/// Throws cron_error (with the position) or bad_argument, also for an unknown zone.
+/// Returns the first scheduled time strictly after `after`, or nullopt if there is none. A schedule without a start
+/// time starts at `after`. No node is needed; zones other than UTC are read from $TZDIR or /usr/share/zoneinfo. Throws
+/// cron_error for an invalid expression. Fails with bad_argument for other invalid values, such as an unknown zone.
 [[gnu::visibility("default")]] std::optional<wall_time> next_run(const schedule&, wall_time after);
 [[gnu::visibility("default")]] std::optional<wall_time> next_run(const schedule&, wall_time after, std::error_code&);
 
-// ---- what ----------------------------------------------------------------------------------------------------------
+// ---- Job definitions and results
 
-/// Due times that nobody could claim within a second: no majority, no leader, or no node to run them was there. After
-/// an outage, or after the runner was unregistered, they wait up to a minute for it and are then outcome::unavailable.
+/// How to handle missed runs. A run is missed if it cannot be assigned within a second of its scheduled time because
+/// there is no quorum, no leader or no node to run it. After an outage, or after its runner was unregistered, a run
+/// waits up to a minute for the runner and is then recorded as outcome::unavailable.
 enum class misfire {
-  fire_once,  ///< the newest one inside catch_up runs; job_run::coalesced says how many it stands for
-  skip,       ///< they are lost
-  fire_all,   ///< each one inside catch_up runs, oldest first, at most 1 000
+  fire_once,  ///< Run once, for the latest missed time within job_config::catch_up.
+  skip,       ///< Do not make up for missed runs.
+  fire_all,   ///< Make up for every missed run within job_config::catch_up, oldest first, up to 1,000.
 };
-/// A fire while an earlier run of the job is still under way.
+/// How to handle a run that becomes due while an earlier run of the same job is still in progress.
 enum class overlap {
-  skip,            ///< it is recorded as outcome::skipped
-  allow,           ///< both run
-  queue_one,       ///< it waits for the end of that run; of several the newest does, and the others are skipped
-  cancel_running,  ///< that run is asked to stop, and this one waits for its end
+  skip,            ///< Skip the new run and record it as outcome::skipped.
+  allow,           ///< Let the runs execute concurrently.
+  queue_one,       ///< Start the new run when the earlier one finishes. If several wait, only the latest runs.
+  cancel_running,  ///< Ask the earlier run to stop, and start the new run when it has finished.
 };
-/// Where a job runs.
+/// Whether a job belongs to the cluster or to a single node.
 enum class run_mode {
-  once_per_cluster,  ///< each time on one node; the job is replicated, and outlives restarts
-  local,             ///< on the node that schedules it, without a majority, until that ends or its runner goes
+  once_per_cluster,  ///< Each run executes on one node. The job is replicated and survives restarts.
+  /// The job runs on the node that scheduled it and needs no quorum. It is removed when that node stops or its runner
+  /// is unregistered.
+  local,
 };
+/// The final status of a job run.
 enum class outcome {
-  success,
-  failed,
-  aborted,      ///< cancelled, or given up by its runner
-  unavailable,  ///< no active node had the runner, or the one that was to run it did not begin: then another does
-  skipped,      ///< by the overlap policy
-  lost,         ///< its node died, stopped, became passive or lost its lease before the run came to its end
+  success,  ///< The runner reported success.
+  failed,   ///< The runner reported a failure or threw an exception.
+  aborted,  ///< The run was cancelled, or the runner gave up.
+  /// No active node had the runner, or the assigned node could not start the run, in which case another node tries.
+  unavailable,
+  skipped,  ///< The run was skipped because of the overlap policy or because the job was paused.
+  lost,     ///< The node crashed, stopped, became passive or lost its lease before the run finished.
 };
 
+/// A scalar value of a job parameter.
 using job_param = std::variant<std::int64_t, double, bool, std::string>;
-/// By name, single values or lists; 64 KiB together.
+/// A job's named parameters. Each is a scalar or a list, and the total size is limited to 64 KiB.
 using job_params = std::map<std::string, std::variant<job_param, std::vector<job_param>>>;
 
-/// What a job is. Replicated and durable; equal configurations are the same version of a job.
+/// The definition of a job, which is replicated and durable. Equal configurations count as the same version of the job.
 struct job_config {
-  std::string runner{};  ///< the key that nodes register by register_runner
+  std::string runner{};  ///< The name of the runner, as passed to job_service::register_runner().
   schedule when{};
   job_params params{};
   misfire on_misfire = misfire::fire_once;
-  ms catch_up = std::chrono::hours(1);  ///< how long a missed time still counts
+  ms catch_up = std::chrono::hours(1);  ///< Missed runs older than this are not made up for.
   overlap on_overlap = overlap::skip;
-  bool rerun_if_lost = false;  ///< a run that was lost is started again: same time, next attempt, larger fence
+  /// If true, a lost run is restarted with the same scheduled time, the next attempt number and a larger fencing token.
+  bool rerun_if_lost = false;
   run_mode mode = run_mode::once_per_cluster;
-  /// Each run begins up to so much later, a job always by the same share of it: so jobs of one time spread.
+  /// The maximum start delay, which spreads out jobs that are due at the same time. Each job is always delayed by the
+  /// same fraction of this value.
   ms jitter{0};
-  std::uint32_t retries = 0;  ///< how often a run that failed is started again, at most 99, until the next time comes
-  ms retry_pause = std::chrono::seconds(30);  ///< before the first retry; then twice as long each time, up to an hour
+  /// The maximum number of retries of a failed run, up to 99. Retrying stops when the next scheduled run is due.
+  std::uint32_t retries = 0;
+  /// The backoff before the first retry. It doubles with each retry, up to an hour.
+  ms retry_pause = std::chrono::seconds(30);
   friend bool operator==(const job_config&, const job_config&) = default;
 };
 
 struct job_terms;
-/// What else a job may say. Apart from job_config, whose size programs have that were built before.
+/// Additional settings of a job. They are separate from job_config to preserve binary compatibility.
 using job_options = job_terms;
 /// Older name of job_options.
 struct job_terms {
-  std::map<std::string, std::string> tags{};  ///< only nodes with all of these run it; up to 16
-  ms keep = std::chrono::hours(7 * 24);       ///< a job that never runs again is removed so long after its last run
-  /// It runs after each success of that job, which need not be there yet. Then job_config::when may be left as it is.
+  std::map<std::string, std::string> tags{};  ///< The job runs only on nodes that have all of these tags (up to 16).
+  /// How long a job with no future runs is kept after its last run before it is removed.
+  ms keep = std::chrono::hours(7 * 24);
+  /// The id of another job, which need not exist yet. This job runs after each successful run of that job. If this is
+  /// set, job_config::when can be left unset.
   std::string after{};
-  /// A runner that is called when a time of the job has failed, was lost or found no node, and is not tried again. Its
-  /// parameters are `job`, `outcome`, `message`, `scheduled` (ms since 1970), `attempt`, and `run` (for output()).
+  /// The name of a runner to call when a run has failed, was lost or found no node, and will not be retried. It
+  /// receives the parameters `job`, `outcome`, `message`, `scheduled` (Unix time in milliseconds), `attempt` and `run`
+  /// (the run number for job_service::output()).
   std::string on_failure{};
 };
 
-/// One run, as its runner sees it.
+/// Describes the current run to a job's runner.
 struct job_run {
   std::string job;
   wall_time scheduled, started;
   std::uint32_t attempt = 1;
-  std::uint32_t coalesced = 0;  ///< missed times that this run stands for
-  std::uint64_t fence = 0;      ///< larger than that of each earlier run of this job
+  std::uint32_t coalesced = 0;  ///< The number of missed runs that were merged into this one.
+  std::uint64_t fence = 0;      ///< The fencing token, which increases with every run of this job.
   job_params params;
-  /// Requested when the run is cancelled, when the node stops, and when its lease ends: then it is not the cluster's
-  /// any more.
+  /// Triggered when the run is cancelled, the node stops, or the node's lease expires. The runner should then return
+  /// promptly. After the lease expires, the cluster considers the run lost.
   std::stop_token stop;
-  bool by_hand = false;  ///< by run_now: `scheduled` is when that was called
+  bool by_hand = false;  ///< True if run_now() started the run. `scheduled` is then the time of that call.
 };
 
-/// How a run ended. `what` is success, failed, aborted, or unavailable: this node was not able to begin it, and another
-/// one gets it. Of the message the first 255 bytes are kept.
-struct [[nodiscard("the runner has to return it")]] job_result {
+/// The result that a runner returns. Create it with one of the functions below. Only the first 255 bytes of the message
+/// are stored.
+struct [[nodiscard("return this result from the runner")]] job_result {
   outcome what = outcome::success;
   std::string message{};
-  std::string output{};  ///< for job_service::output; the last 16 KiB are kept, of the job's newest 20 runs
-  /// The usual ways to end.
+  /// The run's output, which job_service::output() returns. The last 16 KiB are kept for each of a job's latest 20
+  /// runs.
+  std::string output{};
+  /// Reports that the run succeeded.
   static job_result success(std::string message = {}) { return {outcome::success, std::move(message), {}}; }
+  /// Reports that the run failed. It is retried if job_config::retries allows.
   static job_result failed(std::string message) { return {outcome::failed, std::move(message), {}}; }
+  /// Reports that the runner gave up, for example because the run was cancelled.
   static job_result aborted(std::string message = {}) { return {outcome::aborted, std::move(message), {}}; }
+  /// Reports that this node could not start the work, so that another node tries.
   static job_result unavailable(std::string message) { return {outcome::unavailable, std::move(message), {}}; }
 };
 
-/// One line of a job's history.
+/// One record in a job's run history.
 struct run_details {
   wall_time scheduled;
   std::optional<wall_time> started;
-  std::optional<ms> took;       ///< by the clock of the node that ran it; nothing = it has not ended, or never began
-  std::optional<outcome> what;  ///< nothing = it is running
+  /// The run's duration, measured by its node, or nullopt if it has not finished or never started.
+  std::optional<ms> took;
+  std::optional<outcome> what;  ///< The outcome, or nullopt while the run is in progress.
   std::uint32_t attempt = 1, coalesced = 0;
   std::uint64_t fence = 0;
   std::string message, node;
-  std::uint64_t number = 0;  ///< its place in the history, from 1
-  bool by_hand = false;      ///< by run_now
-  bool has_output = false;   ///< it gave some, which may not be kept any more
+  std::uint64_t number = 0;  ///< The run's sequence number in the job's history, starting at 1.
+  bool by_hand = false;      ///< True if run_now() started the run.
+  bool has_output = false;   ///< True if the run produced output, even if that is no longer retained.
 };
 
-/// A job and where it stands.
+/// A job's configuration and current status.
 struct job_details {
   std::string id;
-  std::string owner;  ///< the node that runs it, or would if it were due now; empty = none can
+  std::string owner;  ///< The node that is running the job or would run it now. Empty if no node can.
   job_config config;
-  std::optional<wall_time> next, last;  ///< a `next` that has passed waits, as all nodes are busy
+  /// The times of the next and the last run. If `next` is in the past, the run is waiting because all nodes are busy.
+  std::optional<wall_time> next, last;
   std::optional<outcome> last_outcome;
   std::uint64_t version = 0;
-  bool runnable = false;  ///< an active node has its runner
+  bool runnable = false;  ///< True if an active node has registered the job's runner.
   bool paused = false;
 };
 
-/// What schedule_job does when there is a job of that id.
+/// Selects what schedule_job() does if a job with the same id already exists.
 enum class if_exists {
-  keep,     ///< nothing, whatever its configuration
-  replace,  ///< gives it this configuration; an equal one changes nothing
+  keep,     ///< Leave the existing job unchanged, even if its configuration differs.
+  replace,  ///< Replace the job's configuration. An identical configuration changes nothing.
 };
 
-// ---- the service ---------------------------------------------------------------------------------------------------
+// ---- The job service
 
-/// The jobs of the cluster, seen from one node. Thread-safe. Calls that wait take up to node_options::call_timeout and
-/// fail with no_quorum, timeout, indeterminate (safe to repeat), closed or in_callback. Runs themselves may wait as
-/// they like.
+/// Schedules, runs and inspects jobs. Obtain it from node::jobs(). Thread-safe.
+///
+/// Blocking calls take up to node_options::call_timeout and can fail with no_quorum, timeout, indeterminate, closed or
+/// in_callback. After indeterminate it is safe to retry, except that run_now() and schedule_job() without an id may
+/// then take effect twice.
 class [[gnu::visibility("default")]] job_service {
  public:
+  /// A function that executes one run of a job. It may block.
   using runner = std::function<job_result(const job_run&)>;
-  /// This node can run the jobs of that runner, until the subscription ends; its destructor asks the runs under way to
-  /// stop and waits for them. Needs no majority. Fails with exists when the node has the runner already, bad_name,
-  /// limit.
+  /// Registers a function that runs the jobs whose job_config::runner equals `key`. Destroying the subscription
+  /// unregisters it, asks its runs to stop and waits for them. Needs no quorum. Fails with exists if the node already
+  /// has a runner with this key, and with bad_name or limit.
   ///
-  /// Runs have threads of their own, as many as set_places() says; or they go to `on`. Runs of
-  /// different jobs (and with overlap::allow of one job) come at the same time. What a runner throws is
-  /// outcome::failed with what() as the message.
+  /// Runs execute on `on` if it is given, and otherwise on dedicated threads (see set_concurrency()). Runs of different
+  /// jobs execute concurrently, as do runs of one job with overlap::allow. If the runner throws, the run is recorded as
+  /// outcome::failed with what() as its message.
   subscription register_runner(std::string_view key, runner, executor on = {});
   subscription register_runner(std::string_view key, runner, executor on, std::error_code&);
 
-  /// So many runs of the cluster's jobs this node takes at once, 1 to 1 000, each on a thread of its own; 16 unless it
-  /// is set. Those of runners with an executor do not count. Fails with bad_argument, closed.
+  /// Sets how many runs of cluster jobs this node executes at once, from 1 to 1,000 (default 16). Each run has its own
+  /// thread. Runners that have an executor do not count toward the limit. Fails with bad_argument or closed.
   void set_concurrency(std::size_t concurrency) { set_places(concurrency); }
   void set_concurrency(std::size_t concurrency, std::error_code & ec) { set_places(concurrency, ec); }
   /// Older name of set_concurrency().
   void set_places(std::size_t);
   void set_places(std::size_t, std::error_code&);
 
-  /// Creates the job, or leaves or replaces the one of that id; true when something was changed. One entry of the log:
-  /// several nodes may call it at once, and a replaced job neither misses nor doubles a time. A single time that passed
-  /// longer than catch_up ago makes no job: false, and a warning. Fails with bad_name, cron_error, bad_argument, limit.
+  /// Creates a job. If the id is in use, `if_exists` decides whether that job is kept or replaced. Returns true if
+  /// anything changed. The call is atomic, so several nodes may make it at once, and replacing a job neither skips nor
+  /// duplicates a run. For a one-time job that is more than `catch_up` in the past, it logs a warning and returns
+  /// false. Fails with bad_name, bad_cron (thrown as cron_error), bad_argument or limit.
   bool schedule_job(std::string_view id, const job_config&, if_exists = if_exists::keep);
   bool schedule_job(std::string_view id, const job_config&, if_exists, std::error_code&);
-  /// The same with more to say. Such options are part of the job: a call without them means the usual ones.
+  /// Schedules a job with additional options. The options are part of the job's definition, so replacing the job
+  /// without passing them resets them to their defaults.
   bool schedule_job(std::string_view id, const job_config&, const job_options&, if_exists = if_exists::keep);
   bool schedule_job(std::string_view id, const job_config&, const job_options&, if_exists, std::error_code&);
-  /// The same under a generated id, which is returned.
+  /// Creates a job with a generated id and returns the id.
   std::string schedule_job(const job_config&);
   std::string schedule_job(const job_config&, std::error_code&);
   std::string schedule_job(const job_config&, const job_options&);
   std::string schedule_job(const job_config&, const job_options&, std::error_code&);
-  /// Removes it on all nodes; false when there is none. A run under way goes on.
+  /// Removes a job from the cluster. Returns false if it does not exist. A run in progress continues.
   bool unschedule(std::string_view id);
   bool unschedule(std::string_view id, std::error_code&);
 
-  /// While a job is paused its times pass, and are recorded as one skipped run when it is resumed. Runs under way go
-  /// on. False: it was so already. These and the next two fail with not_found.
+  /// Pauses a job's schedule. Runs in progress continue. Returns false if the job was already paused. Fails with
+  /// not_found if the job does not exist.
   bool pause(std::string_view id);
   bool pause(std::string_view id, std::error_code&);
+  /// Resumes a paused job. The times that passed during the pause are recorded as one skipped run. Returns false if the
+  /// job was not paused. Fails with not_found if the job does not exist.
   bool resume(std::string_view id);
   bool resume(std::string_view id, std::error_code&);
-  /// Runs it once, now, also while it is paused; its schedule stays. False: a run is under way, and by overlap::skip
-  /// this one is skipped. Fails with no_runner when no active node has its runner.
+  /// Triggers one extra run now, even if the job is paused, without changing its schedule. Returns false if the run was
+  /// skipped because of overlap::skip. Fails with not_found, or with no_runner if no active node has the job's runner.
   bool run_now(std::string_view id);
   bool run_now(std::string_view id, std::error_code&);
-  /// Asks its runs to stop, and drops those that wait. How many there were.
+  /// Asks the job's active runs to stop and discards its waiting runs. Returns the number of runs affected. Fails with
+  /// not_found if the job does not exist.
   std::size_t cancel(std::string_view id);
   std::size_t cancel(std::string_view id, std::error_code&);
 
-  /// One job; nothing = there is none. Linearizable, as the others below. This node's own jobs come before the others.
+  /// Returns a job's configuration and status, or nullopt if it does not exist. A local job hides a cluster job with
+  /// the same id. All reads except the `stale_` functions are linearizable.
   std::optional<job_details> details(std::string_view id) const;
   std::optional<job_details> details(std::string_view id, std::error_code&) const;
-  /// When its last run ended that had success; nothing = none had. Fails with not_found.
+  /// Returns when the job's last successful run finished, or nullopt if no run has succeeded. Fails with not_found if
+  /// the job does not exist.
   std::optional<wall_time> last_success(std::string_view id) const;
   std::optional<wall_time> last_success(std::string_view id, std::error_code&) const;
-  /// All jobs, or those of one runner, by id.
+  /// Returns all jobs, or only those of the given runner, sorted by id.
   std::vector<job_details> jobs(std::string_view runner = {}) const;
   std::vector<job_details> jobs(std::string_view runner, std::error_code&) const;
-  /// The newest runs first, 1 to 1 000. Fails with not_found.
+  /// Returns the job's latest `max` runs (1 to 1,000), newest first. Fails with not_found if the job does not exist.
   std::vector<run_details> history(std::string_view id, std::size_t max = 10) const;
   std::vector<run_details> history(std::string_view id, std::size_t max, std::error_code&) const;
-  /// What a run gave as job_result::output, by run_details::number; empty when nothing is kept.
+  /// Returns the output of the run whose run_details::number is `run`, or an empty string if none is retained.
   std::string output(std::string_view id, std::uint64_t run) const;
   std::string output(std::string_view id, std::uint64_t run, std::error_code&) const;
 
-  /// The two as this node has them, without a majority. They fail with `unavailable` when that may be older than
-  /// max_age.
+  /// Like jobs() and history(), but read this node's local replica and need no quorum. They fail with unavailable if
+  /// the replica may be more than `max_age` out of date.
   stale<std::vector<job_details>> stale_jobs(std::string_view runner = {}, std::optional<ms> max_age = {}) const;
   stale<std::vector<job_details>> stale_jobs(std::string_view runner, std::optional<ms> max_age, std::error_code&)
       const;
@@ -283,7 +316,7 @@ class [[gnu::visibility("default")]] job_service {
   stale<std::vector<run_details>> stale_history(std::string_view id, std::size_t max, std::optional<ms> max_age,
                                                 std::error_code&) const;
 
-  // ---- without a thread that waits (coterie/async.hpp)
+  // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
   async_call<bool> async_schedule_job(std::string_view id, const job_config& config, if_exists how = if_exists::keep);
   async_call<bool> async_schedule_job(std::string_view id, const job_config& config, const job_options& options,
                                       if_exists how);
@@ -302,7 +335,7 @@ class [[gnu::visibility("default")]] job_service {
       const;
   async_call<stale<std::vector<run_details>>> async_stale_history(std::string_view id, std::size_t max,
                                                                   std::optional<ms> max_age) const;
-  /// The same with a completion token (coterie/asio.hpp).
+  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
   auto async_schedule_job(std::string_view id, const job_config& config, detail::token_but<if_exists> auto token) {
     return async_schedule_job(id, config)(std::move(token));
   }

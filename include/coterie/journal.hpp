@@ -1,4 +1,4 @@
-// Journals: durable queues of entries that every node processes in the same order, each at its own pace.
+// Journals: durable, append-only logs that every node reads in the same order and at its own pace. See
 // docs/services/journals.md.
 #pragma once
 
@@ -23,40 +23,40 @@ class node_core;
 class journal_turn;
 }  // namespace detail
 
-/// One entry. Ids rise with the order of the log; a larger id happened after.
+/// A journal entry. Ids increase in the order in which entries were appended.
 struct journal_entry {
   std::uint64_t id = 0;
   std::string journal;
-  wall_time created;  ///< by the clocks of the voters; never falls as ids rise
+  wall_time created;  ///< When the entry was appended, by the cluster's clock. Never decreases within a journal.
   std::string type, message;
 };
 
-/// A part of a journal.
+/// A range of entries, as returned by journal::read() and delivered by journal::follow().
 struct journal_page {
   std::vector<journal_entry> entries;
-  std::uint64_t next = 0;    ///< the position behind them, where to read on
-  std::uint64_t behind = 0;  ///< how many entries there were after that
-  /// Entries between the position that was asked for and these are gone: removed by age, or lost when the cluster was
-  /// restored from an older state.
+  std::uint64_t next = 0;    ///< The position to pass as `after` to read the next page.
+  std::uint64_t behind = 0;  ///< The number of entries that remained after this page.
+  /// True if entries are missing between the requested position and this page, because retention removed them or the
+  /// cluster was restored from an older backup.
   bool gap = false;
 };
 
-/// What a handler did with its batch.
-struct [[nodiscard("the handler has to return it")]] processed {
-  /// How far it came.
+/// The result of a journal handler, which determines how far the cursor advances.
+struct [[nodiscard("return this result from the handler")]] processed {
+  /// How much of the batch was processed.
   enum class kind { all, partial, failure };
   kind how = kind::all;
   std::uint64_t id = 0;
-  /// Everything: none of it comes again.
+  /// Acknowledges the whole batch.
   static processed all() noexcept { return {}; }
-  /// Up to this id: what is larger comes again.
+  /// Acknowledges the entries up to and including the id `last_done`. Later entries are delivered again.
   static processed partial(std::uint64_t last_done) noexcept { return {kind::partial, last_done}; }
-  /// Up to the entry before this one: it, and what is larger, comes again.
+  /// Acknowledges the entries before the id `failed`. That entry and later ones are delivered again.
   static processed failure(std::uint64_t failed) noexcept { return {kind::failure, failed}; }
 };
 
-/// The next entries of a cursor, from journal::async_take. Nobody else processes by that cursor until it is finished or
-/// destroyed; then, without async_finish, the cursor stays. Move-only.
+/// A batch of entries returned by journal::async_take(). It has exclusive use of the cursor until it is finished or
+/// destroyed. Destroying it without async_finish() leaves the cursor unchanged. Move-only.
 class [[gnu::visibility("default")]] journal_batch {
  public:
   journal_batch() noexcept = default;
@@ -64,9 +64,10 @@ class [[gnu::visibility("default")]] journal_batch {
   journal_batch& operator=(journal_batch&&) noexcept = default;
   ~journal_batch() = default;
 
-  /// Empty = there was nothing.
+  /// Returns the entries of the batch, which is empty if there was nothing to process.
   const std::vector<journal_entry>& entries() const noexcept { return entries_; }
-  /// What journal::process does after its handler; gives how many were consumed. Once: then the batch is empty.
+  /// Durably advances the cursor according to `how` and completes with the number of entries consumed. Call it once;
+  /// the batch is empty afterwards.
   async_call<std::size_t> async_finish(processed how);
   auto async_finish(processed how, auto token) { return async_finish(how)(std::move(token)); }
 
@@ -79,40 +80,47 @@ class [[gnu::visibility("default")]] journal_batch {
   std::vector<journal_entry> entries_;
 };
 
-/// The journal of one name, and a place (cursor) in it: this node's, or that of one of its consumers. A handle; it
-/// comes into being with its first entry. Thread-safe. Calls that wait fail with closed, in_callback, and, those that
-/// need a majority, with no_quorum, timeout or indeterminate within node_options::call_timeout.
+/// A handle to a named journal and to a read position (cursor) in it. The cursor belongs to this node or to one of its
+/// named consumers. The journal is created by its first entry. Thread-safe.
+///
+/// Blocking calls can fail with closed or in_callback. Those that need a quorum can also fail with no_quorum, timeout
+/// or indeterminate within node_options::call_timeout.
 class [[gnu::visibility("default")]] journal {
  public:
-  /// Appends an entry and returns its id once it is durable on a majority. `type` has at most 255 characters, `message`
-  /// 2 047 (see allow), of UTF-8, else limit. With a `key` repeating the call is safe after indeterminate: the entry is
-  /// there once, as long as it is retained and among the last 4 096 with a key.
+  /// Appends an entry and returns its id once it is durable on a quorum. `type` can have up to 255 UTF-8 characters and
+  /// `message` up to 2,047 (see allow()); longer strings fail with limit.
+  ///
+  /// `key` is an optional idempotency key, which makes it safe to retry after indeterminate. A duplicate is detected
+  /// while the original entry is retained and is among the last 4,096 entries with a key.
   std::uint64_t enqueue(std::string_view type, std::string_view message, std::string_view key = {});
   std::uint64_t enqueue(std::string_view type, std::string_view message, std::string_view key, std::error_code&);
-  /// Several at once (type, message), at most 10 000 and 24 MiB: all or none, with consecutive ids.
+  /// A batch of (type, message) pairs to append.
   using items = std::span<const std::pair<std::string, std::string>>;
+  /// Atomically appends up to 10,000 entries with a total size of up to 24 MiB, and returns their consecutive ids.
   std::vector<std::uint64_t> enqueue(items, std::string_view key = {});
   std::vector<std::uint64_t> enqueue(items, std::string_view key, std::error_code&);
 
-  /// Only while a lock is held by that fence, else lock_lost. Its next owner gets it from the cluster, on this node
-  /// too: so nothing that was still under way comes behind him.
+  /// Appends an entry as a fenced write: it fails with lock_lost unless the lock is still held with this fencing token.
+  /// The entry is never appended after the next owner has acquired the lock, even if that owner is on this node.
   std::uint64_t enqueue(const held_lock&, std::string_view type, std::string_view message, std::string_view key = {});
   std::uint64_t enqueue(const held_lock&, std::string_view type, std::string_view message, std::string_view key,
                         std::error_code&);
 
+  /// A function that processes a batch of entries and returns how much of it succeeded.
   using handler = std::function<processed(std::span<const journal_entry>)>;
-  /// Calls the handler, on this thread, with the next entries (at most `max`, 1 to 10 000, and 8 MiB), moves this
-  /// node's cursor by what it returns, durably, and returns how many were consumed; 0 without a call when there is
-  /// nothing. One at a time for each cursor: others wait without bound. Needs no majority.
+  /// Calls the handler on this thread with the entries after the cursor, up to `max` (1 to 10,000) and 8 MiB. It then
+  /// durably advances the cursor according to the handler's result and returns the number of entries consumed. If there
+  /// are no new entries, returns 0 without calling the handler. Concurrent calls on one cursor wait for each other
+  /// without a timeout. Needs no quorum.
   ///
-  /// What the handler throws is thrown on, and the cursor stays. An id that is not in the batch is bad_argument, and
-  /// the cursor stays. After a crash between the handler and the cursor the same entries come again: handlers are
-  /// idempotent. Throws retention_gap_error once when entries were removed before this node came to them.
+  /// An exception from the handler propagates to the caller, and a result with an id outside the batch fails with
+  /// bad_argument; the cursor does not move in either case. Handlers must be idempotent, because a crash before the
+  /// cursor is saved delivers the batch again. Throws retention_gap_error once if unprocessed entries were removed.
   std::size_t process(std::size_t max, const handler&);
   std::size_t process(std::size_t max, const handler&, std::error_code&);
 
-  /// The same for a handler that returns a std::pair of its own value and processed; returns that value, or a default
-  /// one when there was nothing to process.
+  /// Like process(), for a handler that returns std::pair<T, processed>. Returns the handler's T, or a
+  /// default-constructed T if there was nothing to process.
   template <class Handler>
   auto process_as(std::size_t max, Handler && h) {
     using value = typename decltype(h(std::span<const journal_entry>{}))::first_type;
@@ -125,73 +133,76 @@ class [[gnu::visibility("default")]] journal {
     return result;
   }
 
-  /// The next entries, without moving the cursor. Needs no majority, as the three below.
+  /// Returns up to `max` entries after the cursor without moving it. Needs no quorum.
   std::vector<journal_entry> peek(std::size_t max = 100) const;
   std::vector<journal_entry> peek(std::size_t max, std::error_code&) const;
-  /// Entries after this node's cursor.
+  /// Returns the number of unprocessed entries after the cursor. Needs no quorum.
   std::uint64_t count() const;
   std::uint64_t count(std::error_code&) const;
-  /// Entries that are retained.
+  /// Returns the total number of retained entries. Needs no quorum.
   std::uint64_t size() const;
   std::uint64_t size(std::error_code&) const;
-  /// The last id that this node has processed; 0 = none.
+  /// Returns the id of the last processed entry, or 0 if there is none. Needs no quorum.
   std::uint64_t cursor() const;
   std::uint64_t cursor(std::error_code&) const;
 
-  /// Moves this node's cursor past all entries that there are in the cluster now. Waits for a majority.
+  /// Moves the cursor to the current end of the journal, skipping all existing entries. Needs a quorum.
   void reset();
   void reset(std::error_code&);
-  /// After it, every entry that was acknowledged before the call, anywhere, is readable here; false when that took
-  /// longer than `timeout`. Waits for a majority.
-  [[nodiscard("false: entries may be missing yet")]] bool wait_visible(ms timeout);
-  [[nodiscard("false: entries may be missing yet")]] bool wait_visible(ms timeout, std::error_code&);
+  /// Blocks until this node can read every entry that was acknowledged on any node before this call. Returns false if
+  /// `timeout` elapses first. Needs a quorum.
+  [[nodiscard("false means that the wait timed out")]] bool wait_visible(ms timeout);
+  [[nodiscard("false means that the wait timed out")]] bool wait_visible(ms timeout, std::error_code&);
 
-  /// For how long all nodes keep its entries, 1 s to 10 years. Waits for a majority.
+  /// Sets how long all nodes retain the journal's entries, from 1 s to 10 years. Needs a quorum.
   void keep(ms retention);
   void keep(ms retention, std::error_code&);
-  /// How many characters a message may have, on all nodes: 2 047 to 1 048 576, of at most 1 MiB. What is there stays.
-  /// Waits for a majority; unavailable while a member is of the first release.
+  /// Sets the maximum message length for all nodes, from 2,047 to 1,048,576 characters. A message can never exceed 1
+  /// MiB. Existing entries are not affected. Needs a quorum. Fails with unavailable while a member runs version 0.1.0.
   void allow(std::size_t characters);
   void allow(std::size_t characters, std::error_code&);
 
-  /// The same journal for one of several consumers on this node, each with a cursor of its own, durable as the node's:
-  /// peek, process, count, cursor, reset and on_ready go by it. A new one begins at the oldest entry. `name`: as of a
-  /// journal, else bad_name. Up to 1 000 on a node, of all journals; one more fails with limit when it processes.
-  [[nodiscard("this handle stays as it is: use the new one")]] journal consumer(std::string_view name) const;
-  [[nodiscard("this handle stays as it is: use the new one")]] journal consumer(std::string_view name, std::error_code&)
+  /// Returns a handle for a named consumer, which has its own durable cursor on this node. peek(), process(), count(),
+  /// cursor(), reset() and on_ready() on that handle use this cursor. A new consumer starts at the oldest entry.
+  ///
+  /// Fails with bad_name unless `name` is a valid journal name. A node can have 1,000 consumers across all journals;
+  /// process() fails with limit for any further one.
+  [[nodiscard("only the returned handle uses the consumer")]] journal consumer(std::string_view name) const;
+  [[nodiscard("only the returned handle uses the consumer")]] journal consumer(std::string_view name, std::error_code&)
       const;
-  /// Those that have a cursor here, by name.
+  /// Returns the sorted names of the consumers that have a cursor in this journal on this node.
   std::vector<std::string> consumers() const;
   std::vector<std::string> consumers(std::error_code&) const;
-  /// Forgets its cursor. Throws not_found, and unavailable while it processes.
+  /// Deletes a consumer's cursor. Fails with not_found if it does not exist, or unavailable while it is processing.
   void remove_consumer(std::string_view name);
   void remove_consumer(std::string_view name, std::error_code&);
 
-  /// As a position: behind the last entry that this node knows.
+  /// A position for read() and follow() that skips all entries that this node already has.
   static constexpr std::uint64_t from_now = ~std::uint64_t{0};
-  /// The entries after a position that the caller keeps himself: an id, 0 for the oldest entry that is there, or
-  /// from_now. At most `max` (1 to 10 000) and 8 MiB. Moves no cursor, and needs no majority.
+  /// Returns the entries after the position `after`, up to `max` (1 to 10,000) and 8 MiB. `after` is an entry id, 0 to
+  /// start at the oldest retained entry, or from_now. The call moves no cursor and needs no quorum.
   journal_page read(std::uint64_t after, std::size_t max = 100) const;
   journal_page read(std::uint64_t after, std::size_t max, std::error_code&) const;
-  /// Calls `f` with the entries after a position, and then with what comes, in order, until the subscription ends. The
-  /// next page is read when `f` is done with the last one.
+  /// Calls `f` with the entries after the position `after`, and then with new entries as they arrive, in order, until
+  /// the subscription is destroyed. The next page is read only after `f` returns.
   subscription follow(std::uint64_t after, std::function<void(const journal_page&)> f, executor = {}) const;
 
-  /// Called when there is something to process: now, if so, and whenever entries come; several may be told as one. It
-  /// is a callback, so without an executor it wakes a thread that processes instead of processing itself.
+  /// Calls the function now if there are unprocessed entries, and again whenever entries arrive. Notifications may be
+  /// coalesced. process() cannot be called on the node's callback thread, so pass an executor or wake another thread.
   subscription on_ready(std::function<void()>, executor = {});
 
-  /// As given to open_journal.
+  /// Returns the name of the journal.
   const std::string& name() const noexcept { return name_; }
-  /// As given to consumer(); empty = the node itself.
+  /// Returns the name of the consumer, or an empty string if this handle uses the node's default cursor.
   const std::string& consumer_name() const noexcept { return consumer_; }
 
-  // ---- without a thread that waits (coterie/async.hpp)
+  // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
   async_call<std::uint64_t> async_enqueue(std::string_view type, std::string_view message, std::string_view key = {});
   async_call<std::vector<std::uint64_t>> async_enqueue_all(items list, std::string_view key = {});
   async_call<std::uint64_t> async_enqueue(const held_lock& by, std::string_view type, std::string_view message,
                                           std::string_view key = {});
-  /// What process() does before its handler: waits for its turn, and takes the next entries.
+  /// Waits for exclusive use of the cursor and completes with the next batch. Together with
+  /// journal_batch::async_finish(), this is the asynchronous form of process().
   async_call<journal_batch> async_take(std::size_t max);
   async_call<std::vector<journal_entry>> async_peek(std::size_t max) const;
   async_call<journal_page> async_read(std::uint64_t after, std::size_t max) const;
@@ -204,7 +215,7 @@ class [[gnu::visibility("default")]] journal {
   async_call<void> async_allow(std::size_t characters);
   async_call<std::vector<std::string>> async_consumers() const;
   async_call<void> async_remove_consumer(std::string_view name);
-  /// The same with a completion token (coterie/asio.hpp).
+  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
   auto async_enqueue(std::string_view type, std::string_view message, detail::token_but<std::string_view> auto token) {
     return async_enqueue(type, message)(std::move(token));
   }

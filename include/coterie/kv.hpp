@@ -1,5 +1,4 @@
-// The kv store: values by key, the same on all nodes, each change at one moment for everybody.
-// docs/services/key-value.md.
+// A replicated, linearizable key-value store. See docs/services/key-value.md.
 #pragma once
 
 #include <cstdint>
@@ -22,72 +21,78 @@ class kv_reader;
 struct kv_steps;
 }  // namespace detail
 
-/// A value as it stood. Revisions rise with each change of the kv store, whatever its key.
+/// A key and its value at the time of a read.
 struct kv_entry {
   std::string key, value;
+  /// The revision of the key's last change. Revisions are store-wide and increase with every change to any key.
   std::uint64_t revision = 0;
-  std::string node;  ///< it ends with the session of this node; empty = with none
+  std::string node;  ///< For an ephemeral key, the node whose session owns it. Otherwise empty.
 };
 
-/// What stood there, and where to watch from. More than 200 keys, or 8 MiB, are read in parts: the later ones may be
-/// newer than `revision`, and a watch from there tells their changes again.
+/// The result of kv_store::list(). More than 200 keys or 8 MiB are read in several parts, so later entries may be newer
+/// than `revision`. A watch that starts at `revision` reports those changes again.
 struct kv_list {
-  std::vector<kv_entry> entries;  ///< by key
-  std::uint64_t revision = 0;     ///< the kv store's revision: the entries miss no change up to it
+  std::vector<kv_entry> entries;  ///< The entries, sorted by key.
+  std::uint64_t revision = 0;     ///< The entries include all changes up to this revision. Start a watch here.
 };
 
-/// How a value is put.
+/// Options for writing a key.
 struct kv_options {
-  /// It is removed when this node's session ends: when the node stops, or when its lease is over
-  /// (node_options::session_ttl), also after a pause or a time without a majority. The host puts it again then, on a
-  /// thread of its own: a watch of the key tells it.
+  /// Makes the key ephemeral: it is removed when this node stops or its session expires (node_options::session_ttl). A
+  /// session can also expire during a process pause or a loss of quorum. To restore the key afterwards, watch it and
+  /// put it again from an application thread.
   bool ends_with_node = false;
-  std::optional<held_lock> only_with{};  ///< fails with lock_lost unless that lock is held by that fence
+  /// Fences the write: it fails with lock_lost unless this lock is still held with this fencing token.
+  std::optional<held_lock> only_with{};
 };
 
-/// What a watch tells.
+/// An event that a key-value watch delivers.
 struct kv_change {
-  /// What can happen.
+  /// The type of the event.
   enum class kind {
-    put,
-    removed,
-    ended,  ///< removed, since the session of its node ended, or its time came
-    /// Changes were missed, for this node was away, or the callback fell behind by 10 000 of them or 64 MiB. It is the
-    /// last call: list again, and watch from there.
+    put,      ///< The key was created or updated.
+    removed,  ///< The key was deleted.
+    ended,    ///< The key expired: its TTL elapsed, or it was ephemeral and its node's session ended.
+    /// The watch missed changes because the node was disconnected or the callback fell behind by 10,000 events or 64
+    /// MiB. No more events follow. List the keys again and start a new watch at the list's revision.
     missed,
   };
   kind what = kind::put;
   std::string key, value;
   std::uint64_t revision = 0;
-  bool more = false;  ///< further changes of this revision follow: they were one step
+  bool more = false;  ///< True if more events of the same transaction (and revision) follow.
 };
 
 class kv_step;
-/// Conditions and changes for kv_store::change: up to 1 000 together, with 8 MiB. Each change sees those before it.
+/// Builds an atomic transaction for kv_store::commit(). It can hold up to 1,000 conditions and operations with a total
+/// size of 8 MiB. Each operation sees the effects of the earlier ones. The builder is not thread-safe.
 using kv_transaction = kv_step;
 /// Older name of kv_transaction.
 class kv_step {
  public:
-  /// Only while the key has this revision; 0 = while there is none.
+  /// Adds the condition that the key has this revision. Revision 0 requires that the key does not exist.
   kv_transaction& if_revision(std::string_view key, std::uint64_t revision) {
     conditions_.push_back({std::string(key), revision});
     return *this;
   }
-  /// Only while that lock is held by that fence; else the step fails with lock_lost.
+  /// Fences the transaction: it fails with lock_lost unless the lock is still held with this fencing token.
   kv_transaction& only_with(held_lock lock) {
     lock_ = std::move(lock);
     return *this;
   }
-  /// These are as the functions of kv_store. A span of 0 is for ever.
+  /// Sets the key's value and TTL. A `ttl` of 0 means no expiry.
   kv_transaction& put(std::string_view key, std::string_view value, ms ttl = {}) {
     return with({action::put, std::string(key), std::string(value), 0, ttl});
   }
+  /// Increments a counter, like kv_store::add(). `ttl` applies only if this creates the key.
   kv_transaction& add(std::string_view key, std::int64_t amount, ms ttl = {}) {
     return with({action::add, std::string(key), {}, amount, ttl});
   }
+  /// Resets the key's TTL, like kv_store::touch(). A `ttl` of 0 removes the expiry.
   kv_transaction& touch(std::string_view key, ms ttl) { return with({action::touch, std::string(key), {}, 0, ttl}); }
+  /// Deletes the key.
   kv_transaction& remove(std::string_view key) { return with({action::remove, std::string(key), {}, 0, {}}); }
-  /// Up to 10 000 keys in all; with more the step fails with limit.
+  /// Deletes all keys with the prefix. The transaction fails with limit if its prefixes match more than 10,000 keys.
   kv_transaction& remove_all(std::string_view prefix) {
     return with({action::remove_all, std::string(prefix), {}, 0, {}});
   }
@@ -114,18 +119,19 @@ class kv_step {
   std::optional<held_lock> lock_;
 };
 
-/// A list that is read a page at a time. All pages show the kv store as it stood when the first was read. For one
-/// thread at a time.
+/// A paginated listing, returned by kv_store::pages(). All pages show a consistent snapshot that is taken when the
+/// first page is read. Not thread-safe.
 class [[gnu::visibility("default")]] kv_pages {
  public:
-  /// By key; empty = there are no more. Fails with retention_gap when a minute has passed since the page before, and
-  /// with limit when 32 lists are being read on this node.
-  [[nodiscard("it is not given again")]] std::vector<kv_entry> next();
-  [[nodiscard("it is not given again")]] std::vector<kv_entry> next(std::error_code&);
-  /// One at a time, too. After a cancel the next call gives that page, or fails with retention_gap.
+  /// Returns the next page, sorted by key, or an empty vector at the end. Fails with retention_gap if more than a
+  /// minute has passed since the previous page, and with limit if 32 listings are already open on this node.
+  [[nodiscard("each page is returned only once")]] std::vector<kv_entry> next();
+  [[nodiscard("each page is returned only once")]] std::vector<kv_entry> next(std::error_code&);
+  /// The asynchronous form of next(). Only one call may be in progress at a time. After a cancellation, the next call
+  /// returns the cancelled page or fails with retention_gap.
   async_call<std::vector<kv_entry>> async_next();
   auto async_next(auto token) { return async_next()(std::move(token)); }
-  /// What the pages show, and where to watch from; 0 before the first of them.
+  /// Returns the snapshot's revision, at which a watch can start, or 0 before the first page is read.
   std::uint64_t revision() const noexcept;
 
  private:
@@ -134,30 +140,39 @@ class [[gnu::visibility("default")]] kv_pages {
   std::shared_ptr<detail::kv_reader> reader_;
 };
 
-/// The kv store. Thread-safe. All functions wait for a majority, and fail with no_quorum, timeout or indeterminate in
-/// the time of node_options::call_timeout, with closed (what was under way then may have happened), and with
-/// in_callback. Keys have 1 to 255 bytes of printable UTF-8 (bad_name), values up to 1 MiB; there may be 2 million,
-/// with 8 GiB together (limit). docs/services/key-value.md says what holds while members are of an earlier version.
+/// The key-value store. Obtain it from node::kv(). Thread-safe.
+///
+/// Reads and writes block until a quorum responds, or fail with no_quorum, timeout or indeterminate within
+/// node_options::call_timeout. They can also fail with in_callback or closed; a write that was in progress when the
+/// node stopped may have been applied.
+///
+/// Keys must be 1 to 255 bytes of printable UTF-8, or the call fails with bad_name. Writes fail with limit beyond 1 MiB
+/// per value, 2 million keys or 8 GiB in total. Lower limits apply while the cluster has members of version 0.2.0; see
+/// docs/how-to/upgrade.md.
 class [[gnu::visibility("default")]] kv_store {
  public:
-  /// As it stands now: what was acknowledged to anybody before the call is seen. Nothing = there is none.
+  /// Returns the key's entry, or nullopt if the key does not exist. The read sees every write that was acknowledged on
+  /// any node before the call.
   std::optional<kv_entry> get(std::string_view key) const;
   std::optional<kv_entry> get(std::string_view key, std::error_code&) const;
-  /// All whose keys begin with the prefix, in memory at once.
+  /// Returns all entries whose keys start with `prefix`. The whole result is held in memory; use pages() for large
+  /// ones.
   kv_list list(std::string_view prefix = {}) const;
   kv_list list(std::string_view prefix, std::error_code&) const;
-  /// The same in pages of up to so many entries (1 to 1 000), or about 8 MiB. Does not wait.
-  [[nodiscard("nothing is read before next()")]] kv_pages pages(std::string_view prefix = {}, std::size_t size = 1'000)
+  /// Returns a reader that lists the keys with `prefix` in pages of up to `size` entries (1 to 1,000) or about 8 MiB.
+  /// Does not block.
+  [[nodiscard("call next() to read the pages")]] kv_pages pages(std::string_view prefix = {}, std::size_t size = 1'000)
       const;
-  /// How long the value lasts yet; nothing = for ever. Fails with not_found.
+  /// Returns the key's remaining TTL, or nullopt if it has none. Fails with not_found if the key does not exist.
   std::optional<ms> time_left(std::string_view key) const;
   std::optional<ms> time_left(std::string_view key, std::error_code&) const;
 
-  /// Returns its revision. After indeterminate it may be there, or come yet.
+  /// Sets the key's value, removes any TTL, and returns the new revision. After indeterminate, the write may have been
+  /// applied or may still be applied later.
   std::uint64_t put(std::string_view key, std::string_view value, const kv_options& = {});
   std::uint64_t put(std::string_view key, std::string_view value, const kv_options&, std::error_code&);
-  /// The same for a value that ends after that time, of 1 ms to ten years (bad_argument). A later put says anew how
-  /// long it lasts.
+  /// Sets the key's value, makes it expire after `ttl`, and returns the new revision. Every later put replaces the TTL.
+  /// Fails with bad_argument unless `ttl` is between 1 ms and ten years.
   std::uint64_t put_with_ttl(std::string_view key, std::string_view value, ms ttl, const kv_options& how = {}) {
     return put_for(key, value, ttl, how);
   }
@@ -168,54 +183,63 @@ class [[gnu::visibility("default")]] kv_store {
   /// Older name of put_with_ttl().
   std::uint64_t put_for(std::string_view key, std::string_view value, ms ttl, const kv_options& = {});
   std::uint64_t put_for(std::string_view key, std::string_view value, ms ttl, const kv_options&, std::error_code&);
-  /// The value lasts so long from now on; 0 = for ever. It keeps its revision, and watches are not told. False: there
-  /// is none.
+  /// Makes the key expire `ttl` from now, or never if `ttl` is 0. The revision does not change, and watches are not
+  /// notified. Returns false if the key does not exist.
   bool touch(std::string_view key, ms ttl);
   bool touch(std::string_view key, ms ttl, std::error_code&);
-  /// Adds to a decimal number of 64 bits, or to 0 when there is none, and returns the sum. A key that this makes ends
-  /// after `ttl` (0 = never); one that was there keeps its end. Fails with bad_argument for another value.
+  /// Atomically adds `amount` to a counter and returns the new value. A missing key counts as 0. `ttl` applies only if
+  /// this call creates the key (0 means no expiry); an existing key keeps its expiry. Fails with bad_argument if the
+  /// stored value is not a 64-bit decimal integer.
   std::int64_t add(std::string_view key, std::int64_t amount = 1, ms ttl = {});
   std::int64_t add(std::string_view key, std::int64_t amount, ms ttl, std::error_code&);
-  /// Only while the key has this revision (0 = while there is none): returns the new one, or nothing when it has
-  /// another. Like put(), it removes the key's TTL: to set one, use a kv_transaction with if_revision() and put().
-  [[nodiscard("nothing: it was not put")]] std::optional<std::uint64_t> compare_and_set(
+  /// Sets the value only if the key has the given revision; revision 0 requires that the key does not exist. Returns
+  /// the new revision, or nullopt on a revision mismatch. Like put(), it removes the key's TTL. To set a TTL
+  /// conditionally, use a kv_transaction with if_revision() and put().
+  [[nodiscard("check whether the value was written")]] std::optional<std::uint64_t> compare_and_set(
       std::string_view key, std::uint64_t revision, std::string_view value, const kv_options& = {});
-  [[nodiscard("nothing: it was not put")]] std::optional<std::uint64_t> compare_and_set(
+  [[nodiscard("check whether the value was written")]] std::optional<std::uint64_t> compare_and_set(
       std::string_view key, std::uint64_t revision, std::string_view value, const kv_options&, std::error_code&);
-  /// False: there was none.
+  /// Deletes the key. Returns false if it did not exist. If `only_with` is given, fails with lock_lost unless that lock
+  /// is still held.
   bool remove(std::string_view key, const std::optional<held_lock>& only_with = {});
   bool remove(std::string_view key, const std::optional<held_lock>& only_with, std::error_code&);
-  /// Only while the key has this revision; false: it has another, or is not there.
-  [[nodiscard("false: it was not removed")]] bool compare_and_remove(std::string_view key, std::uint64_t revision,
-                                                                     const std::optional<held_lock>& only_with = {});
-  [[nodiscard("false: it was not removed")]] bool compare_and_remove(
+  /// Deletes the key only if it has the given revision. Returns false if the revision differs or the key does not
+  /// exist.
+  [[nodiscard("check whether the key was removed")]] bool compare_and_remove(
+      std::string_view key, std::uint64_t revision, const std::optional<held_lock>& only_with = {});
+  [[nodiscard("check whether the key was removed")]] bool compare_and_remove(
       std::string_view key, std::uint64_t revision, const std::optional<held_lock>& only_with, std::error_code&);
-  /// All keys that begin with the prefix, which is not empty; returns how many. Up to 1 000 go in one step, more in
-  /// several. After a failure some may be gone.
+  /// Deletes all keys that start with `prefix`, which must not be empty, and returns how many were deleted. Keys are
+  /// deleted in transactions of up to 1,000, so a failed call may have deleted some of them.
   std::uint64_t remove_all(std::string_view prefix);
   std::uint64_t remove_all(std::string_view prefix, std::error_code&);
-  /// All changes at one moment and under one revision, which is returned; nothing when a condition does not hold.
-  [[nodiscard("nothing: a condition did not hold")]] std::optional<std::uint64_t> commit(const kv_transaction& txn) {
+  /// Applies all operations of the transaction atomically and returns their shared revision. If a condition is not met,
+  /// changes nothing and returns nullopt.
+  [[nodiscard("check whether the transaction was applied")]] std::optional<std::uint64_t> commit(
+      const kv_transaction& txn) {
     return change(txn);
   }
-  [[nodiscard("nothing: a condition did not hold")]] std::optional<std::uint64_t> commit(const kv_transaction& txn,
-                                                                                         std::error_code& ec) {
+  [[nodiscard("check whether the transaction was applied")]] std::optional<std::uint64_t> commit(
+      const kv_transaction& txn, std::error_code& ec) {
     return change(txn, ec);
   }
   /// Older name of commit().
-  [[nodiscard("nothing: a condition did not hold")]] std::optional<std::uint64_t> change(const kv_transaction&);
-  [[nodiscard("nothing: a condition did not hold")]] std::optional<std::uint64_t> change(const kv_transaction&,
-                                                                                         std::error_code&);
+  [[nodiscard("check whether the transaction was applied")]] std::optional<std::uint64_t> change(const kv_transaction&);
+  [[nodiscard("check whether the transaction was applied")]] std::optional<std::uint64_t> change(const kv_transaction&,
+                                                                                                 std::error_code&);
 
+  /// A callback that receives the events of a watch.
   using handler = std::function<void(const kv_change&)>;
-  /// Each change of a key, once and in the order of revisions: those after a revision, as of list() or get(), or from
-  /// now on. Throws retention_gap_error when this node does not know the changes after it any more (it remembers the
-  /// last 8 192, or 16 MiB) and the key has changed since or does not exist: read it again.
+  /// Calls the handler once for each change of the key, in revision order. The watch starts after the revision `after`,
+  /// typically from get() or list(), or with the next change if `after` is nullopt.
+  ///
+  /// A node retains the last 8,192 changes or 16 MiB. If `after` is older than that, and the key has changed since or
+  /// does not exist, the call throws retention_gap_error. In that case, read the key again.
   subscription watch(std::string_view key, std::optional<std::uint64_t> after, handler, executor = {});
-  /// The same for all keys that begin with the prefix.
+  /// Like watch(), but watches all keys that start with `prefix`.
   subscription watch_all(std::string_view prefix, std::optional<std::uint64_t> after, handler, executor = {});
 
-  // ---- without a thread that waits (coterie/async.hpp)
+  // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
   async_call<std::optional<kv_entry>> async_get(std::string_view key) const;
   async_call<kv_list> async_list(std::string_view prefix) const;
   async_call<std::optional<ms>> async_time_left(std::string_view key) const;
@@ -233,7 +257,7 @@ class [[gnu::visibility("default")]] kv_store {
                                             const std::optional<held_lock>& only_with = {});
   async_call<std::uint64_t> async_remove_all(std::string_view prefix);
   async_call<std::optional<std::uint64_t>> async_commit(const kv_transaction& txn) { return async_change(txn); }
-  /// The same with a completion token (coterie/asio.hpp).
+  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
   auto async_get(std::string_view key, auto token) const { return async_get(key)(std::move(token)); }
   auto async_list(std::string_view prefix, auto token) const { return async_list(prefix)(std::move(token)); }
   auto async_time_left(std::string_view key, auto token) const { return async_time_left(key)(std::move(token)); }

@@ -1,5 +1,4 @@
-// Cluster locks: one owner in the whole cluster at a time. docs/services/locks.md says what that is worth and what it
-// costs.
+// Distributed locks and semaphores. See docs/services/locks.md for their guarantees and cost.
 #pragma once
 
 #include <chrono>
@@ -21,7 +20,7 @@ namespace detail {
 class lock_core;
 struct lease_core;
 
-/// Rounded up. A time without end, as hours::max(), is a very long one.
+/// Converts a duration to milliseconds, rounding up. Very large values such as hours::max() are capped at 50 years.
 template <class Rep, class Period>
 constexpr ms wait_of(const std::chrono::duration<Rep, Period>& d) {
   constexpr ms longest = std::chrono::hours(24 * 365 * 50);
@@ -29,15 +28,15 @@ constexpr ms wait_of(const std::chrono::duration<Rep, Period>& d) {
 }
 }  // namespace detail
 
-/// How a lock is asked for.
+/// Options for acquiring a lock or a semaphore permit.
 struct lock_options {
-  std::string label{};  ///< shown to operators beside the owner: who or what holds it; at most 255 bytes
+  std::string label{};  ///< Describes the holder to operators, for example in lock lists. Up to 255 bytes.
   /// If the owner loses the lock without releasing it, nobody gets the lock for at least this long (up to 60 s). This
   /// protects resources that may still be processing the owner's work. A released or broken lock is free at once.
   ms lock_delay{0};
 };
 
-/// One of those who share a lock, or have a permit of a semaphore.
+/// One holder of a shared lock or of a semaphore permit.
 struct lock_owner {
   std::string node;
   std::uint64_t fence = 0;
@@ -45,52 +44,57 @@ struct lock_owner {
   std::string label;
 };
 
-/// A held lock, as the cluster sees it.
+/// The cluster-wide status of a held lock or semaphore.
 struct lock_info {
   std::string name;
   std::string owner_node;
-  std::uint64_t fence = 0;
-  wall_time acquired;         ///< by the clock of its node at that time
-  std::uint32_t waiters = 0;  ///< waiters on its own node, plus one for each other node where threads wait
+  std::uint64_t fence = 0;  ///< The owner's fencing token.
+  wall_time acquired;       ///< When the lock was acquired, according to the owner's clock.
+  /// The number of waiters on the owner's node, plus one for each other node that has waiters.
+  std::uint32_t waiters = 0;
   std::string label;
-  bool shared = false;               ///< the owner is the first of `owners`
-  std::uint32_t permits = 0;         ///< a semaphore's permits; 0 = it is a lock
-  std::uint32_t owners = 1;          ///< how many have it
-  std::vector<lock_owner> others{};  ///< the other owners; in list() up to 9
-  bool delayed = false;              ///< the owner's lease has ended, and lock_options::lock_delay not yet
+  bool shared = false;               ///< True if the lock is shared. The fields above then describe the first holder.
+  std::uint32_t permits = 0;         ///< The semaphore's total number of permits, or 0 for a lock.
+  std::uint32_t owners = 1;          ///< The number of current holders.
+  std::vector<lock_owner> others{};  ///< The holders after the first. lock_service::list() returns at most 9.
+  bool delayed = false;              ///< True if the lease has expired but the lock delay is still running.
 };
 
-/// Something that happened to a hold of this node without its owner asking for it.
+/// Reports that a holder on this node lost a lock without unlocking it.
 struct lock_event {
-  /// What can happen.
+  /// The reason why the lock is no longer held.
   enum class kind {
-    lost,                        ///< its lease ended before it was released
-    released_at_exit_of_thread,  ///< its thread ended while holding it
+    lost,                        ///< The lease expired before the lock was released.
+    released_at_exit_of_thread,  ///< The owning thread exited while it held the lock.
   };
   kind what = kind::lost;
   std::string name;
   std::uint64_t fence = 0;
 };
 
-/// A lock owned by this object instead of a thread: for coroutines, and for work that moves between threads. Move-only;
-/// the destructor releases. Thread-safe but for moving.
-class [[gnu::visibility("default"), nodiscard("it is given back with this object: keep it")]] lock_lease {
+/// A held lock or permit that belongs to this object rather than to a thread. Use it in coroutines and for work that
+/// moves between threads. The destructor releases the lock. Move-only. All operations except moving are thread-safe.
+class [[gnu::visibility("default"), nodiscard("discarding the lease releases the lock")]] lock_lease {
  public:
-  /// Holds nothing.
+  /// Creates an empty lease that holds no lock.
   lock_lease() noexcept;
   lock_lease(lock_lease &&) noexcept;
   lock_lease& operator=(lock_lease&&) noexcept;
   ~lock_lease();
 
-  /// The name of the lock or semaphore; empty when this object has held nothing.
+  /// Returns the name of the lock or semaphore, or an empty string if this object never held one.
   const std::string& name() const noexcept;
-  /// As for cluster_mutex.
+  /// Returns the fencing token, which increases with each new owner of the lock.
   std::uint64_t fence() const noexcept;
+  /// Returns the lock's name and fencing token for use in fenced writes. See cluster_mutex::guard().
   held_lock guard() const;
+  /// Returns true if this object holds the lock and its lease is still valid.
   bool held() const noexcept;
+  /// Returns how long the lease stays valid without another renewal, or 0 if the lock is not held.
   ms lease_left() const noexcept;
+  /// Returns a stop token that is triggered when the lock is lost. See cluster_mutex::lost().
   std::stop_token lost() const;
-  /// Gives it up; does not wait. Does nothing when it holds nothing.
+  /// Releases the lock without blocking. Does nothing if no lock is held.
   void release() noexcept;
 
  private:
@@ -99,117 +103,127 @@ class [[gnu::visibility("default"), nodiscard("it is given back with this object
   std::shared_ptr<detail::lease_core> core_;
 };
 
-/// The lock of one name. A handle: copies, and handles of the same name on the same node, are the same lock. The owner
-/// is the thread (of this node); it may lock again and has to unlock as often. Meets TimedLockable, so that
-/// std::lock_guard, std::unique_lock and std::scoped_lock work. Waiters are served in the order in which they asked,
-/// the threads of a node together (docs/services/locks.md).
+/// A handle to a named, cluster-wide lock. All handles with the same name refer to the same lock. The lock is owned by
+/// a thread and is recursive: each lock() needs a matching unlock(). It meets the TimedLockable requirements, so it
+/// works with std::lock_guard, std::unique_lock and std::scoped_lock. Waiters are served in arrival order, with the
+/// threads of one node grouped together (see docs/services/locks.md).
 ///
-/// A hold lasts only as long as the node can renew its lease (node_options::session_ttl). Long work watches lost(), or
-/// passes fence() to whatever it writes to. All functions are thread-safe, and speak of the calling thread's own hold.
-/// Waiting calls fail with no_quorum after node_options::call_timeout without a majority, closed when the node stops,
-/// and in_callback.
-class [[gnu::visibility("default"), nodiscard("a handle holds nothing: lock it")]] cluster_mutex {
+/// The lock is held only while the node can renew its lease (node_options::session_ttl). Long-running work should watch
+/// lost() or pass fence() to the resource that it writes to.
+///
+/// All functions are thread-safe and refer to the calling thread's ownership. Blocking calls fail with no_quorum after
+/// node_options::call_timeout without a quorum, passive on a passive node, closed if the node stops, or in_callback.
+class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock: call lock()")]] cluster_mutex {
  public:
-  /// Waits until this thread owns the lock. Locking again what the thread owns costs no message, and fails with
-  /// lock_lost when that hold was lost.
+  /// Blocks until this thread owns the lock. A recursive call needs no network traffic, and fails with lock_lost if the
+  /// thread has lost the lock in the meantime.
   void lock();
   void lock(std::error_code&);
-  /// The same, but gives up when a stop is requested, and then returns false. A grant that crosses with the stop is
-  /// released at once.
-  [[nodiscard("false: not locked")]] bool lock(std::stop_token);
-  [[nodiscard("false: not locked")]] bool lock(std::stop_token, std::error_code&);
+  /// Blocks until this thread owns the lock and returns true, or returns false if the token is triggered first. A lock
+  /// that is granted concurrently with the stop request is released immediately.
+  [[nodiscard("check whether the lock was acquired")]] bool lock(std::stop_token);
+  [[nodiscard("check whether the lock was acquired")]] bool lock(std::stop_token, std::error_code&);
 
-  /// One round trip. False: another thread or node owns it. Fails with indeterminate when the answer was lost on the
-  /// way (whatever was granted is given back).
-  [[nodiscard("false: not locked")]] bool try_lock();
-  [[nodiscard("false: not locked")]] bool try_lock(std::error_code&);
-  /// Waits at most so long, in steps of about 100 ms. False: another thread or node owns it.
+  /// Tries to acquire the lock in one round trip. Returns false if another thread or node owns it. Fails with
+  /// indeterminate if the response is lost; if the lock was granted, it is then released automatically.
+  [[nodiscard("check whether the lock was acquired")]] bool try_lock();
+  [[nodiscard("check whether the lock was acquired")]] bool try_lock(std::error_code&);
+  /// Waits up to `d` for the lock, with a precision of about 100 ms. Returns false if another owner still holds it.
   template <class Rep, class Period>
-  [[nodiscard("false: not locked")]] bool try_lock_for(const std::chrono::duration<Rep, Period>& d) {
+  [[nodiscard("check whether the lock was acquired")]] bool try_lock_for(const std::chrono::duration<Rep, Period>& d) {
     return lock_within(detail::wait_of(d));
   }
   template <class Rep, class Period>
-  [[nodiscard("false: not locked")]] bool try_lock_for(const std::chrono::duration<Rep, Period>& d,
-                                                       std::error_code& ec) {
+  [[nodiscard("check whether the lock was acquired")]] bool try_lock_for(const std::chrono::duration<Rep, Period>& d,
+                                                                         std::error_code& ec) {
     return lock_within(detail::wait_of(d), ec);
   }
-  /// The same, until a point in time.
+  /// Waits for the lock until the deadline `t`. Returns false if another owner still holds it.
   template <class Clock, class Duration>
-  [[nodiscard("false: not locked")]] bool try_lock_until(const std::chrono::time_point<Clock, Duration>& t) {
+  [[nodiscard("check whether the lock was acquired")]] bool try_lock_until(
+      const std::chrono::time_point<Clock, Duration>& t) {
     return try_lock_for(t - Clock::now());
   }
   template <class Clock, class Duration>
-  [[nodiscard("false: not locked")]] bool try_lock_until(const std::chrono::time_point<Clock, Duration>& t,
-                                                         std::error_code& ec) {
+  [[nodiscard("check whether the lock was acquired")]] bool try_lock_until(
+      const std::chrono::time_point<Clock, Duration>& t, std::error_code& ec) {
     return try_lock_for(t - Clock::now(), ec);
   }
 
-  /// Gives it up; never throws and does not wait: the cluster hears of it in the background. That the lease was lost
-  /// meanwhile is told by lost(), lock_service::on_event and the other form. Unlocking what this thread does not own is
-  /// a programmer's error and ends the process.
+  /// Releases the lock without blocking; the cluster is notified in the background. To find out whether the lease had
+  /// already expired, use lost(), lock_service::on_event() or the error_code overload. Unlocking a lock that this
+  /// thread does not own is a programming error and aborts the process.
   void unlock() noexcept;
-  /// Sets lock_lost when the lease had ended before; not_owner, and does nothing, when this thread does not own it.
+  /// Releases the lock, and sets lock_lost if its lease had already expired. If this thread does not own the lock, sets
+  /// not_owner and does nothing.
   void unlock(std::error_code&) noexcept;
 
-  /// Shared with everybody who asks for it like this, while nobody owns it alone; meets SharedTimedMutex. Who waits to
-  /// own it alone goes before those who come later to share it. Each waits for a majority. A thread that shares it
-  /// can't own it alone before it has unlocked (bad_argument); one that owns it alone may lock it like this too.
+  /// Blocks until this thread holds the lock in shared (reader) mode, as SharedTimedMutex specifies. A waiting writer
+  /// has priority over readers that arrive later. Each acquisition needs a quorum. A shared lock cannot be upgraded:
+  /// lock() then fails with bad_argument. A thread that holds the lock exclusively may also call lock_shared().
   void lock_shared();
   void lock_shared(std::error_code&);
-  [[nodiscard("false: not locked")]] bool try_lock_shared();
-  [[nodiscard("false: not locked")]] bool try_lock_shared(std::error_code&);
+  /// The shared-mode forms of try_lock(), try_lock_for() and try_lock_until(). They return true if the lock was
+  /// acquired.
+  [[nodiscard("check whether the lock was acquired")]] bool try_lock_shared();
+  [[nodiscard("check whether the lock was acquired")]] bool try_lock_shared(std::error_code&);
   template <class Rep, class Period>
-  [[nodiscard("false: not locked")]] bool try_lock_shared_for(const std::chrono::duration<Rep, Period>& d) {
+  [[nodiscard("check whether the lock was acquired")]] bool try_lock_shared_for(
+      const std::chrono::duration<Rep, Period>& d) {
     return lock_shared_within(detail::wait_of(d));
   }
   template <class Rep, class Period>
-  [[nodiscard("false: not locked")]] bool try_lock_shared_for(const std::chrono::duration<Rep, Period>& d,
-                                                              std::error_code& ec) {
+  [[nodiscard("check whether the lock was acquired")]] bool try_lock_shared_for(
+      const std::chrono::duration<Rep, Period>& d, std::error_code& ec) {
     return lock_shared_within(detail::wait_of(d), ec);
   }
   template <class Clock, class Duration>
-  [[nodiscard("false: not locked")]] bool try_lock_shared_until(const std::chrono::time_point<Clock, Duration>& t) {
+  [[nodiscard("check whether the lock was acquired")]] bool try_lock_shared_until(
+      const std::chrono::time_point<Clock, Duration>& t) {
     return try_lock_shared_for(t - Clock::now());
   }
   template <class Clock, class Duration>
-  [[nodiscard("false: not locked")]] bool try_lock_shared_until(const std::chrono::time_point<Clock, Duration>& t,
-                                                                std::error_code& ec) {
+  [[nodiscard("check whether the lock was acquired")]] bool try_lock_shared_until(
+      const std::chrono::time_point<Clock, Duration>& t, std::error_code& ec) {
     return try_lock_shared_for(t - Clock::now(), ec);
   }
+  /// Releases a shared lock. Equivalent to unlock().
   void unlock_shared() noexcept { unlock(); }
 
-  /// Larger for each new owner of this name, for ever. Readable until unlock(), also when the lock is lost; 0 when this
-  /// thread has not locked it.
+  /// Returns the fencing token, which increases with each new owner of the lock. It remains available until unlock(),
+  /// even if the lock is lost. Returns 0 if this thread has not acquired the lock.
   std::uint64_t fence() const noexcept;
-  /// For effects that only the present owner may have: journal::enqueue, kv_options::only_with and
-  /// cache::invalidate_and_wait take it, and fail with lock_lost once this hold is over.
+  /// Returns the lock's name and fencing token for use in fenced writes. journal::enqueue(), kv_options::only_with and
+  /// cache::invalidate_and_wait() accept it, and fail with lock_lost once the lock has been released or lost.
   held_lock guard() const;
-  /// This thread owns it and the lease is provably valid at this moment.
+  /// Returns true if this thread owns the lock and its lease is still valid.
   bool held() const noexcept;
-  /// How long the lease is valid without a further renewal, by this machine's clocks; 0 when not held.
+  /// Returns how long the lease stays valid without another renewal, by the local clock, or 0 if the lock is not held.
   ms lease_left() const noexcept;
-  /// Stop is requested no later than another owner is possible. Without a hold: a token that is stopped already. A
-  /// std::stop_callback on it runs on the node's lease thread, which ends the other holds, too: it must be quick, must
-  /// not wait, and must not call what waits.
+  /// Returns a stop token that is triggered when the lock is lost. That happens before another owner can acquire it,
+  /// unless this process was paused or the lock was broken with lock_service::break_lock(). If this thread does not
+  /// hold the lock, the token is already triggered. A std::stop_callback on the token must return quickly and must not
+  /// block, because it runs on the thread that expires all of the node's leases.
   std::stop_token lost() const;
 
-  /// Who owns it now, in the whole cluster; nothing = nobody. Waits for a majority, then for the owner's node; when
-  /// that does not answer within 300 ms, as of the time when it got the lock.
+  /// Returns the lock's current owner, or nullopt if the lock is free. The call needs a quorum and then queries the
+  /// owner's node. If that node does not respond within 300 ms, the result shows the state when it acquired the lock.
   std::optional<lock_info> info() const;
   std::optional<lock_info> info(std::error_code&) const;
 
-  /// As given to lock_service::get.
+  /// Returns the name of the lock.
   const std::string& name() const noexcept { return name_; }
 
-  // ---- without a thread that waits (coterie/async.hpp)
-  /// The lease owns the lock, and no thread does. So who asks again waits for it, as anybody does.
+  // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
+  /// Acquires the lock and completes with a lock_lease that owns it. These calls are not recursive: a second call waits
+  /// like any other contender.
   async_call<lock_lease> async_lock();
   async_call<lock_lease> async_lock_shared();
-  /// Nothing when others have it for longer than `wait`; of 0, now.
+  /// Completes with a lease, or with nullopt if the lock is not acquired within `wait`. A `wait` of 0 tries once.
   async_call<std::optional<lock_lease>> async_try_lock(ms wait);
   async_call<std::optional<lock_lease>> async_try_lock_shared(ms wait);
   async_call<std::optional<lock_info>> async_info() const;
-  /// The same with a completion token (coterie/asio.hpp).
+  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
   auto async_lock(auto token) { return async_lock()(std::move(token)); }
   auto async_lock_shared(auto token) { return async_lock_shared()(std::move(token)); }
   auto async_try_lock(ms wait, auto token) { return async_try_lock(wait)(std::move(token)); }
@@ -228,26 +242,27 @@ class [[gnu::visibility("default"), nodiscard("a handle holds nothing: lock it")
   lock_options options_;
 };
 
-/// A lock for up to `permits` owners in the whole cluster. A handle; each permit is an object, whatever thread uses it.
-/// All who use a name at a time give it as many permits, else bad_argument; a name is that of a lock or of a semaphore.
-/// Errors as for cluster_mutex. Thread-safe.
-class [[gnu::visibility("default"), nodiscard("a handle holds nothing: acquire a permit")]] cluster_semaphore {
+/// A handle to a cluster-wide counting semaphore. Each acquired permit is a lock_lease, which any thread may use.
+/// Concurrent users must specify the same permit count: acquiring fails with bad_argument if the count differs or the
+/// name is held as a lock. Other errors are the same as for cluster_mutex. Thread-safe.
+class [[gnu::visibility("default"), nodiscard("the handle holds no permit: call acquire()")]] cluster_semaphore {
  public:
-  /// Waits for a permit, in the order in which all nodes asked.
+  /// Blocks until a permit is available and returns it. Waiters on all nodes are served in arrival order.
   lock_lease acquire();
   lock_lease acquire(std::error_code&);
-  /// Nothing when there is none within that time; of 0, now.
-  [[nodiscard("an unkept permit is given back")]] std::optional<lock_lease> try_acquire(ms wait = ms(0));
-  [[nodiscard("an unkept permit is given back")]] std::optional<lock_lease> try_acquire(ms wait, std::error_code&);
+  /// Returns a permit, or nullopt if none becomes available within `wait`. A `wait` of 0 tries once.
+  [[nodiscard("discarding the permit releases it")]] std::optional<lock_lease> try_acquire(ms wait = ms(0));
+  [[nodiscard("discarding the permit releases it")]] std::optional<lock_lease> try_acquire(ms wait, std::error_code&);
 
-  /// As given to lock_service::semaphore.
+  /// Returns the name of the semaphore.
   const std::string& name() const noexcept { return name_; }
+  /// Returns the total number of permits, as passed to lock_service::semaphore().
   std::uint32_t permits() const noexcept { return permits_; }
 
-  // ---- without a thread that waits (coterie/async.hpp)
+  // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
   async_call<lock_lease> async_acquire();
   async_call<std::optional<lock_lease>> async_try_acquire(ms wait);
-  /// The same with a completion token (coterie/asio.hpp).
+  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
   auto async_acquire(auto token) { return async_acquire()(std::move(token)); }
   auto async_try_acquire(ms wait, auto token) { return async_try_acquire(wait)(std::move(token)); }
 
@@ -261,45 +276,50 @@ class [[gnu::visibility("default"), nodiscard("a handle holds nothing: acquire a
   lock_options options_;
 };
 
-/// The locks of a node. Thread-safe.
+/// Provides locks and semaphores. Obtain it from node::locks(). Thread-safe.
 class [[gnu::visibility("default")]] lock_service {
  public:
-  /// A handle, without any message. `name`: 1 to 255 bytes of printable UTF-8, else bad_name. Names that nobody uses
-  /// cost nothing after a while, so they may be made up as needed.
+  /// Returns a handle to the named lock without acquiring it or contacting the cluster. Fails with bad_name unless
+  /// `name` is 1 to 255 bytes of printable UTF-8. Unused locks are cleaned up automatically, so names can be generated
+  /// freely.
   cluster_mutex get(std::string_view name, lock_options = {});
 
-  /// The same for a semaphore of 1 to 1 000 permits.
+  /// Returns a handle to a semaphore with 1 to 1,000 permits, without acquiring one. Names follow the rules of get().
   cluster_semaphore semaphore(std::string_view name, std::uint32_t permits, lock_options = {});
 
+  /// A callback that receives either an error or the acquired lease.
   using on_acquired = std::function<void(std::error_code, lock_lease)>;
-  /// Queues for the lock without a waiting thread. The handler is called once, on the node's callback executor. It
-  /// waits at most `wait` (then the error is errc::held), or without bound; other errors as for cluster_mutex::lock.
-  /// If the node's callback thread has stopped, the handler runs on the calling thread, with errc::closed.
+  /// Requests the lock without blocking. The handler is called once, on the node's callback executor. The request fails
+  /// with errc::held after `wait`, or waits indefinitely if `wait` is omitted. Other errors are the same as for
+  /// cluster_mutex::lock(). If the node's callback thread has stopped, the handler runs on the calling thread with
+  /// errc::closed.
   void async_acquire(std::string_view name, lock_options, on_acquired, std::optional<ms> wait = {});
-  /// To share it; with `permits`, one of that semaphore.
+  /// Like async_acquire(), but requests the lock in shared mode. If `permits` is not 0, requests one permit of a
+  /// semaphore of that size.
   void async_acquire_shared(std::string_view name, lock_options, on_acquired, std::optional<ms> wait = {},
                             std::uint32_t permits = 0);
-  /// Takes a lock or permit away from the owner with that fence, on whatever node: not_found when there is none. The
-  /// next one may get it before the owner has heard of that.
+  /// Forcibly releases the lock or permit that is held with this fencing token, on any node. The next owner may acquire
+  /// it before the previous one is notified. Fails with not_found if there is no such holder.
   void break_lock(std::string_view name, std::uint64_t fence);
   void break_lock(std::string_view name, std::uint64_t fence, std::error_code&);
 
-  /// Every lock that somebody owns, in the whole cluster. Waits as cluster_mutex::info does.
+  /// Returns all locks that are held in the cluster. Needs a quorum and queries the owners, like cluster_mutex::info().
   std::vector<lock_info> list() const;
   std::vector<lock_info> list(std::error_code&) const;
-  /// As this node has it. Locks that a node only keeps for its next owner count as owned. Fails with `unavailable` when
-  /// it may be older than max_age.
+  /// Returns the held locks according to this node's local replica, without a quorum. The result includes released
+  /// locks that a node has cached for its next caller. Fails with unavailable if the replica may be more than `max_age`
+  /// out of date.
   stale<std::vector<lock_info>> stale_list(std::optional<ms> max_age = {}) const;
   stale<std::vector<lock_info>> stale_list(std::optional<ms> max_age, std::error_code&) const;
 
-  /// What happens to this node's holds by themselves.
+  /// Calls the function when a holder on this node loses a lock, or a thread exits while holding one.
   subscription on_event(std::function<void(const lock_event&)>, executor = {});
 
-  // ---- without a thread that waits (coterie/async.hpp)
+  // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
   async_call<void> async_break_lock(std::string_view name, std::uint64_t fence);
   async_call<std::vector<lock_info>> async_list() const;
   async_call<stale<std::vector<lock_info>>> async_stale_list(std::optional<ms> max_age) const;
-  /// The same with a completion token (coterie/asio.hpp).
+  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
   auto async_break_lock(std::string_view name, std::uint64_t fence, auto token) {
     return async_break_lock(name, fence)(std::move(token));
   }

@@ -1,5 +1,4 @@
-// Messages: short texts to all other nodes that are there right now, at most once; and questions, which are answered.
-// docs/services/pub-sub.md.
+// Publish/subscribe with at-most-once delivery, and request/reply between nodes. See docs/services/pub-sub.md.
 #pragma once
 
 #include <cstdint>
@@ -19,87 +18,96 @@ namespace detail {
 class node_core;
 }
 
-/// A message as a listener gets it.
+/// A published message or a request, as its handler receives it.
 struct message {
   std::string channel, body;
-  std::string sender;  ///< the node's name
-  /// Rises with each start of the sender, and from 1 again after --rejoin or an emptied disk.
+  std::string sender;  ///< The name of the sending node.
+  /// A counter that increases each time the sender starts. It restarts at 1 after --rejoin or if the sender's data is
+  /// erased.
   std::uint64_t boot_epoch = 0;
-  /// The sender numbers its messages on this channel from 1 at each start. A gap is a loss, or the sender used 65 536
-  /// other channels meanwhile.
+  /// The sequence number for this sender and channel, which starts at 1 each time the sender starts. A gap means that
+  /// messages were lost, or that the sender used 65,536 other channels in between.
   std::uint64_t seq = 0;
 };
 
-/// What came of a question to one node.
+/// One node's reply to a request, or the reason why there is no reply.
 struct node_answer {
-  /// Whether there is an answer, or why not.
+  /// The status of the request on that node.
   enum class kind {
-    answered,
-    failed,    ///< the function there threw
-    nobody,    ///< no function answers on the channel there
-    late,      ///< no answer in time; the function may have been called
-    gone,      ///< the node is not reached any more, or its function was taken back; as above
-    outdated,  ///< its version knows no questions, or it is held below feature level 3
-    busy,      ///< too many questions wait there
+    answered,  ///< The node replied.
+    failed,    ///< The node's handler threw an exception.
+    nobody,    ///< The node has no handler for the channel.
+    late,      ///< No reply arrived before the timeout. The handler may have run.
+    gone,      ///< The node became unreachable or its handler was unregistered. The handler may have run.
+    outdated,  ///< The node does not support requests: its version is too old or its feature level is below 3.
+    busy,      ///< Too many requests are already waiting on the node.
   };
-  std::string node;  ///< its name
+  std::string node;  ///< The name of the node that was asked.
   kind what = kind::late;
-  std::string body;  ///< the answer; or, for people, why there is none
+  std::string body;  ///< The reply, or an error message if there is no reply.
+  /// Returns true if the node replied.
   explicit operator bool() const noexcept { return what == kind::answered; }
 };
 
-/// "answered", "failed", ...
+/// Returns the name of the status, such as "answered" or "failed".
 [[gnu::visibility("default")]] const char* to_string(node_answer::kind) noexcept;
 
-/// Sends to, and hears from, the other nodes. Thread-safe. Only ask and ask_all wait for other nodes, and fail with
-/// in_callback on the node's callback thread; all else may be called there.
+/// Publish/subscribe and request/reply messaging. Obtain it from node::messages(). Thread-safe. ask() and ask_all()
+/// block, and fail with in_callback on the node's callback thread. All other functions may be called on that thread.
 class [[gnu::visibility("default")]] messenger {
  public:
-  /// To every other node that is alive now; never to this one. Of one node and channel messages come in order.
-  /// What is longer than the node's options allow (node_options::max_channel, max_body, message_profile) is not sent
-  /// and fails with limit. So does what comes faster than node_options::messages_per_second, or when 65 536 messages or
-  /// 64 MiB wait already, published faster than the node can send them: later there is room again. closed when the node
-  /// has stopped.
+  /// Sends a message to every other live node, without blocking. Listeners on this node do not receive it. Messages
+  /// from one node on one channel arrive in order.
+  ///
+  /// Fails with limit if the message violates node_options::max_channel, max_body or message_profile. It also fails
+  /// with limit, and can be retried later, if node_options::messages_per_second is exceeded or 65,536 messages or 64
+  /// MiB are waiting to be sent. Fails with closed if the node has stopped.
   void publish(std::string_view channel, std::string_view body);
   void publish(std::string_view channel, std::string_view body, std::error_code&);
 
-  /// Each message of the channel, in order, from when this returns. A callback that falls behind by 10 000 of them, or
-  /// by 64 MiB, loses the oldest, which shows in message::seq. Throws limit for a channel that can't be, and for too
-  /// many listeners.
+  /// Subscribes to a channel. The callback receives, in order, the messages that arrive after this call returns. If it
+  /// falls behind by 10,000 messages or 64 MiB, the oldest are dropped, which shows as a gap in message::seq. Fails
+  /// with limit if the channel name is invalid or there are too many listeners.
   subscription listen(std::string_view channel, std::function<void(const message&)>, executor = {});
 
-  /// Answers questions of all nodes on the channel, this one included: what `f` returns goes back, or that it threw,
-  /// and what. One call at a time, in order, as of listen(); a question whose asker waits no longer is left out. In
-  /// `f` message::boot_epoch and seq are 0. Throws limit for a channel that can't be, and exists when this node has a
-  /// function for the channel. The end of the subscription waits for the node: who asks after it is told `nobody`.
+  /// Registers `f` to handle requests on the channel from all nodes, including this one. Its return value is the reply;
+  /// if it throws, the requester receives the error. Requests are handled one at a time and in order, and are skipped
+  /// if the requester has stopped waiting. message::boot_epoch and message::seq are 0 in requests.
+  ///
+  /// Fails with limit if the channel name is invalid, and with exists if this node already has a handler for it.
+  /// Destroying the subscription blocks until the handler is unregistered; later requests get
+  /// node_answer::kind::nobody.
   subscription answer(std::string_view channel, std::function<std::string(const message&)> f, executor = {});
 
-  /// Asks the function of one node, by name, which may be this one, and gives its answer. Without a `timeout` the
-  /// node's call_timeout counts, or call_within. Fails with indeterminate when no answer came and the function may have
-  /// been called, timeout when the node was not reached in time, not_found when there is no such node, or nobody
-  /// answers there, unavailable when the function threw or the node is gone or too old, limit as publish, and when too
-  /// many questions wait. Channel and body as for publish.
+  /// Sends a request to the named node, which may be this one, and returns the reply. `timeout` defaults to the current
+  /// call_within or node_options::call_timeout.
+  ///
+  /// Fails with indeterminate if no reply arrived but the handler may have run, and with timeout if the node was not
+  /// reached in time. Fails with not_found if the node does not exist or has no handler, and with unavailable if the
+  /// handler threw or the node is gone or too old. Fails with limit as publish() does, or if too many requests are
+  /// waiting.
   std::string ask(std::string_view node, std::string_view channel, std::string_view body,
                   std::optional<ms> timeout = {});
   std::string ask(std::string_view node, std::string_view channel, std::string_view body, std::optional<ms> timeout,
                   std::error_code&);
-  /// Asks all living nodes, this one included, and returns when each has answered, or can't, or time is up: one element
-  /// for each node, by name. Fails only when nothing could be asked: limit, closed, in_callback.
+  /// Sends a request to all live nodes, including this one, and blocks until each has replied or failed, or until the
+  /// timeout. Returns one result per node, sorted by name. The call itself fails only if no request could be sent, with
+  /// limit, closed or in_callback.
   std::vector<node_answer> ask_all(std::string_view channel, std::string_view body, std::optional<ms> timeout = {});
   std::vector<node_answer> ask_all(std::string_view channel, std::string_view body, std::optional<ms> timeout,
                                    std::error_code&);
 
-  /// As ask_all, without a thread that waits: the callback comes once. Without answers the error_code says why. `node`:
-  /// that one alone; empty = all.
+  /// A callback that receives the replies to async_ask(), or an error code if the request failed.
   using on_answers = std::function<void(std::error_code, std::vector<node_answer>)>;
+  /// Sends a request to `node`, or to all live nodes if `node` is empty, without blocking. The callback is called once.
   void async_ask(std::string_view node, std::string_view channel, std::string_view body, on_answers,
                  std::optional<ms> timeout = {});
 
-  // ---- without a thread that waits (coterie/async.hpp)
-  /// As ask and ask_all; async_call::within is their time-out.
+  // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
+  /// The asynchronous forms of ask() and ask_all(). Set their timeout with async_call::within().
   async_call<std::string> async_ask_one(std::string_view node, std::string_view channel, std::string_view body);
   async_call<std::vector<node_answer>> async_ask_all(std::string_view channel, std::string_view body);
-  /// The same with a completion token (coterie/asio.hpp).
+  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
   auto async_ask_one(std::string_view node, std::string_view channel, std::string_view body, auto token) {
     return async_ask_one(node, channel, body)(std::move(token));
   }

@@ -1,4 +1,4 @@
-// A node: one member of the cluster inside this process, and the way to all services.
+// An embedded cluster node, which is the entry point to all services. See docs/how-to/embedding.md.
 #pragma once
 
 #include <filesystem>
@@ -22,98 +22,116 @@
 
 namespace coterie {
 
-/// How a node starts. Addresses are HOST or HOST:PORT; the port is 7400 unless given, and 0 is any free one. Relative
-/// names of files count from the directory that the process is in at the start.
+/// The options for node::start(). Addresses have the form HOST or HOST:PORT. The default port is 7400, and port 0
+/// selects any free port. Relative paths are resolved against the working directory when the node starts.
 struct node_options {
-  std::string name{};                  ///< shown to people; the machine's name when empty
-  std::string cluster = "default";     ///< nodes of another cluster name are strangers
-  std::vector<std::string> seeds{};    ///< the first members, the same list on every node; names are resolved
-  std::string bind{};                  ///< where to listen; loopback when empty
-  std::string advertise{};             ///< where others reach it; the bind address when empty
-  std::filesystem::path local_home{};  ///< the directory of this node's data; required unless gossip_only
-  std::filesystem::path
-      key_file{};  ///< the cluster's keys (docs/how-to/tls-and-authentication.md); empty = nothing is encrypted
-  std::map<std::string, std::string> tags{};  ///< shown to all members; up to 512 bytes
-  executor callbacks{};                       ///< where callbacks run; one thread of the node when empty
-  /// One call at a time, on a thread of the node for it. Without one, warnings and errors go to standard error.
+  std::string name{};                  ///< The node's display name. Defaults to the machine's host name.
+  std::string cluster = "default";     ///< The cluster name. Only nodes with the same cluster name connect.
+  std::vector<std::string> seeds{};    ///< The initial members' addresses or DNS names, the same on every node.
+  std::string bind{};                  ///< The address on which to listen for peers. Defaults to loopback.
+  std::string advertise{};             ///< The address at which peers reach this node. Defaults to `bind`.
+  std::filesystem::path local_home{};  ///< The node's data directory. Required unless gossip_only is set.
+  /// The cluster key file (see docs/how-to/tls-and-authentication.md). If empty, traffic between nodes is unencrypted.
+  std::filesystem::path key_file{};
+  std::map<std::string, std::string> tags{};  ///< Metadata that all members can see, up to 512 bytes in total.
+  executor callbacks{};                       ///< Runs callbacks. Defaults to the node's own callback thread.
+  /// Receives log lines, one at a time, on a dedicated thread. If unset, warnings and errors go to standard error.
   std::function<void(const std::string& line)> log{};
-  ms session_ttl{5'000};  ///< how long locks outlive a node that is gone, 1 to 120 s
-  /// May be a cluster by itself when there is none that its address belongs to. Does not count when the seeds name
-  /// others: then they found one together, or it joins theirs.
+  /// The lease duration, from 1 to 120 s. The locks of a crashed or partitioned node are released after this time.
+  ms session_ttl{5'000};
+  /// Allows the node to create a single-node cluster if it does not belong to a cluster yet. Ignored if `seeds` lists
+  /// other nodes: the node then forms a cluster with them or joins theirs.
   bool bootstrap_single = false;
-  bool gossip_only = false;  ///< membership, caches and messages, without the log and what needs it
-  /// Come back with a new identity after leaving, being removed, or losing data. A node that is alone in its cluster
-  /// goes over to that of its seeds, if they are in another one (docs/how-to/add-and-replace-nodes.md).
+  /// Runs only membership, caches and messaging, without the replicated log and the services that need it.
+  bool gossip_only = false;
+  /// Joins with a new identity after the node has left, was removed or has lost data. If the node is the only member of
+  /// its cluster and its seeds belong to another, it moves to that cluster. See docs/how-to/add-and-replace-nodes.md.
   bool rejoin = false;
-  bool insecure = false;  ///< needed to listen beyond loopback without a key
-  // How the log is spread; the same on all nodes. The defaults suit clusters of all sizes.
-  unsigned max_voters = 5;     ///< 1, 3, 5 or 7 vote, when so many are there
-  unsigned standbys = 2;       ///< 0 to 8 more are kept ready to vote
-  unsigned relay_fan_out = 8;  ///< 1 to 64 of the others are fed by one node
-  bool start_passive = false;  ///< takes no work until activate(); a node that was passivated starts so anyway
-  /// HOST:PORT for load balancers, Prometheus and people (docs/how-to/run-a-cluster.md); it tells anybody, and changes
-  /// nothing.
+  bool insecure = false;  ///< Allows listening on a non-loopback address without a cluster key.
+
+  // The replication topology. Use the same values on all nodes. The defaults suit clusters of all sizes.
+  unsigned max_voters = 5;     ///< The maximum number of voting members: 1, 3, 5 or 7.
+  unsigned standbys = 2;       ///< The number of non-voters kept ready to replace a voter, from 0 to 8.
+  unsigned relay_fan_out = 8;  ///< The number of nodes to which one node relays the log, from 1 to 64.
+
+  /// Starts the node in the passive state, in which it takes no work until activate(). A node that was passivated with
+  /// passive_until::activated starts passive regardless of this option.
+  bool start_passive = false;
+  /// Serves read-only health checks, status and metrics on this HOST:PORT, without authentication or TLS. Disabled if
+  /// empty. See docs/how-to/monitoring.md.
   std::string http{};
-  /// How long a node that is being passivated goes on as before, up to 60 s: load balancers see that it is not ready,
-  /// and send their requests elsewhere, before gate() closes.
+  /// The drain delay, up to 60 s. After passivate(), the node reports that it is not ready but keeps working for this
+  /// long, so that load balancers can redirect traffic before accepting_requests() becomes false.
   ms gate_delay{2'000};
-  /// A directory that all nodes see, for files of the hosts (docs/how-to/shared-files-and-plugins.md); empty = none. No
-  /// service of coterie needs it, and the node starts and works without an answer from there.
+  /// An optional directory that all nodes share, for the application's files. No coterie service depends on it, and the
+  /// node works even if it is unresponsive. See docs/how-to/shared-files-and-plugins.md.
   std::filesystem::path shared_home{};
-  /// What this host is made of: versions by name, as of its plugins. All nodes should have the same; who differs is
-  /// named in the warnings. Up to 1'000, each name and version of 1 to 255 bytes of printable UTF-8.
+  /// The versions of the application's plugins or components, by name. Nodes whose versions differ are reported in the
+  /// status warnings. Up to 1,000 entries; each name and version is 1 to 255 bytes of printable UTF-8.
   std::map<std::string, std::string> plugins{};
-  /// Keeps the node passive while an active node has other plugins; it becomes active by itself when none has.
+  /// Keeps this node passive while any active node has different `plugins`, and activates it automatically afterwards.
   bool refuse_on_plugin_mismatch = false;
-  /// With a key: talks also to nodes that have none, as long as a cluster is on its way from none to one.
+  /// Allows a node that has a cluster key to communicate with nodes that have none. Use it only while enabling
+  /// encryption in a running cluster.
   bool accept_unencrypted = false;
-  /// HOST or HOST:PORT (7410) where the command gets in from other machines, with the cluster's key; empty = nowhere.
+  /// The address (default port 7410) for remote CLI connections, which authenticate with the cluster key. Disabled if
+  /// empty.
   std::string control{};
-  /// A Unix socket for people of the process's group who only watch: the command shows things there, and changes
-  /// nothing. Empty = none.
+  /// The path of a Unix socket that gives users in the process's group read-only CLI access. Disabled if empty.
   std::filesystem::path read_socket{};
-  // Beside a key, for who has an authority: streams between nodes go by certificates
-  // (docs/how-to/tls-and-authentication.md). PEM files.
-  std::filesystem::path certificate_file{};      ///< this node's, for its name; empty = streams go by the key
-  std::filesystem::path certificate_key_file{};  ///< its private key; empty = in the same file
-  std::filesystem::path authority_file{};        ///< whose certificates are believed
-  /// Nodes without a certificate get in by the key, as long as a cluster is on its way to certificates.
+
+  // Mutual TLS between nodes with your own CA, in addition to the cluster key. All files are in PEM format. See
+  // docs/how-to/tls-and-authentication.md.
+  /// This node's certificate, issued for its name. If empty, connections authenticate with the cluster key.
+  std::filesystem::path certificate_file{};
+  /// The certificate's private key. If empty, it is read from certificate_file.
+  std::filesystem::path certificate_key_file{};
+  std::filesystem::path authority_file{};  ///< The certificates of the trusted CAs.
+  /// Accepts nodes that have the cluster key but no certificate. Use it only while introducing certificates in a
+  /// running cluster.
   bool accept_uncertified = false;
-  /// All caches are of this node alone, whatever their settings say: nothing about them is sent or received.
+
+  /// Makes every cache private to this node regardless of its settings, so no invalidations are sent or received.
   bool local_caches_only = false;
-  /// How long calls without a time-out of their own wait for a majority or an answer before they fail with no_quorum,
-  /// timeout or indeterminate: 10 ms to 10 min. coterie::call_within sets it for some calls of a thread.
+  /// The default timeout of calls, from 10 ms to 10 min. When it elapses, a call fails with no_quorum, timeout or
+  /// indeterminate. Use call_within to override it for one thread.
   ms call_timeout{5'000};
-  // What this node's messages, questions and answers may be; the same on all nodes.
-  std::size_t max_channel = 64;   ///< bytes, 1 to 255
-  std::size_t max_body = 65'536;  ///< bytes, 1 to 1'000'000
-  /// "jira": also, a channel has 1 to 20 letters and digits, and a body up to 200 characters. Empty = none.
+
+  // Limits for published messages, requests and replies. Use the same values on all nodes.
+  std::size_t max_channel = 64;   ///< The maximum length of a channel name in bytes, from 1 to 255.
+  std::size_t max_body = 65'536;  ///< The maximum size of a message body in bytes, from 1 to 1,000,000.
+  /// An optional set of stricter message limits. "jira" restricts channel names to 1 to 20 letters and digits, and
+  /// bodies to 200 characters.
   std::string message_profile{};
-  std::size_t messages_per_second = 0;  ///< that this node sends, questions included; 0 = as many as go
+  std::size_t messages_per_second = 0;  ///< The rate limit for outgoing messages and requests. 0 means unlimited.
 };
 
 struct [[gnu::abi_tag("since_0_4")]] start_terms;
-/// Further options for node::start(). They are separate because released programs fix the size of node_options.
+/// Additional options for node::start(). They are separate from node_options to preserve binary compatibility.
 using start_options = start_terms;
 /// Older name of start_options.
 struct [[gnu::abi_tag("since_0_4")]] start_terms {
-  /// With node_options::rejoin: the id of the cluster to give up for that of the seeds, or its beginning. Needed where
-  /// the cluster has other members.
+  /// The id (or an id prefix) of the cluster that this node abandons to join the cluster of its seeds. Required with
+  /// node_options::rejoin if the abandoned cluster has other members.
   std::string give_up{};
-  /// Errors and the log name settings as `coterie run` does (`--data`) instead of `node_options::local_home`.
+  /// If true, errors and log lines refer to settings by their CLI names, such as `--data`, instead of their C++ names,
+  /// such as `node_options::local_home`.
   bool names_of_the_command = false;
-  /// Under thousands of calls a second the node's loop looks for the next one for up to 300 us before it sleeps. Calls
-  /// are quicker then, and the loop takes up to about three times the processor time. With this it sleeps at once.
+  /// Disables busy waiting. At thousands of calls per second, the event loop normally polls for up to 300 microseconds
+  /// before it sleeps, which lowers latency but uses up to about three times as much CPU time.
   bool no_busy_wait = false;
 
-  // The HTTP API (docs/how-to/use-the-http-api.md). The node's own user always has it at `api.sock` in the local home.
-  std::string api{};  ///< HOST or HOST:PORT (7420) for programs with a token; empty = none
-  /// PEM, with its chain. Needed for `api` beyond loopback. The key may be in the same file.
+  // Settings of the HTTP API (see docs/how-to/use-the-http-api.md). The user who runs the node can always reach the API
+  // through `api.sock` in the data directory.
+  /// The address (default port 7420) on which to serve the API to clients that have a token. Disabled if empty.
+  std::string api{};
+  /// The API's TLS certificate chain and private key as PEM files; the key may be in the certificate file. Required if
+  /// `api` is not a loopback address.
   std::filesystem::path api_certificate{}, api_certificate_key{};
-  std::vector<std::string> api_names{};   ///< the host names by which clients reach `api`
-  std::filesystem::path api_socket{};     ///< a Unix socket for the process's group; empty = none
-  std::string api_socket_role = "write";  ///< what that group may do: "read", "write" or "operate"
-  bool api_audit = false;                 ///< each change by the API is logged
+  std::vector<std::string> api_names{};   ///< The host names that clients use to reach the API.
+  std::filesystem::path api_socket{};     ///< An optional Unix socket that serves the API to the process's group.
+  std::string api_socket_role = "write";  ///< The role of clients on api_socket: "read", "write" or "operate".
+  bool api_audit = false;                 ///< If true, every change made through the API is logged.
 
   /// The node never votes or leads, so stopping it cannot cost the cluster its quorum. Use it for short-lived nodes.
   bool non_voter = false;
@@ -122,187 +140,202 @@ struct [[gnu::abi_tag("since_0_4")]] start_terms {
   std::size_t memory_budget_mib = 0;
 };
 
-/// What belongs where in the shared home.
+/// The standard subdirectories of the shared directory (node_options::shared_home).
 enum class shared_folder {
-  data,     ///< `data`: attachments and all that users gave
-  caches,   ///< `caches`: what can be made again, and others may use
-  exports,  ///< `export`
-  imports,  ///< `import`
-  plugins,  ///< `plugins`: what the hosts are made of, with their manifests
+  data,     ///< The `data` directory, for attachments and other user content.
+  caches,   ///< The `caches` directory, for files that can be regenerated.
+  exports,  ///< The `export` directory, for exported files.
+  imports,  ///< The `import` directory, for files to import.
+  plugins,  ///< The `plugins` directory, for the application's plugins and their manifests.
 };
 
-/// Where a node is in its life. stopped, left and failed are final.
+/// The lifecycle state of a node. The states stopped, left and failed are final.
 enum class node_state {
-  starting,     ///< nothing is known yet
-  forming,      ///< the founders have not agreed on a cluster yet
-  joining,      ///< it has the log but no place in the cluster, or no valid session (also after losing contact)
-  active,       ///< a member with a valid session: all services work as far as a majority is in contact
-  stopping,     ///< stop() was called: ends what it holds, keeps its place
-  leaving,      ///< leave() was called: gives its place up
-  stopped,      ///< it was stopped; start a new node object to come back
-  left,         ///< it gave its place up; only a new identity (rejoin) comes back
-  failed,       ///< its disk failed, or the cluster refused it; the log says why
-  passive,      ///< a member that gets no locks and starts no runs; see node::passivate()
-  activating,   ///< on the way from passive to active
-  passivating,  ///< on the way from active to passive: it ends what it has under way
+  starting,     ///< The node is initializing.
+  forming,      ///< The initial members have not formed the cluster yet.
+  joining,      ///< The node is waiting for membership or for a valid session, including after a partition.
+  active,       ///< The node has a valid session. All services work while a quorum is reachable.
+  stopping,     ///< stop() was called. The node is releasing its locks and work but remains a member.
+  leaving,      ///< leave() was called. The node is giving up its membership.
+  stopped,      ///< The node has stopped. Call node::start() again to restart it.
+  left,         ///< The node has left the cluster. It can return only with node_options::rejoin.
+  failed,       ///< The node's disk failed or the cluster rejected the node. See node::end_reason().
+  passive,      ///< The node is a member but acquires no locks and runs no jobs. See node::passivate().
+  activating,   ///< The node is changing from passive to active.
+  passivating,  ///< The node is draining its work before it becomes passive.
 };
 
-/// The name of a state.
+/// Returns the name of the state.
 [[gnu::visibility("default")]] const char* to_string(node_state) noexcept;
 
-/// What ends a passivation.
+/// Selects whether a passivated node stays passive after a restart.
 enum class passive_until {
-  activated,  ///< activate() alone: a restart on the same data does not
-  restart,    ///< for a host that ends: its next start is active again
+  activated,  ///< The node stays passive until activate() is called, even across restarts.
+  restart,    ///< The node is active again after its next start. Use this for a graceful shutdown.
 };
 
-/// A member, as this node sees it.
+/// A cluster member, as seen from this node.
 struct member {
   std::string name;
-  std::string id;       ///< 32 hexadecimal digits, for the life of its data
-  std::string address;  ///< host:port
-  std::string state;    ///< alive, suspect, stopping, unreachable, failed or left
-  std::string role;     ///< voter, standby, observer, or empty while there is no log
+  std::string id;       ///< The node id (32 hexadecimal digits), which lasts as long as its data directory.
+  std::string address;  ///< The member's address, as HOST:PORT.
+  std::string state;    ///< One of "alive", "suspect", "stopping", "unreachable", "failed" and "left".
+  std::string role;     ///< One of "voter", "standby" and "observer", or empty without a replicated log.
   std::string version;
-  wall_time since;               ///< of the state
-  std::optional<double> rtt_ms;  ///< round trip
+  wall_time since;               ///< When the member entered its current state.
+  std::optional<double> rtt_ms;  ///< The round-trip time to the member in milliseconds, if known.
   std::map<std::string, std::string> tags;
   bool leader = false, self = false;
-  bool passive = false;  ///< it is there, and takes no work until it is activated
+  bool passive = false;  ///< True if the member takes no work until it is activated.
 };
 
-/// A node. Move-only; all functions are thread-safe. It owns a few threads (network and protocol, disk, callbacks,
-/// leases, running jobs). Services and handles may outlive it and then fail with errc::closed. It must not be destroyed
-/// inside one of its own callbacks or runs.
-class [[gnu::visibility("default"), nodiscard("the node ends with this object: keep it")]] node {
+/// A cluster member that runs inside this process. It owns threads for networking, disk I/O, callbacks, leases and
+/// jobs. Service handles may outlive the node; their calls then fail with errc::closed. Do not destroy a node inside
+/// one of its own callbacks or job runs. Move-only. All functions are thread-safe.
+class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] node {
  public:
-  /// Opens the home, listens, and returns; forming or joining the cluster goes on in the background (wait_ready).
-  /// Throws with what to do: address in use, home in use or damaged, bad_argument.
+  /// Opens the data directory, starts listening and returns the node. The node forms or joins the cluster in the
+  /// background; use wait_ready() to wait for that. Throws coterie::error if an address is in use, the data directory
+  /// is in use or corrupt, or an option is invalid (bad_argument).
   [[gnu::abi_tag("since_0_3")]] static node start(node_options);
-  /// The same; on an error the node is of no use but to be destroyed.
+  /// Starts a node and reports errors in the error_code. After an error, the returned node may only be destroyed.
   [[gnu::abi_tag("since_0_3")]] static node start(node_options, std::error_code&);
+  /// Starts a node with additional options.
   static node start(node_options, const start_options&);
   static node start(node_options, const start_options&, std::error_code&);
-  /// Throws what start() would say of these options before it opens the home or a port. Changes nothing.
+  /// Validates the options as start() does, without opening the data directory or any port. Fails if they are invalid.
   static void check(const node_options&, const start_options& = {});
   static void check(const node_options&, const start_options&, std::error_code&);
 
   node(node &&) noexcept;
   node& operator=(node&&) noexcept;
-  /// stop() with 5 s, unless it was stopped before.
+  /// Calls stop() with a timeout of 5 s, unless the node has already stopped.
   ~node();
 
-  /// Ends this process's part, and keeps the node's place in the cluster: asks running jobs and handlers of queues to
-  /// stop, releases locks, closes the session, hands over leadership. Whatever has not ended by `timeout` is cut off;
-  /// runs that ignore their stop token get as long again, and are then left to themselves. Pending calls fail with
-  /// closed, callbacks end. Afterwards everything fails with closed. Repeating it does nothing. Throws in_callback.
+  /// Shuts the node down gracefully; it remains a member of the cluster. The node asks job runs and queue handlers to
+  /// stop, releases its locks, closes its session and transfers leadership. Steps that exceed `timeout` are aborted.
+  /// Runs that ignore their stop token get another `timeout` and are then abandoned, still running.
+  ///
+  /// Pending and later calls fail with closed, and no more callbacks run. Calling stop() again does nothing. Fails with
+  /// in_callback if called from a callback.
   void stop(ms timeout = ms(5'000));
   void stop(ms timeout, std::error_code&);
-  /// Gives up the node's place for good, then stops. On an error (no_quorum, timeout, unavailable for the last member)
-  /// the node goes on; after indeterminate it may find later that it has left.
+  /// Permanently removes this node from the cluster and then stops it. Fails with no_quorum or timeout, or with
+  /// unavailable if it is the last member; the node keeps running in these cases. After indeterminate, the removal may
+  /// still take effect later.
   void leave(ms timeout = ms(10'000));
   void leave(ms timeout, std::error_code&);
 
-  /// Makes a passive node take work again, and returns when it can get locks and runs: all caches are empty then, and
-  /// the callbacks of on_state() have seen `activating` and `active`. On an error (timeout, closed; unavailable: an
-  /// active node has other plugins, see node_options::refuse_on_plugin_mismatch) it stays passive. Does nothing on an
-  /// active node. Throws in_callback. On the one thread that runs the callbacks it does not wait for these.
+  /// Activates a passive node and blocks until it can acquire locks and run jobs. All its caches are cleared. The call
+  /// also waits until the on_state() callbacks have seen `activating` and `active`, unless it is made on the only
+  /// thread that runs them. Does nothing if the node is active.
+  ///
+  /// Fails with timeout, closed or in_callback, or with unavailable if node_options::refuse_on_plugin_mismatch prevents
+  /// activation. The node stays passive after an error.
   void activate(ms timeout = ms(10'000));
   void activate(ms timeout, std::error_code&);
-  /// For maintenance, or for a node that stands by: it replicates, votes and processes journals, and gets no lock and
-  /// no run. First it goes on as before for node_options::gate_delay, but is not ready. Then gate() closes. Runs, and
-  /// what bound_executor() began, have `drain` from there on to end by themselves; then runs are asked to stop,
-  /// locks are lost, and a run that goes on for 2 s more counts as aborted, unless it is to be repeated. The callbacks
-  /// of on_state() have seen `passivating` and `passive` when it returns, unless it was called on the one thread that
-  /// runs them. Hosts do that before they end, too, so the next start is active again; for maintenance say
-  /// passive_until::activated, as `coterie passivate` does. Does nothing more on a passive node. Throws closed,
-  /// in_callback.
+  /// Drains the node for maintenance, standby or shutdown, and blocks until it is passive. A passive node still
+  /// replicates, votes and processes journals, but gets no locks, job runs or queue entries.
+  ///
+  /// For node_options::gate_delay, the node keeps working but reports that it is not ready. Then accepting_requests()
+  /// becomes false, and job runs and bound_executor() tasks have `drain` to finish. After that, runs are asked to stop
+  /// and locks are lost. A run that continues for another 2 s is recorded as aborted, unless its job has rerun_if_lost.
+  /// The call also waits until the on_state() callbacks have seen `passivating` and `passive`, unless it is made on the
+  /// only thread that runs them.
+  ///
+  /// By default, the node is active again after a restart. Pass passive_until::activated to keep it passive, as
+  /// `coterie passivate` does. A node that is already passive is not drained again. Fails with closed or in_callback.
   void passivate(ms drain = ms(30'000));
   void passivate(ms drain, std::error_code&);
   void passivate(ms drain, passive_until);
   void passivate(ms drain, std::error_code&, passive_until);
-  /// Whether this node should take requests of users now: it was activated, and does not stop. Closes a while after
-  /// a passivation began (node_options::gate_delay). A node that has lost contact with the others still takes them.
-  /// Never waits.
-  [[nodiscard("it stops nothing: refuse the request when it is false")]] bool accepting_requests() const noexcept {
-    return gate();
-  }
+  /// Returns true if the application should accept user requests: the node has been activated and is not stopping. It
+  /// becomes false node_options::gate_delay after passivate() is called. It stays true during a network partition.
+  /// Never blocks.
+  [[nodiscard("reject the request if this returns false")]] bool accepting_requests() const noexcept { return gate(); }
   /// Older name of accepting_requests().
-  [[nodiscard("it stops nothing: refuse the request when it is false")]] bool gate() const noexcept;
-  /// Runs work on threads of the node, up to 16, while gate() is open; else it throws errc::passive, or closed.
+  [[nodiscard("reject the request if this returns false")]] bool gate() const noexcept;
+  /// Returns an executor that runs tasks on up to 16 threads of the node. While accepting_requests() is false,
+  /// submitting a task throws coterie::error with passive or closed.
   executor bound_executor() const;
 
-  /// The services, for the life of the node object.
+  /// Return the node's services. The references are valid as long as this object exists.
   lock_service& locks() noexcept;
   job_service& jobs() noexcept;
   cache_manager& caches() noexcept;
   messenger& messages() noexcept;
   kv_store& kv() noexcept;
-  /// A handle, without any message. `name`: as for locks, else bad_name; no lock may have the same.
+  /// Returns a handle to the named election without contacting the cluster. Elections and locks share one namespace, so
+  /// no lock may use the same name. Fails with bad_name unless `name` is a valid lock name.
   coterie::election election(std::string_view name);
-  /// 1 to 255 of `a-z 0-9 _ .`, else bad_name. With `retention` entries are kept so long, on all nodes (48 h until it
-  /// is set); setting it waits for a majority.
+  /// Returns a handle to the named journal. If `retention` is given, the call needs a quorum and sets how long all
+  /// nodes keep the entries (initially 48 hours). Fails with bad_name unless `name` is 1 to 255 characters from `a-z
+  /// 0-9 _ .`.
   journal open_journal(std::string_view name, std::optional<ms> retention = {});
   journal open_journal(std::string_view name, std::optional<ms> retention, std::error_code&);
-  /// `name`: as of a journal, else bad_name. Without options it is a handle, and no message is sent: the queue comes
-  /// into being with its first entry or worker. Options are declared for all nodes, which waits for a majority.
+  /// Returns a handle to the named queue, which is created by its first entry or worker. If options are given, the call
+  /// needs a quorum and sets them for all nodes; otherwise it does not contact the cluster. Fails with bad_name unless
+  /// `name` is 1 to 255 characters from `a-z 0-9 _ .`.
   queue open_queue(std::string_view name, std::optional<queue_options> = {});
   queue open_queue(std::string_view name, std::optional<queue_options>, std::error_code&);
 
-  /// As last heard from the node's loop; never waits.
+  /// Returns the node's most recently reported state. Never blocks.
   node_state state() const noexcept;
-  /// Why the node is over and what to do, for people; empty while it runs. Never waits.
+  /// Returns a message that explains why the node has stopped and what to do, or an empty string while it is running.
+  /// Never blocks.
   std::string end_reason() const;
-  /// Every state from now on, in order, and the present one first.
+  /// Calls the function with the current state and then with every state change, in order.
   subscription on_state(std::function<void(node_state)>, executor = {});
-  /// Active, with a majority in contact and the log caught up. Asks the loop; false once it is over. Throws
-  /// in_callback.
+  /// Returns true if the node is active, can reach a quorum and has caught up with the replicated log. Blocks briefly
+  /// to query the node's event loop. Fails with in_callback on the node's callback thread.
   bool ready() const;
-  /// Waits until it is ready; false after `timeout`, or when the node is over: the log says what is missing. Throws
-  /// in_callback.
+  /// Blocks until ready() is true. Returns false if `timeout` elapses or the node stops first; the log explains why it
+  /// is not ready. Fails with in_callback on the node's callback thread.
   bool wait_ready(ms timeout) const;
 
-  /// All members that are known, by name. Needs no majority.
+  /// Returns all members that this node knows, sorted by name. Needs no quorum.
   std::vector<member> members() const;
   std::vector<member> members(std::error_code&) const;
-  /// Sets tags of this node and removes others (those that are not there are no error); all members see it as an
-  /// update. Lasts until the node ends: the next start begins with node_options::tags again. Throws limit when all tags
-  /// together take more than 512 bytes, bad_argument for an empty key.
+  /// Sets the tags in `set` on this node and deletes those in `remove`, ignoring any that do not exist. All members see
+  /// the update. The change is not persisted: after a restart, node_options::tags applies again. Fails with limit if
+  /// the tags exceed 512 bytes in total, and with bad_argument for an empty key.
   void set_tags(const std::map<std::string, std::string>& set, const std::vector<std::string>& remove = {});
   void set_tags(const std::map<std::string, std::string>& set, const std::vector<std::string>& remove,
                 std::error_code&);
-  /// The name of the node that a key belongs to (rendezvous hashing over the members that are active): the same on all
-  /// nodes that see the same members, and when one goes or becomes passive only its keys move. For sticky sessions.
-  /// Never waits; empty while all are passive.
+  /// Maps a key to the name of an active node by rendezvous hashing, for example for sticky sessions. Nodes that see
+  /// the same members return the same name. If a node leaves or becomes passive, only its keys move. Returns an empty
+  /// string if all nodes are passive. Never blocks.
   std::string owner_of(std::string_view key) const;
 
-  /// As given or found out.
+  /// Returns the name of this node.
   const std::string& name() const noexcept;
-  /// host:port where it listens, with the real port.
+  /// Returns the HOST:PORT on which the node listens for peers, with the actual port if port 0 was requested.
   std::string address() const;
-  /// The directory of this node's data: absolute, the same for the life of the node; empty without one.
+  /// Returns the absolute path of the node's data directory, or an empty path if it has none.
   std::filesystem::path data_directory() const { return local_home(); }
   /// Older name of data_directory().
   std::filesystem::path local_home() const;
-  /// node_options::shared_home, in the same way. Never looks there.
+  /// Returns the absolute path of the shared directory, or an empty path if there is none. Does not access it.
   std::filesystem::path shared_home() const;
-  /// A folder of the shared home, made when it is not there. Throws no_shared_home when the node has none, timeout when
-  /// the shared home does not answer within 5 s, unavailable when the folder can't be made, closed.
+  /// Returns a subdirectory of the shared directory, creating it if necessary. Fails with no_shared_home if no shared
+  /// directory is configured, timeout if the file system does not respond within 5 s, unavailable if the subdirectory
+  /// cannot be created, or closed.
   std::filesystem::path shared_home(shared_folder) const;
   std::filesystem::path shared_home(shared_folder, std::error_code&) const;
-  /// host:port of node_options::http, with the real port; empty without it.
+  /// Returns the actual HOST:PORT of the node_options::http listener, or an empty string if it is disabled.
   std::string http_address() const;
 
-  // ---- without a thread that waits (coterie/async.hpp)
-  /// When the node ends meanwhile: false, or closed.
+  // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
+  /// The asynchronous form of wait_ready(). If the node stops first, it completes with false or fails with closed.
   async_call<bool> async_wait_ready(ms timeout) const;
-  /// These two may end before the callbacks of on_state() have seen the state, and may be begun in callbacks.
+  /// Unlike their blocking forms, async_activate() and async_passivate() may be called from callbacks, and may complete
+  /// before the on_state() callbacks have seen the new state.
   async_call<void> async_activate(ms timeout);
   async_call<void> async_passivate(ms drain, passive_until end = passive_until::restart);
   async_call<std::vector<member>> async_members() const;
   async_call<void> async_set_tags(const std::map<std::string, std::string>& set,
                                   const std::vector<std::string>& remove = {});
-  /// The same with a completion token (coterie/asio.hpp).
+  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
   auto async_wait_ready(ms timeout, auto token) const { return async_wait_ready(timeout)(std::move(token)); }
   auto async_activate(ms timeout, auto token) { return async_activate(timeout)(std::move(token)); }
   auto async_passivate(ms drain, detail::token_but<passive_until> auto token) {

@@ -1,4 +1,4 @@
-// Queues: work that nodes share. Each entry is done by one node at a time, until it is done. docs/services/queues.md.
+// Durable work queues. Each entry is delivered at least once, to one worker at a time. See docs/services/queues.md.
 #pragma once
 
 #include <cstddef>
@@ -22,57 +22,68 @@ namespace detail {
 class node_core;
 }
 
-/// The same on all nodes: the last declaration counts. Spans are up to 10 years.
+/// The settings of a queue. They apply to all nodes, and the most recent declaration wins. Durations can be up to 10
+/// years.
 struct queue_options {
-  std::uint32_t attempts = 10;  ///< an entry that has failed so often is put aside
-  /// Before the second attempt; then twice as long each time, up to longest_pause; each give or take 20 %.
+  std::uint32_t attempts = 10;  ///< An entry is dead-lettered after this many failed attempts.
+  /// The backoff before the first retry. It doubles with each retry, up to longest_pause, with 20% jitter either way.
   ms pause{10'000};
-  ms longest_pause{3'600'000};
-  ms key_window{600'000};  ///< for how long a key is remembered, whether its entry is done or not
-  ms warn_age{3'600'000};  ///< an entry that has been due for longer is a warning
-  /// What the queue holds, with what is taken or aside; more is errc::limit. Bytes are those of the items' texts.
+  ms longest_pause{3'600'000};  ///< The maximum backoff between retries.
+  /// The deduplication window: how long an idempotency key is remembered, even after its entry is completed.
+  ms key_window{600'000};
+  ms warn_age{3'600'000};  ///< The queue reports a warning if a ready entry has waited longer than this.
+  /// The maximum number of entries and the maximum total size of their strings, including active and dead-lettered
+  /// entries. queue::add() fails with errc::limit if it would exceed either.
   std::uint64_t most_entries = 1'000'000, most_bytes = 1U << 30;
-  std::uint64_t warn_length = 100'000;  ///< a larger queue_info::length is a warning
+  std::uint64_t warn_length = 100'000;  ///< The queue reports a warning if queue_info::length exceeds this.
   friend bool operator==(const queue_options&, const queue_options&) = default;
 };
 
-/// What is to be done. `type` and `message` are UTF-8; `key` and `group` are empty, or up to 255 bytes of printable
-/// UTF-8.
+/// A unit of work to pass to queue::add(). `type` and `message` must be UTF-8. `key` and `group` are optional and hold
+/// up to 255 bytes of printable UTF-8.
 struct queue_item {
-  std::string type{};
-  std::string message{};  ///< up to 1 MiB
-  std::string key{};      ///< within queue_options::key_window a second item with it adds nothing
-  /// Never two entries of a group are taken at a time, and those of one priority go in the order in which they became
-  /// due. While one waits for its retry, its group waits.
+  std::string type{};     ///< An application-defined label for the kind of work.
+  std::string message{};  ///< The payload, up to 1 MiB.
+  /// The idempotency key. Adding an item with the same key within queue_options::key_window creates no new entry.
+  std::string key{};
+  /// The ordering group. Entries of a group are delivered one at a time, and those with equal priority are delivered in
+  /// the order in which they became ready. While an entry waits for a retry, the rest of its group is blocked.
   std::string group{};
-  std::uint8_t priority = 4;  ///< 0 to 9; higher ones go first, but each tenth taking is of what is due longest
-  ms delay{0};                ///< it is not due before
-  ms expires{0};              ///< when its turn comes later than this after it was added, it is dropped; 0 = never
+  /// The priority, from 0 to 9. Higher priorities are delivered first, but to prevent starvation every tenth delivery
+  /// takes the entry that has been ready the longest.
+  std::uint8_t priority = 4;
+  ms delay{0};  ///< The entry is not delivered until this much time has passed.
+  /// The entry's TTL, measured from when it was added. An expired entry is dropped instead of delivered. 0 means no
+  /// expiry.
+  ms expires{0};
 };
 
-/// An item in its queue.
+/// A stored queue item with its delivery metadata.
 struct queue_entry : queue_item {
-  std::uint64_t id = 0;
-  std::uint64_t fence = 0;    ///< larger than that of each earlier taking in this queue
-  std::uint64_t attempt = 1;  ///< one more than it has failed; of an entry that is aside: its last
-  wall_time created{};        ///< by the clocks of the voters
-  std::string error{};        ///< the last one
+  std::uint64_t id = 0;       ///< The id that queue::add() returned.
+  std::uint64_t fence = 0;    ///< The fencing token, which increases with every delivery from this queue.
+  std::uint64_t attempt = 1;  ///< The attempt number, starting at 1. For a dead letter, its last attempt.
+  wall_time created{};        ///< When the entry was added, according to the cluster's clock.
+  std::string error{};        ///< The error message of the last failed attempt.
 };
 
-/// How the work on an entry ended. Of `why` the first 1 000 bytes are kept.
-struct [[nodiscard("the handler has to return it")]] work_result {
+/// The outcome that a queue handler returns. Create it with done(), retry() or reject().
+struct [[nodiscard("return this result from the handler")]] work_result {
+  /// retry() produces kind::failed, and reject() produces kind::refused.
   enum class kind { done, failed, refused };
   kind how = kind::done;
-  std::string why{};
-  std::optional<ms> pause{};  ///< a negative one counts as 0
-  /// The entry leaves its queue, also after a stop request: work that was cut off is failed().
+  std::string why{};          ///< The error message. Only the first 1,000 bytes are stored.
+  std::optional<ms> pause{};  ///< Overrides the backoff before the next attempt. Negative values count as 0.
+  /// Acknowledges the entry and removes it from the queue, even after a stop request. If the work was interrupted,
+  /// return retry() instead.
   static work_result done() { return {}; }
-  /// It is tried again after `pause`, or that of its queue; after its last attempt it is put aside. When its stop was
-  /// requested this is no attempt, and the entry is due at once.
+  /// Fails this attempt. The entry is retried after `backoff` (by default the queue's backoff), or dead-lettered if it
+  /// has no attempts left. If the handler was asked to stop, the entry is requeued immediately and the attempt is not
+  /// counted.
   static work_result retry(std::string why, std::optional<ms> backoff = {}) {
     return {kind::failed, std::move(why), backoff};
   }
-  /// No further attempt would help: it is put aside now.
+  /// Dead-letters the entry immediately. Use it for permanent failures that a retry cannot fix.
   static work_result reject(std::string why) { return {kind::refused, std::move(why), {}}; }
   /// Older name of retry().
   static work_result failed(std::string why, std::optional<ms> backoff = {}) { return retry(std::move(why), backoff); }
@@ -80,69 +91,76 @@ struct [[nodiscard("the handler has to return it")]] work_result {
   static work_result refused(std::string why) { return reject(std::move(why)); }
 };
 
-/// Tells people how far the work is, in up to 255 bytes: this node shows the last text, and nothing is replicated.
-/// Never waits. Thread-safe; does nothing once the handler has returned.
+/// Reports a handler's progress as a string of up to 255 bytes. This node shows the latest string in queue_info::here;
+/// it is not replicated. The function is thread-safe, never blocks, and does nothing after the handler has returned.
 using progress = std::function<void(std::string_view)>;
 
-/// Does one entry. What it throws is failed(what()). It may make calls that wait, but not stop, leave, activate or
-/// passivate its node (in_callback). Its stop is requested when the node's lease ends, before another worker can get
-/// the entry, and when the node stops or is passivated, or the subscription ends. A std::stop_callback on the token
-/// must be quick, as on cluster_mutex::lost(), and must not end the subscription.
+/// Processes one queue entry. Throwing an exception is equivalent to returning work_result::retry(what()). The handler
+/// may make blocking calls, but stop(), leave(), activate() and passivate() on its node fail with in_callback.
+///
+/// The stop token is triggered when the node's lease expires (before another worker can receive the entry), when the
+/// node stops or is passivated, and when the subscription is destroyed. A std::stop_callback on the token must not
+/// block or destroy the subscription.
 using work_handler = std::function<work_result(const queue_entry&, std::stop_token, const progress&)>;
 
-/// An entry that this node is doing.
+/// An entry that a handler on this node is processing.
 struct running_entry {
   std::uint64_t id = 0, attempt = 1;
   wall_time began{};
-  std::string progress{};  ///< what its handler told last
+  std::string progress{};  ///< The latest progress string that the handler reported.
 };
 
-/// Where a queue stands.
+/// The settings and statistics of a queue.
 struct queue_info {
   queue_options options{};
-  std::uint64_t length = 0;  ///< the next three together
-  std::uint64_t due = 0;     ///< wait for nothing but a worker
-  std::uint64_t behind = 0;  ///< wait for an earlier entry of their group
-  std::uint64_t later = 0;   ///< wait for their time, or their retry
+  std::uint64_t length = 0;  ///< The number of waiting entries: due + behind + later.
+  std::uint64_t due = 0;     ///< The number of entries that are ready for delivery.
+  std::uint64_t behind = 0;  ///< The number of entries blocked by an earlier entry of their group.
+  std::uint64_t later = 0;   ///< The number of entries that are delayed or waiting for a retry.
+  /// The number of entries that workers are processing (`taken`) and the number of dead letters (`aside`).
   std::uint64_t taken = 0, aside = 0;
-  std::uint64_t bytes = 0;   ///< as queue_options::most_bytes counts them
-  std::uint64_t places = 0;  ///< how many entries the workers of all nodes do at a time
-  ms oldest{0};              ///< for how long an entry has been due, at most
-  double rate = 0;           ///< entries done in a second, lately
-  /// Since the queue was made; `failed` counts attempts.
+  std::uint64_t bytes = 0;   ///< The total size of the entries, which queue_options::most_bytes limits.
+  std::uint64_t places = 0;  ///< The total concurrency of the queue's workers on all nodes.
+  ms oldest{0};              ///< How long the oldest ready entry has been waiting.
+  double rate = 0;           ///< The recent throughput, in completed entries per second.
+  /// Totals since the queue was created. `failed` counts attempts; the others count entries.
   std::uint64_t added = 0, done = 0, failed = 0, expired = 0;
-  std::string warning{};              ///< for people: it is longer or older than its options allow
-  std::vector<running_entry> here{};  ///< on this node
+  std::string warning{};              ///< A message if the queue exceeds warn_length or warn_age.
+  std::vector<running_entry> here{};  ///< The entries that this node is processing.
 };
 
-/// The queue of one name, from node::open_queue. A handle: copies are the same queue. Thread-safe. Calls wait for a
-/// majority unless they say otherwise. They fail with closed, in_callback, unavailable below feature level 4, and with
-/// no_quorum, timeout or indeterminate within node_options::call_timeout.
+/// A handle to a named queue, returned by node::open_queue(). Copies refer to the same queue. Thread-safe.
+///
+/// Unless documented otherwise, calls block until a quorum responds, or fail with no_quorum, timeout or indeterminate
+/// within node_options::call_timeout. They can also fail with closed or in_callback, and with unavailable if the
+/// cluster is below feature level 4 (see docs/how-to/upgrade.md).
 class [[gnu::visibility("default")]] queue {
  public:
-  /// Returns the entry's id once it is durable on a majority; with a key that is remembered, the id that it got then.
-  /// So with a key it is safe to repeat the call after indeterminate. Throws limit when the queue is full or a text is
-  /// too long, bad_name for a key or group, bad_argument.
+  /// Adds an item and returns its id once it is durable on a quorum. If the item's idempotency key was used within the
+  /// deduplication window, returns the original id instead, so a call with a key is safe to retry after indeterminate.
+  /// Fails with limit if the queue is full or a string is too long, bad_name for an invalid key or group, and
+  /// bad_argument for other invalid fields.
   std::uint64_t add(const queue_item&);
   std::uint64_t add(const queue_item&, std::error_code&);
-  /// Several at once, at most 10 000 and 24 MiB: all or none. Returns an id for each.
+  /// Atomically adds up to 10,000 items with a total size of up to 24 MiB. Returns one id per item.
   std::vector<std::uint64_t> add(std::span<const queue_item>);
   std::vector<std::uint64_t> add(std::span<const queue_item>, std::error_code&);
 
-  /// Makes this node do up to `concurrency` entries at once, each by a call of the handler: on threads of the node,
-  /// made when they are needed, or on the executor. Unlike other callbacks these calls overlap. Waits for the node
-  /// alone: without a majority, below feature level 4, and while the node is passive, the worker just gets nothing.
+  /// Starts a worker that calls the handler for up to `concurrency` entries in parallel. Handlers run on the executor
+  /// if one is given, and otherwise on threads that the node creates on demand. This call needs no quorum, but the
+  /// worker receives no entries while the node is passive, has no quorum, or is below feature level 4.
   ///
-  /// The end of the subscription requests the stops, waits for the handlers of other threads, and hands back what was
-  /// not done. Throws bad_argument for no handler or no place, and limit when the workers of this queue on this node
-  /// would have more than 1 000 places together.
+  /// Destroying the subscription asks the handlers to stop, waits for those on other threads, and requeues unfinished
+  /// entries. Fails with bad_argument if the handler is empty or `concurrency` is 0, and with limit if this node's
+  /// total concurrency for the queue would exceed 1,000.
   subscription work(work_handler, std::uint32_t concurrency = 1, executor = {});
   subscription work(work_handler, std::uint32_t concurrency, executor, std::error_code&);
 
-  /// Linearizable. A queue that is not there is an empty one.
+  /// Returns the queue's settings and statistics. The read is linearizable. A queue that does not exist appears empty.
   queue_info info() const;
   queue_info info(std::error_code&) const;
-  /// The entries that were put aside and have a larger id than `after`, by id; fewer than `max` when that is all.
+  /// Returns up to `max` dead-lettered entries with ids greater than `after`, sorted by id. Fewer than `max` results
+  /// mean that there are no more.
   std::vector<queue_entry> dead_letters(std::uint64_t after = 0, std::size_t max = 100) const {
     return aside(after, max);
   }
@@ -152,21 +170,23 @@ class [[gnu::visibility("default")]] queue {
   /// Older name of dead_letters().
   std::vector<queue_entry> aside(std::uint64_t after = 0, std::size_t max = 100) const;
   std::vector<queue_entry> aside(std::uint64_t after, std::size_t max, std::error_code&) const;
-  /// Makes an entry that is aside due again, with all its attempts. False: no such entry is aside.
+  /// Moves a dead-lettered entry back into the queue and resets its attempt count. Returns false if there is no dead
+  /// letter with this id.
   bool retry(std::uint64_t id);
   bool retry(std::uint64_t id, std::error_code&);
-  /// Removes an entry wherever it waits. False: there is none. Throws held while it is taken.
+  /// Removes a waiting or dead-lettered entry. Returns false if it does not exist. Fails with held if a worker is
+  /// processing it.
   bool remove(std::uint64_t id);
   bool remove(std::uint64_t id, std::error_code&);
-  /// Removes the queue with its entries and options; the handle goes on with a new one. False: it was not there.
-  /// Throws held while it has workers, or entries are taken.
+  /// Deletes the queue with its entries and options. Returns false if it did not exist. The handle remains valid and
+  /// refers to a new, empty queue. Fails with held if the queue has workers or entries in progress.
   bool drop();
   bool drop(std::error_code&);
 
-  /// As given to open_queue.
+  /// Returns the name of the queue.
   const std::string& name() const noexcept { return name_; }
 
-  // ---- without a thread that waits (coterie/async.hpp)
+  // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
   async_call<std::uint64_t> async_add(const queue_item& item);
   async_call<std::vector<std::uint64_t>> async_add(std::span<const queue_item> items);
   async_call<queue_info> async_info() const;
@@ -176,9 +196,9 @@ class [[gnu::visibility("default")]] queue {
   async_call<bool> async_retry(std::uint64_t id);
   async_call<bool> async_remove(std::uint64_t id);
   async_call<bool> async_drop();
-  /// As node::open_queue with options.
+  /// Sets the queue's options for all nodes. This is the asynchronous form of node::open_queue() with options.
   async_call<void> async_declare(const queue_options& options);
-  /// The same with a completion token (coterie/asio.hpp).
+  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
   auto async_add(const queue_item& item, auto token) { return async_add(item)(std::move(token)); }
   auto async_add(std::span<const queue_item> items, auto token) { return async_add(items)(std::move(token)); }
   auto async_info(auto token) const { return async_info()(std::move(token)); }

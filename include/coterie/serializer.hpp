@@ -1,5 +1,6 @@
-// How cache keys become bytes: the same on every node and in every build. Strings are their own bytes and integers
-// decimal text, so that a key can be typed at the command line (coterie cache invalidate NAME KEY).
+// Serialization of cache keys and replicated values. The encoding is the same on every node and in every build. Strings
+// are stored unchanged and integers as decimal text, so that a key can be typed on the command line (`coterie cache
+// invalidate NAME KEY`).
 #pragma once
 
 #include <array>
@@ -22,10 +23,12 @@
 
 namespace coterie {
 
+/// A buffer of serialized data.
 using bytes = std::vector<std::byte>;
 
-/// What a serializer of T offers. Different values give different bytes; equal values equal bytes. encode appends to
-/// `out`; decode gets exactly what encode appended. schema_version rises when the bytes of a value change.
+/// The requirements for a serializer of T. encode() appends to `out`, and decode() receives exactly the bytes that
+/// encode() appended. Two values must have the same encoding if and only if they are equal. Increase schema_version
+/// whenever the encoding changes.
 template <class S, class T>
 concept serializer_for = requires(const S s, const T& value, bytes& out, std::span<const std::byte> in) {
   { s.encode(value, out) } -> std::same_as<void>;
@@ -33,8 +36,8 @@ concept serializer_for = requires(const S s, const T& value, bytes& out, std::sp
   { S::schema_version } -> std::convertible_to<std::uint32_t>;
 };
 
-/// For std::string, integers, bool, enumerations, and std::pair, tuple, optional, vector and map of those. Specialise
-/// it for types of your own.
+/// The built-in serializer for std::string, integers, bool and enumerations, and for std::pair, tuple, optional, vector
+/// and map of those types. Specialize it for your own types.
 template <class T>
 struct default_serializer;
 
@@ -51,17 +54,17 @@ inline std::string_view text_of(std::span<const std::byte> in) noexcept {
   return {reinterpret_cast<const char*>(in.data()), in.size()};
 }
 [[noreturn]] inline void bad_encoding() {
-  throw error(make_error_code(errc::bad_argument), "bytes that this serializer did not write");
+  throw error(make_error_code(errc::bad_argument), "cannot decode the data: it was not written by this serializer");
 }
 
-/// A part of a larger value: its length in 4 bytes, big-endian, then its own bytes.
+/// Appends one element of a composite value: a 4-byte big-endian length followed by the element's encoding.
 template <class T>
 void append_part(const T& value, bytes& out) {
   const auto at = out.size();
   out.resize(at + 4);
   default_serializer<T>{}.encode(value, out);
   const auto size = out.size() - at - 4;
-  if (size > 0xffff'ffff) throw error(make_error_code(errc::limit), "a part of a key has more than 4 GiB");
+  if (size > 0xffff'ffff) throw error(make_error_code(errc::limit), "cannot serialize an element larger than 4 GiB");
   for (std::size_t i = 0; i < 4; ++i) out[at + i] = static_cast<std::byte>(size >> (24 - 8 * i));
 }
 template <class T>
@@ -78,28 +81,28 @@ T take_part(std::span<const std::byte>& in) {
 
 }  // namespace detail
 
-/// The bytes themselves.
+/// Encodes a string as its raw bytes.
 template <>
 struct default_serializer<std::string> {
-  /// See serializer_for.
+  /// The version of this encoding; see serializer_for.
   static constexpr std::uint32_t schema_version = 1;
   void encode(const std::string& s, bytes& out) const { detail::append_text(s, out); }
   std::string decode(std::span<const std::byte> in) const { return std::string(detail::text_of(in)); }
 };
 
-/// `true` or `false`.
+/// Encodes a bool as the text `true` or `false`.
 template <>
 struct default_serializer<bool> {
-  /// See serializer_for.
+  /// The version of this encoding; see serializer_for.
   static constexpr std::uint32_t schema_version = 1;
   void encode(bool b, bytes& out) const { detail::append_text(b ? "true" : "false", out); }
   bool decode(std::span<const std::byte> in) const { return detail::text_of(in) == "true"; }
 };
 
-/// Decimal text.
+/// Encodes an integer as decimal text.
 template <std::integral T>
 struct default_serializer<T> {
-  /// See serializer_for.
+  /// The version of this encoding; see serializer_for.
   static constexpr std::uint32_t schema_version = 1;
   void encode(T v, bytes& out) const {
     std::array<char, 24> text{};
@@ -118,37 +121,37 @@ struct default_serializer<T> {
   using wide = std::conditional_t<std::is_signed_v<T>, std::int64_t, std::uint64_t>;
 };
 
-/// As their numbers.
+/// Encodes an enumeration as its underlying integer.
 template <class T>
 requires std::is_enum_v<T>
 struct default_serializer<T> {
-  /// See serializer_for.
+  /// The version of this encoding; see serializer_for.
   static constexpr std::uint32_t schema_version = 1;
   using number = std::underlying_type_t<T>;
   void encode(T v, bytes& out) const { default_serializer<number>{}.encode(static_cast<number>(v), out); }
   T decode(std::span<const std::byte> in) const { return static_cast<T>(default_serializer<number>{}.decode(in)); }
 };
 
-/// Part after part.
+/// Encodes a tuple as a sequence of length-prefixed elements.
 template <class... T>
 requires(detail::serializable<T>&&...) struct default_serializer<std::tuple<T...>> {
-  /// See serializer_for.
+  /// The version of this encoding; see serializer_for.
   static constexpr std::uint32_t schema_version = 1;
   void encode(const std::tuple<T...>& v, bytes& out) const {
     std::apply([&](const auto&... part) { (detail::append_part(part, out), ...); }, v);
   }
   std::tuple<T...> decode(std::span<const std::byte> in) const {
-    std::tuple<T...> v{detail::take_part<T>(in)...};  // braces: from left to right
+    std::tuple<T...> v{detail::take_part<T>(in)...};  // Braces guarantee left-to-right evaluation.
     if (!in.empty()) detail::bad_encoding();
     return v;
   }
 };
 
-/// As a tuple.
+/// Encodes a pair like a tuple of two elements.
 template <class A, class B>
 requires detail::serializable<A> && detail::serializable<B>
 struct default_serializer<std::pair<A, B>> {
-  /// See serializer_for.
+  /// The version of this encoding; see serializer_for.
   static constexpr std::uint32_t schema_version = 1;
   void encode(const std::pair<A, B>& v, bytes& out) const {
     detail::append_part(v.first, out);
@@ -161,11 +164,11 @@ struct default_serializer<std::pair<A, B>> {
   }
 };
 
-/// No part or one.
+/// Encodes an optional as one length-prefixed element, or as no bytes if it is empty.
 template <class T>
 requires detail::serializable<T>
 struct default_serializer<std::optional<T>> {
-  /// See serializer_for.
+  /// The version of this encoding; see serializer_for.
   static constexpr std::uint32_t schema_version = 1;
   void encode(const std::optional<T>& v, bytes& out) const {
     if (v) detail::append_part(*v, out);
@@ -176,11 +179,11 @@ struct default_serializer<std::optional<T>> {
   }
 };
 
-/// Part after part.
+/// Encodes a vector as a sequence of length-prefixed elements.
 template <class T>
 requires detail::serializable<T>
 struct default_serializer<std::vector<T>> {
-  /// See serializer_for.
+  /// The version of this encoding; see serializer_for.
   static constexpr std::uint32_t schema_version = 1;
   void encode(const std::vector<T>& v, bytes& out) const {
     for (const T& part : v) detail::append_part(part, out);
@@ -192,11 +195,11 @@ struct default_serializer<std::vector<T>> {
   }
 };
 
-/// Key and value in turn, in the order of the keys.
+/// Encodes a map as alternating length-prefixed keys and values, sorted by key.
 template <class K, class V>
 requires detail::serializable<K> && detail::serializable<V>
 struct default_serializer<std::map<K, V>> {
-  /// See serializer_for.
+  /// The version of this encoding; see serializer_for.
   static constexpr std::uint32_t schema_version = 1;
   void encode(const std::map<K, V>& v, bytes& out) const {
     for (const auto& [key, value] : v) {
