@@ -10,9 +10,9 @@ contracts = {
   },
   # The same, of what only hosts' own threads touch.
   'hosts': {
-    'uses': api_dep,
+    'uses': [api_dep, asio_dep],
     'cases': ['async', 'c_interface', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'index_feed', 'messages', 'outcomes'],
-    'apart': ['cache_options'], # it specializes a template
+    'apart': ['cache_options', 'standard_names'], # One specializes a template; the other includes Asio.
   },
   'queues': {'uses': api_dep, 'cases': ['queues']},
 }

@@ -1,0 +1,130 @@
+// The effect of each standard name that forwards to an older, exported name.
+#include <atomic>
+#include <string>
+#include <type_traits>
+
+#include <asio/use_future.hpp>
+
+#include "coterie/asio.hpp"
+#include "coterie/coterie.h"
+#include "hosts.hpp"
+
+using namespace coterie;
+using namespace coterie::test;
+
+static_assert(std::is_same_v<kv_transaction, kv_step> && std::is_same_v<start_options, start_terms> &&
+              std::is_same_v<job_options, job_terms> && std::is_same_v<entry_options, entry_terms>);
+static_assert(COTERIE_RETRY == 1 && COTERIE_TRY_AGAIN == 1 && COTERIE_REJECT == 2 && COTERIE_REFUSED == 2);
+
+TEST_CASE("retry uses all attempts, and reject dead-letters at once") {
+  one_node c;
+  // With this backoff, the test finishes only if retry() overrides it.
+  auto q = c.n.open_queue("q", queue_options{.attempts = 3, .pause = 1h});
+  std::atomic<int> deliveries = 0;
+  const auto worker = q.work([&](const queue_entry& e, const std::stop_token&, const progress&) {
+    ++deliveries;
+    return e.type == "retry" ? work_result::retry("temporary", 1ms) : work_result::reject("permanent");
+  });
+  const auto retried = q.add({.type = "retry"}), rejected = q.add({.type = "reject"});
+  REQUIRE(eventually([&] { return q.dead_letters().size() == 2; }));
+  const auto dead = q.dead_letters();
+  CHECK(deliveries == 4);
+  CHECK(dead[0].attempt == 3);
+  CHECK(dead[0].error == "temporary");
+  CHECK(dead[1].attempt == 1);
+  CHECK(dead[1].error == "permanent");
+
+  std::error_code ec;
+  CHECK(q.dead_letters(0, 1).size() == 1);
+  CHECK(q.dead_letters(retried, 10, ec).at(0).id == rejected);
+  CHECK(q.async_dead_letters(retried, 10, asio::use_future).get().at(0).id == rejected);
+  c.n.stop();
+  q.dead_letters(0, 10, ec);
+  CHECK(ec == errc::closed);
+}
+
+TEST_CASE("commit applies a transaction only if its conditions are met") {
+  one_node c;
+  auto& kv = c.n.kv();
+  const auto create = kv_transaction().if_revision("a", 0).put("a", "1").add("count", 1);
+  const auto revision = kv.commit(create);
+  CHECK(revision == kv.get("count").value().revision);
+  CHECK(!kv.commit(create));
+  CHECK(kv.async_commit(kv_transaction().add("count", 10), asio::use_future).get());
+  CHECK(kv.get("count").value().value == "11");
+  std::error_code ec;
+  CHECK(!kv.commit(kv_transaction().only_with({"unheld", 1}).remove("a"), ec));
+  CHECK(ec == errc::lock_lost);
+}
+
+TEST_CASE("put_with_ttl sets an expiry and honours its options") {
+  one_node c;
+  auto& kv = c.n.kv();
+  kv.put_with_ttl("a", "1", 1h);
+  kv.async_put_with_ttl("b", "1", 1h, asio::use_future).get();
+  for (const auto* key : {"a", "b"}) CHECK(kv.time_left(key).value() > 50min);
+  kv.put_with_ttl("a", "2", 1ms);
+  CHECK(eventually([&] { return !kv.get("a"); }));
+
+  const kv_options fenced{.only_with = held_lock{"unheld", 1}};
+  std::error_code ec;
+  kv.put_with_ttl("b", "2", 1h, fenced, ec);
+  CHECK(ec == errc::lock_lost);
+  CHECK_THROWS(kv.put_with_ttl("b", "2", 1h, fenced));
+  CHECK_THROWS(kv.async_put_with_ttl("b", "2", 1h, fenced, asio::use_future).get());
+  CHECK(kv.get("b").value().value == "1");
+}
+
+TEST_CASE("campaign makes the node the leader, with its label") {
+  one_node c({.session_ttl = 60s});
+  auto e = c.n.election("e");
+  mailbox<std::string> labels;
+  const auto candidate =
+      e.campaign([&](const held_lock&, const std::stop_token&) { labels.put(e.leader().value().label); }, "address");
+  CHECK(labels.take() == "address");
+}
+
+TEST_CASE("set_concurrency limits how many jobs run at once") {
+  one_node c({.session_ttl = 60s});
+  auto& jobs = c.n.jobs();
+  std::error_code ec;
+  jobs.set_concurrency(0, ec);
+  CHECK(ec == errc::bad_argument);
+  jobs.set_concurrency(1);
+  std::atomic<int> started = 0;
+  const auto runner = jobs.register_runner("r", [&](const job_run& run) {
+    ++started;
+    eventually([&] { return run.stop.stop_requested(); });
+    return job_result::success();
+  });
+  for (const auto* id : {"a", "b"}) jobs.schedule_job(id, {.runner = "r", .when = once{}}, job_options{.keep = 1h});
+  REQUIRE(eventually([&] { return started > 0; }));
+  std::this_thread::sleep_for(200ms);
+  CHECK(started == 1);
+  jobs.set_concurrency(2);
+  CHECK(eventually([&] { return started == 2; }));
+}
+
+TEST_CASE("remove_tagged invalidates only the entries with the tag") {
+  one_node c;
+  const auto load = [](int key) { return key; };
+  const auto tag = [](int key, int) { return entry_options{.marks = {key % 2 == 0 ? "even" : "odd"}}; };
+  const auto verify = [](auto numbers) {
+    numbers.get(1);
+    numbers.get(2);
+    numbers.remove_tagged("odd");
+    CHECK(numbers.keys() == std::vector{2});
+  };
+  const cache_settings small{.max_entries = 100, .serve_unverified = true};
+  verify(c.n.caches().get<int, int>("shared", load, small, {}, tag));
+  verify(c.n.caches().local<int, int>("local", load, small, {}, tag));
+}
+
+TEST_CASE("a node reports its data directory and whether it accepts requests") {
+  one_node c;
+  const std::filesystem::path& root = c.home;
+  CHECK(std::filesystem::equivalent(c.n.data_directory(), root / "a"));
+  CHECK(eventually([&] { return c.n.accepting_requests(); }));
+  c.n.passivate(0ms);
+  CHECK(!c.n.accepting_requests());
+}
