@@ -1,5 +1,5 @@
-// A service on one io_context: many visitors are counted at a time, a change of a switch is heard, and a report is
-// made by one node of the cluster. No thread of the host waits for the cluster. docs/how-to/async.md.
+// A service on a single io_context. It counts visitors concurrently, watches a key, and writes a report on only one
+// node of the cluster. The event loop never blocks on the cluster. See docs/how-to/async.md.
 #include <cstdlib>
 #include <filesystem>
 #include <iostream>
@@ -22,7 +22,7 @@ constexpr int visitors = 1'000;
 
 asio::awaitable<void> visit(coterie::node& node) { co_await node.kv().async_add("visits", 1, use_awaitable); }
 
-// What only one node may do at a time. The guard refuses its writes once another one has the lock.
+// Writes the report periodically. The writes are fenced, so they fail once another node holds the lock.
 asio::awaitable<void> report(coterie::node& node, coterie::held_lock mine) {
   asio::steady_timer pause(co_await asio::this_coro::executor);
   const coterie::kv_options only_while_mine{.only_with = std::move(mine)};
@@ -33,12 +33,12 @@ asio::awaitable<void> report(coterie::node& node, coterie::held_lock mine) {
       pause.expires_after(20ms);
       co_await pause.async_wait(use_awaitable);
     }
-  } catch (const std::system_error& e) {  // `||` would go on waiting for the other side
+  } catch (const std::system_error& e) {  // After an exception, `||` would keep waiting for the other operand.
     std::cerr << "no report: " << e.what() << '\n';
   }
 }
 
-// Ends when the lease is lost, which is before another node can get it.
+// Completes when the lease expires, which happens before another node can acquire the lock.
 asio::awaitable<void> loss_of(const coterie::lock_lease& lease) {
   asio::steady_timer end(co_await asio::this_coro::executor);
   while (lease.held()) {
@@ -58,7 +58,7 @@ asio::awaitable<void> report_on_one_node(coterie::node& node) {
       co_await (std::move(work) || loss_of(lease));
       lease.release();
     }
-    pause.expires_after(1s);  // there is no majority, or the node is passive
+    pause.expires_after(1s);  // Back off: there may be no quorum, or the node may be passive.
     co_await pause.async_wait(use_awaitable);
   }
 }

@@ -1,4 +1,5 @@
-/* A node in a program in C: it counts its starts under a lock, and sends a mail through a queue. docs/reference/c.md.
+/* A C program with an embedded node. It counts its starts under a lock and sends an email through a queue.
+ * See docs/reference/c.md.
  *
  *     cc c_host.c $(pkg-config --cflags --libs coterie) -o c_host && ./c_host shop-home */
 #include <inttypes.h>
@@ -24,7 +25,7 @@ static uint64_t number_of(coterie_call* call) {
 static int send_mail(void* sent, const coterie_item* entry, const coterie_stop* stop, char* why) {
   if (coterie_stop_requested(stop, 0)) {
     snprintf(why, 1000, "the node stops");
-    return COTERIE_TRY_AGAIN;
+    return COTERIE_RETRY;
   }
   printf("%s: %s\n", entry->name, entry->value);
   sem_post(sent);

@@ -1,5 +1,5 @@
-// The smallest host: a cluster of one, a lock that guards something, and an entry that survives. More nodes join by
-// naming one another in `seeds`.
+// A minimal application: it starts a single-node cluster, takes a lock and appends a durable journal entry. To run
+// several nodes, list their addresses in `seeds`.
 #include <coterie/coterie.hpp>
 
 #include <iostream>
@@ -12,10 +12,10 @@ int main() {
   if (!node.wait_ready(std::chrono::seconds(20))) return 1;
 
   auto turn = node.locks().get("shop.import");
-  const std::scoped_lock only_one(turn);  // in the whole cluster
+  const std::scoped_lock only_one(turn);  // Excludes all other threads in the cluster.
 
   auto orders = node.open_journal("shop.orders");
-  orders.enqueue("created", R"({"id": 17})");  // durable on a majority when it returns
+  orders.enqueue("created", R"({"id": 17})");  // The entry is durable on a quorum when this returns.
   const auto done = orders.process(100, [](auto entries) {
     for (const auto& e : entries) std::cout << e.id << ' ' << e.type << ' ' << e.message << '\n';
     return coterie::processed::all();

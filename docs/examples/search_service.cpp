@@ -1,10 +1,9 @@
-// A host as coterie is made for: a search service of three equal nodes. Documents arrive at any node and go into a
-// journal, from which each node feeds an index of its own, a file that outlives the node. One node at a time imports
-// the catalogue, under a lock. A job counts the documents, on one node each time. Titles come from a database through a
-// cache that all nodes forget together.
+// A search service with three identical nodes. Any node accepts documents and appends them to a journal, from which
+// each node maintains its own index file. A lock ensures that one node at a time imports the catalogue. A scheduled job
+// counts the documents. Titles are read from a database through a cache with cluster-wide invalidation.
 //
-// Here the three nodes are in one process, with a map for the database; in life each is a process on a machine of its
-// own. It checks what it has shown and ends with 1 when something is not as promised.
+// The example runs all nodes in one process and uses a map as the database; in production, each node would run on its
+// own machine. It checks its results and exits with status 1 if a check fails.
 #include <coterie/coterie.hpp>
 
 #include <algorithm>
@@ -25,9 +24,9 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr auto patience = 20s;  // all of it takes a second or two; a busy machine may take longer
+constexpr auto timeout = 20s;  // A generous timeout for busy machines. The example normally takes a second or two.
 
-/// The one thing outside the cluster: what a real service keeps in a database.
+/// A stand-in for the service's external database.
 class database {
  public:
   void set(const std::string& id, std::string title) {
@@ -39,7 +38,7 @@ class database {
     const auto it = titles_.find(id);
     return it == titles_.end() ? std::string() : it->second;
   }
-  /// A conditional write: whoever comes with an older fence has lost the lock meanwhile.
+  /// Returns true for the first import only. A caller with an outdated fencing token has lost the lock and is rejected.
   bool import_once(std::uint64_t fence) {
     const std::scoped_lock lock(mutex_);
     if (fence <= fence_) return false;
@@ -54,8 +53,8 @@ class database {
   bool imported_ = false;
 };
 
-/// Which documents have a word. All of it is in one file, with the position in the journal up to which it goes: one is
-/// never there without the other.
+/// An inverted index from words to documents. The index and its journal position are stored in the same file, so they
+/// cannot diverge.
 class search_index {
  public:
   explicit search_index(std::filesystem::path file) : file_(std::move(file)) {
@@ -70,7 +69,7 @@ class search_index {
     return it == documents_.end() ? std::set<std::string>() : it->second;
   }
 
-  /// What coterie::index_feed needs of it.
+  /// Returns the callbacks that coterie::index_feed uses to update this index.
   coterie::index_functions functions() {
     return {.position =
                 [this] {
@@ -86,8 +85,8 @@ class search_index {
                   }
                   save(batch.back().id);
                 },
-            // All documents are in the journal, so it begins with nothing. Who keeps them elsewhere reads them here,
-            // and saves the position that he is given.
+            // The journal holds all documents, so the rebuild clears the index and lets the feed replay them. An
+            // application that stores documents elsewhere would index them here and save index_rebuild::position.
             .rebuild =
                 [this](const coterie::index_rebuild&) {
                   const std::scoped_lock lock(mutex_);
@@ -97,7 +96,7 @@ class search_index {
   }
 
  private:
-  /// The new file takes the place of the old one at once, or not at all.
+  /// Replaces the index file atomically.
   void save(std::uint64_t position) {
     auto next = file_;
     next += ".new";
@@ -118,7 +117,7 @@ class search_index {
   std::map<std::string, std::set<std::string>> documents_;
 };
 
-/// What the job of all nodes has done, by scheduled time.
+/// Counts the job's runs on all nodes, by scheduled time.
 struct job_log {
   std::mutex mutex;
   std::condition_variable changed;
@@ -131,7 +130,7 @@ class search_node {
       : node_(std::move(n)),
         db_(db),
         documents_(node_.open_journal("search.documents")),
-        index_(node_.local_home() += ".index"),
+        index_(node_.data_directory() += ".index"),
         feed_(documents_, index_.functions()),
         titles_(node_.caches().get<std::string, std::string>("search.titles",
                                                              [&db](const std::string& id) { return db.title(id); },
@@ -142,7 +141,7 @@ class search_node {
 
   coterie::node& node() { return node_; }
 
-  /// Durable on a majority when it returns; every node has it in its index soon after.
+  /// Adds a document. It is durable on a quorum when this returns, and every node indexes it soon afterwards.
   void add(const std::string& id, const std::string& text) { documents_.enqueue(id, text, "doc-" + id); }
 
   std::set<std::string> find(const std::string& word) const { return index_.find(word); }
@@ -151,10 +150,10 @@ class search_node {
   std::string title(const std::string& id) { return *titles_.get(id); }
   void rename(const std::string& id, const std::string& title) {
     db_.set(id, title);
-    titles_.remove(id);  // after the commit; all nodes forget it
+    titles_.remove(id);  // Invalidate the title on all nodes, after the database commit.
   }
 
-  /// On all nodes at once, and yet done by one.
+  /// Imports the catalogue. All nodes may call this concurrently, but only one performs the import.
   bool import_catalogue() {
     auto only_one = node_.locks().get("search.import");
     const std::scoped_lock lock(only_one);
@@ -191,7 +190,7 @@ void expect(bool ok, const std::string& what) {
 
 template <class F>
 bool eventually(F f) {
-  for (const auto until = std::chrono::steady_clock::now() + patience; !f();) {
+  for (const auto until = std::chrono::steady_clock::now() + timeout; !f();) {
     if (std::chrono::steady_clock::now() > until) return false;
     std::this_thread::sleep_for(5ms);
   }
@@ -240,7 +239,7 @@ void show(std::vector<std::unique_ptr<search_node>>& nodes, job_log& log) {
   expect(created == 1, "scheduled by all, created once");
   {
     std::unique_lock lock(log.mutex);
-    expect(log.changed.wait_for(lock, patience, [&] { return log.runs.size() >= 5; }), "it has run five times");
+    expect(log.changed.wait_for(lock, timeout, [&] { return log.runs.size() >= 5; }), "it has run five times");
   }
   nodes[2]->node().jobs().unschedule("search.count");
   const std::scoped_lock lock(log.mutex);
@@ -251,7 +250,7 @@ void show(std::vector<std::unique_ptr<search_node>>& nodes, job_log& log) {
 }  // namespace
 
 int main() try {
-  // All of 127.0.0.0/8 is this machine: three addresses that nobody else uses, known before the nodes start.
+  // Seeds must be known before the nodes start, so pick three random addresses from the loopback range 127.0.0.0/8.
   std::random_device random;
   const auto number = [&] { return std::to_string(random() % 250 + 1); };
   const auto net = "127." + number() + "." + number() + ".";
@@ -265,7 +264,7 @@ int main() try {
     for (std::size_t i = 0; i < 3; ++i) started.push_back(start(home, {"abc"[i]}, seeds[i], seeds));
     std::vector<std::unique_ptr<search_node>> nodes;
     for (auto& n : started) {
-      if (!n.wait_ready(patience)) throw std::runtime_error(n.name() + " is not ready");
+      if (!n.wait_ready(timeout)) throw std::runtime_error(n.name() + " is not ready");
       nodes.push_back(std::make_unique<search_node>(std::move(n), db, log));
     }
     const auto all_here = [&] {
@@ -281,9 +280,9 @@ int main() try {
     nodes.pop_back();
     nodes[0]->add("d1", "late cherry");
     auto again = start(home, "c", seeds[2], seeds);
-    if (!again.wait_ready(patience)) throw std::runtime_error("c is not ready again");
+    if (!again.wait_ready(timeout)) throw std::runtime_error("c is not ready again");
     nodes.push_back(std::make_unique<search_node>(std::move(again), db, log));
-    expect(nodes[2]->feed().wait_current(patience), "c is up to date");
+    expect(nodes[2]->feed().wait_current(timeout), "c is up to date");
     expect(nodes[2]->find("cherry") == std::set<std::string>{"d1"}, "c finds what came meanwhile");
     expect(nodes[2]->find("red") == std::set<std::string>{"a1", "c1"}, "c finds what it had");
   }

@@ -1,8 +1,8 @@
-// The sessions of a web shop in the kv store: whichever node a request comes to knows who has logged in. A session ends
-// when it is not used for a while, a user can be logged out everywhere, and guessing passwords is slowed down.
+// Stores a web shop's sessions in the key-value store, so that any node can serve any user. Idle sessions expire, a
+// user can be logged out on all devices, and login attempts are rate-limited.
 //
-// Here three nodes are in one process; in life each is a process on a machine of its own. It checks what it has shown
-// and ends with 1 when something is not as promised.
+// The example runs three nodes in one process; in production, each would run on its own machine. It checks its results
+// and exits with status 1 if a check fails.
 #include <coterie/coterie.hpp>
 
 #include <filesystem>
@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// Stands for a cryptographic generator, which a real shop needs.
+/// Returns a random token. A real shop must use a cryptographically secure generator.
 std::string new_token() {
   std::random_device random;
   std::string token;
@@ -24,27 +24,29 @@ std::string new_token() {
   return token;
 }
 
-/// A session's id is USER/TOKEN, so all sessions of a user have one prefix. Names of users have no slash.
+/// Session ids have the form USER/TOKEN, so a user's sessions share a key prefix. User names must not contain a slash.
 class session_store {
  public:
   session_store(coterie::node& n, coterie::ms idle) : kv_(n.kv()), idle_(idle) {}
 
-  /// Nothing: the password is wrong, or there were more than three tries within ten minutes.
+  /// Returns a new session id, or nullopt if the password is wrong or the user exceeded three attempts in ten minutes.
   std::optional<std::string> log_in(const std::string& user, bool password_is_right) {
     if (kv_.add("tries/" + user, 1, 10min) > 3 || !password_is_right) return std::nullopt;
     auto id = user + "/" + new_token();
-    const auto both = coterie::kv_step().put("session/" + id, "", idle_).remove("tries/" + user);
-    return kv_.change(both) ? std::optional(id) : std::nullopt;
+    const auto both = coterie::kv_transaction().put("session/" + id, "", idle_).remove("tries/" + user);
+    return kv_.commit(both) ? std::optional(id) : std::nullopt;
   }
-  /// What the session has in its basket; nothing = it is over. Each use lets it last again.
+  /// Renews the session's TTL and returns its basket, or nullopt if the session has expired.
   std::optional<std::string> use(const std::string& id) {
     const auto now = kv_.touch("session/" + id, idle_) ? kv_.get("session/" + id) : std::nullopt;
     return now ? std::optional(now->value) : std::nullopt;
   }
-  /// No request undoes another, and none brings a session back that has ended meanwhile.
+  /// Adds an item with compare-and-set, so that concurrent updates are not lost and an expired session is not
+  /// recreated.
   bool add_to_basket(const std::string& id, const std::string& item) {
     while (const auto now = kv_.get("session/" + id))
-      if (kv_.change(coterie::kv_step().if_revision(now->key, now->revision).put(now->key, now->value + item, idle_)))
+      if (kv_.commit(
+              coterie::kv_transaction().if_revision(now->key, now->revision).put(now->key, now->value + item, idle_)))
         return true;
     return false;
   }

@@ -1,9 +1,10 @@
-// A web site of several equal hosts behind a load balancer. Each visitor has a counter: GET / shows it, POST / adds
-// one. Every host has all counters, from a journal that all of them read, so any host can answer any visitor. The
-// cookie `node` asks the balancer for the host that owns the session: there, reading needs nobody else.
-// docs/how-to/load-balancers.md.
+// A web site with several identical nodes behind a load balancer. Each visitor has a counter: GET / returns it, and
+// POST / increments it. Every node reads all counters from a journal, so any node can serve any visitor. The `node`
+// cookie routes a visitor to the node that owns the session, where reads are local. See docs/how-to/load-balancers.md.
 //
-//   web_host NAME ADDRESS HOME SEED...        HTTP at port 8080 of the address, the node at its port 7400
+//   web_host NAME ADDRESS HOME SEED...
+//
+// It serves HTTP on ADDRESS:8080 and listens for peers on ADDRESS:7400. HOME is the node's data directory.
 #include <coterie/coterie.hpp>
 
 #include <array>
@@ -29,27 +30,27 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// The counters as this host has them, a small file each (a table, in a larger site).
+/// This node's copy of the counters, with one small file per counter. A larger site would use a database table.
 class counters {
  public:
   explicit counters(coterie::node& n)
-      : node_(n), entries_(n.open_journal("web.counters")), files_(n.local_home() / "counters") {
+      : node_(n), entries_(n.open_journal("web.counters")), files_(n.data_directory() / "counters") {
     std::filesystem::create_directories(files_);
   }
 
   std::uint64_t get(const std::string& session) { return latest(session).count; }
 
-  /// With what other hosts have written until now, unless that takes too long.
+  /// Returns the counter after waiting up to `wait` for the other nodes' writes to arrive.
   std::uint64_t get(const std::string& session, coterie::ms wait) {
     std::error_code late;
     std::ignore = entries_.wait_visible(wait, late);
     return get(session);
   }
 
-  /// One more. Repeating the last call with its key adds nothing.
+  /// Increments the counter. Retrying the latest call with the same idempotency key has no further effect.
   std::uint64_t add(const std::string& session, const std::string& key) {
     auto turn = node_.locks().get("web.session." + session);
-    const std::scoped_lock only_one(turn);  // in the whole cluster
+    const std::scoped_lock only_one(turn);  // Excludes all other threads in the cluster.
     if (!entries_.wait_visible(5s)) throw coterie::error(coterie::errc::timeout, "the cluster is too slow");
     auto c = latest(session);
     if (!key.empty() && key == c.key) return c.count;
@@ -73,7 +74,7 @@ class counters {
 
   counter latest(const std::string& session) {
     const std::scoped_lock lock(mutex_);
-    std::error_code gap;  // what is older than the journal is forgotten
+    std::error_code gap;  // Entries that are past the journal's retention are skipped.
     while (entries_.process(
                1000, [this](auto batch) { return store(batch); }, gap) > 0 ||
            gap == coterie::errc::retention_gap) {
@@ -81,7 +82,8 @@ class counters {
     return read(std::ifstream(files_ / session));
   }
 
-  // In the same order on all hosts. Who had lost the lock when it wrote comes with an older fence, and changes nothing.
+  // Applies entries in the same order on all nodes. An entry with an outdated fencing token comes from a writer that
+  // had lost the lock, and is ignored.
   coterie::processed store(std::span<const coterie::journal_entry> batch) {
     for (const auto& e : batch) {
       const auto file = files_ / e.type;
@@ -110,7 +112,7 @@ class site {
  public:
   explicit site(coterie::node& n) : node_(n), counters_(n) {}
 
-  /// A thread for each connection, because a POST may wait for its lock.
+  /// Starts the HTTP server. Each connection gets its own thread, because a POST may block on a lock.
   void open(const std::string& address) {
     sockaddr_in at{};
     at.sin_family = AF_INET;
@@ -147,9 +149,10 @@ class site {
 
   reply respond(const request& asked) try {
     const std::string path(asked.target().substr(0, asked.target().find('?'))), method(asked.method_string());
-    if (path == "/health/ready")  // a busy node may be behind the log for a moment
-      return node_.gate() && node_.wait_ready(100ms) ? reply{200, "ready\n"} : reply{503, "not ready\n"};
-    if (!node_.gate()) return {503, "nothing was done: ask another host\n"};  // balancers do that
+    if (path == "/health/ready")  // Wait briefly, because a busy node may lag behind the log for a moment.
+      return node_.accepting_requests() && node_.wait_ready(100ms) ? reply{200, "ready\n"} : reply{503, "not ready\n"};
+    // The load balancer retries a 503 on another node.
+    if (!node_.accepting_requests()) return {503, "nothing was done: ask another host\n"};
     if (path != "/") return {404, "there is only /\n"};
     const bool adds = method == "POST";
     if (!adds && method != "GET" && method != "HEAD") return {405, "GET or POST\n"};
@@ -164,7 +167,7 @@ class site {
     if (key.size() > 200) return {400, "the key is too long\n"};
     const auto here = cookie(asked, "node"), owner = node_.owner_of(session);
     if (here != owner) r.cookies.push_back("node=" + owner);
-    // While the owner stood still another host may have added: the visitor's last count tells.
+    // Another node may have incremented the counter while this one was paused. The `count` cookie reveals that.
     const auto last = cookie(asked, "count");
     const bool at_home = here == node_.name();
     auto count = adds ? counters_.add(session, key) : at_home ? counters_.get(session) : counters_.get(session, 100ms);
@@ -173,7 +176,8 @@ class site {
     r.body = std::to_string(count) + "\n";
     return r;
   } catch (const coterie::error& e) {
-    // 503 promises that nothing was done. After 504 that is not known, and only a request with a key may be repeated.
+    // 503 guarantees that nothing changed. After 504 the outcome is unknown, so only requests with an idempotency key
+    // may be retried.
     return {e.code() == coterie::errc::passive ? 503u : 504u, std::string(e.what()) + "\n"};
   }
 
@@ -244,7 +248,7 @@ class site {
 
 int main(int count, char** words) try {
   if (count < 5) throw std::runtime_error("usage: web_host NAME ADDRESS HOME SEED...");
-  sigset_t ends;  // blocked in all threads, and waited for below
+  sigset_t ends;  // These signals are blocked in all threads and received by sigwait() below.
   sigemptyset(&ends);
   sigaddset(&ends, SIGTERM);
   sigaddset(&ends, SIGINT);
@@ -256,14 +260,14 @@ int main(int count, char** words) try {
                                     .bind = words[2],
                                     .local_home = words[3],
                                     .log = [](const std::string& line) { std::cerr << line << std::endl; },
-                                    .insecure = true});  // between the hosts: a network that you trust
+                                    .insecure = true});  // No encryption: use only on a trusted network.
   site web(node);
   web.open(words[2]);
 
   int signal = 0;
   sigwait(&ends, &signal);
   std::error_code ignored;
-  node.passivate(10s, ignored);  // the balancers hear of it first, then the gate closes
+  node.passivate(10s, ignored);  // Fails the readiness check first, and then stops accepting requests.
   web.close();
   node.stop();
   return 0;
