@@ -79,6 +79,7 @@ if not capnp_program.found()
   error('coterie needs capnp, the schema compiler: on Debian and Ubuntu, apt-get install capnproto')
 endif
 
+subdir('tools/codecs')
 subdir('include')
 subdir('src')
 if build_tools

@@ -60,7 +60,7 @@ void put(Invalidation::Builder b, const invalidation& v) {
 invalidation get(Invalidation::Reader r) {
   invalidation v{get_name(r.getCache()), r.getSeq(), std::nullopt, r.getWantAck()};
   if (r.hasKey()) v.key = get_string(r.getKey());
-  if (r.hasCopy()) v.copy = get(r.getCopy());
+  if (r.hasCopy()) get(r.getCopy(), v.copy.emplace());
   v.mark = get_name(r.getMark());
   return v;
 }
@@ -174,7 +174,9 @@ struct put_peer {
   void operator()(const key_order& v) {
     auto m = b.initKeyOrder();
     m.setId(v.id);
-    put_step(m, v.step);
+    m.setChange(to_wire(v.step.what));
+    m.setKeys(blob(v.step.keys));
+    m.setName(text(v.step.name));
   }
   void operator()(const key_report& v) {
     auto m = b.initKeyReport();
@@ -358,7 +360,7 @@ peer_message get_message(Peer::Reader r) {
     }
     case Peer::LOCK_REPLY: {
       const auto m = r.getLockReply();
-      return lock_reply{m.getId(), get_list(m.getUses())};
+      return lock_reply{m.getId(), get_list(m.getUses(), get_as<lock_use, LockUse::Reader>)};
     }
     case Peer::SERVICES_QUESTION:
       return services_question{};
@@ -368,14 +370,18 @@ peer_message get_message(Peer::Reader r) {
                                       [](JournalCursor::Reader c) {
                                         return journal_cursor{get_name(c.getJournal()), c.getId(), c.getOrdinal()};
                                       }),
-                             get_list(m.getCaches())};
+                             get_list(m.getCaches(), get_as<cache_info, CacheInfo::Reader>)};
     }
     case Peer::COMPONENTS_QUESTION:
       return plugins_question{};
     case Peer::COMPONENTS_REPORT:
       return plugins_report{get_text_map(r.getComponentsReport())};
-    case Peer::KEY_ORDER:
-      return key_order{r.getKeyOrder().getId(), get_step(r.getKeyOrder())};
+    case Peer::KEY_ORDER: {
+      const auto m = r.getKeyOrder();
+      return key_order{m.getId(),
+                       {get_enum(m.getChange(), key_change::remove), secret_text(as_text(get_view(m.getKeys()))),
+                        get_name(m.getName())}};
+    }
     case Peer::KEY_REPORT: {
       const auto m = r.getKeyReport();
       return key_report{m.getId(), get_enum(m.getOutcome(), key_outcome::refused), get_text(m.getWhy())};

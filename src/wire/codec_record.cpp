@@ -13,6 +13,8 @@ machine::id_range get(IdRange::Reader r) { return {r.getFirst(), r.getLast()}; }
 
 namespace {
 
+machine::outcome get_outcome(Outcome o) { return get_enum(o, machine::outcome::lost); }
+
 void put(GlobalRecord::Builder b, const machine::global_record& v) {
   b.setView(v.view);
   b.setLastJournalId(v.last_journal_id);
@@ -322,7 +324,7 @@ void put(JobRecord::Builder b, const machine::job_record& v) {
 machine::job_record get(JobRecord::Reader r) {
   machine::job_record v;
   v.id = get_text(r.getId());
-  v.config = get(r.getConfig());
+  get(r.getConfig(), v.config);
   v.version = r.getVersion();
   v.owner = session_epoch(r.getOwner());
   v.next = get_optional_time(r.getNext());
@@ -370,6 +372,10 @@ shared_bytes encode_as(const T& v, std::size_t size = usual_size) {
 template <class Root>
 result<machine::record> decode_as(byte_view value) {
   return decode<Root>(value, [](typename Root::Reader r) -> machine::record { return get(r); });
+}
+template <class Root, class T>
+result<machine::record> decode_as(byte_view value) {
+  return decode<Root>(value, [](typename Root::Reader r) -> machine::record { return get_as<T>(r); });
 }
 
 struct encode_record {
@@ -436,21 +442,21 @@ result<machine::record> decode_record(byte_view key, byte_view value) {
     case 'v':
       return schema::decode_as<schema::ValueRecord>(value);
     case 'V':
-      return schema::decode_as<schema::KvText>(value);
+      return schema::decode_as<schema::KvText, machine::kv_text>(value);
     case 'u':
-      return schema::decode_as<schema::QueueRecord>(value);
+      return schema::decode_as<schema::QueueRecord, machine::queue_record>(value);
     case 'p':
-      return schema::decode_as<schema::QueueGroup>(value);
+      return schema::decode_as<schema::QueueGroup, machine::queue_group>(value);
     case 'd':
-      return schema::decode_as<schema::QueueKey>(value);
+      return schema::decode_as<schema::QueueKey, machine::queue_key>(value);
     case 't':
     case 'L':
     case 'P':
-      return schema::decode_as<schema::FiledCard>(value);
+      return schema::decode_as<schema::FiledCard, machine::filed_card>(value);
     case 'T':
-      return schema::decode_as<schema::EntryText>(value);
+      return schema::decode_as<schema::EntryText, machine::entry_text>(value);
     case 'o':
-      return schema::decode_as<schema::Token>(value);
+      return schema::decode_as<schema::Token, machine::token_record>(value);
     default:
       return fail(errc::bad_argument, "a record's key has an unknown class");
   }

@@ -119,7 +119,7 @@ auto decode(byte_view body, Read read, int nesting = default_nesting)
 // ---- numbers and enumerations --------------------------------------------------------------------------------------
 
 template <class To, class From>
-To as_enum(From value) {
+constexpr To as_enum(From value) {
   return static_cast<To>(value);
 }
 /// An enumerator from 0 to `last`.

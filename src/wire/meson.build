@@ -1,5 +1,3 @@
-# Names of the files in schemas/ without .capnp; each gives wire/schemas/<name>.capnp.h.
-schemas = ['common', 'gossip', 'genesis', 'raft', 'queue', 'kv', 'command', 'record', 'peer', 'client']
 subdir('schemas')
 
 sources = files(
@@ -10,9 +8,7 @@ sources = files(
   'codec_raft.cpp',
   'log_entry.cpp',
   'codec_command.cpp',
-  'codec_queue.cpp',
-  'codec_kv.cpp',
-  'codec_token.cpp',
+  'codec_job.cpp',
   'codec_record.cpp',
   'codec_peer.cpp',
   'codec_request.cpp',

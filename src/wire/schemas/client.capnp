@@ -2,6 +2,7 @@
 @0xde7cd7fb05f2b09b;
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("coterie::wire::schema");
+using C = import "codec.capnp";
 using import "common.capnp".Address;
 using import "common.capnp".Pair;
 using import "common.capnp".Count;
@@ -22,7 +23,7 @@ using import "record.capnp".JournalEntry;
 using Queues = import "queue.capnp";
 using Kv = import "kv.capnp";
 
-struct Request {
+struct Request $C.variant("wire") {
   call @0 :UInt64;  # chosen by the client, unique on its connection while answers may come
   timeoutMs @49 :Int64 = -1;  # how long the node may take; negative = the node's default
   local @82 :Bool;  # addJob: a job of this node alone
@@ -35,19 +36,19 @@ struct Request {
   consumer @117 :Text;  # of a journal: whose cursor is meant; empty = the node's own
   union {
     getStatus @1 :Void;
-    getMembers @2 :Void;
+    getMembers @2 :Void $C.custom;
     waitMembers :group {
       count @3 :UInt32;
     }
     followEvents :group {
       since @4 :UInt64;
       follow @5 :Bool;
-      lock @159 :Text;
+      lock @159 :Text $C.name $C.omitEmpty;
     }
     leaveCluster @6 :Void;
     stopNode @7 :Void;
     acquireLock :group {
-      name @8 :Text;
+      name @8 :Text $C.name;
       label @9 :Text;
       wait :union {
         none @10 :Void;  # for ever
@@ -56,74 +57,74 @@ struct Request {
       keeps @63 :Bool;  # the client can keep the grant for its next owner
       shared @92 :Bool;
       permits @93 :UInt32;  # of a semaphore, which is shared; 0 = a lock
-      delayMs @94 :Int64;  # nobody gets it for so long after the node's session has expired
+      delayMs @94 :Int64 $C.member("delay");  # nobody gets it for so long after the node's session has expired
     }
     releaseLock :group {
-      name @12 :Text;
+      name @12 :Text $C.name;
       fence @13 :UInt64;
     }
     listLocks :group {
-      name @14 :Text;  # empty = all
-      after @70 :Text;  # a part of them: only names behind that one ...
-      most @71 :UInt32;  # ... and so many; 0 = all
+      name @14 :Text $C.name;  # empty = all
+      after @70 :Text $C.name $C.member("part.after");  # a part of them: only names behind that one ...
+      most @71 :UInt32 $C.member("part.max");  # ... and so many; 0 = all
     }
-    addJob @15 :ScheduleJob;  # an empty id = generated; next and due are not read
+    addJob @15 :ScheduleJob $C.member("job");  # an empty id = generated; next and due are not read
     removeJob :group {
-      id @16 :Text;
+      id @16 :Text $C.name;
     }
     listJobs :group {
-      id @17 :Text;  # empty = all
-      runner @18 :Text;
-      after @72 :Text;  # as of listLocks
-      most @73 :UInt32;
+      id @17 :Text $C.name;  # empty = all
+      runner @18 :Text $C.name;
+      after @72 :Text $C.name $C.member("part.after");  # as of listLocks
+      most @73 :UInt32 $C.member("part.max");
     }
     jobHistory :group {
-      id @19 :Text;
+      id @19 :Text $C.name;
       max @20 :UInt32;
     }
     addRunner :group {
-      runner @21 :Text;
+      runner @21 :Text $C.name;
       apart @136 :Bool;  # its runs take none of the node's places
     }
-    finishJob @22 :FinishRun;
+    finishJob @22 :FinishRun $C.member("run");
     appendJournal :group {
-      journal @23 :Text;
+      journal @23 :Text $C.name;
       key @24 :Text;
       items @25 :List(JournalItem);
-      guard :group {  # only while a lock is held by that fence
-        lock @95 :Text;  # empty = whoever holds what
+      guard :group $C.optional {  # only while a lock is held by that fence
+        lock @95 :Text $C.name;  # empty = whoever holds what
         fence @96 :UInt64;
       }
     }
     peekJournal :group {
-      journal @26 :Text;
+      journal @26 :Text $C.name;
       max @27 :UInt32;
     }
     countJournal :group {
-      journal @28 :Text;
+      journal @28 :Text $C.name;
     }
     resetJournal :group {
-      journal @29 :Text;
+      journal @29 :Text $C.name;
     }
     beginProcess :group {
-      journal @30 :Text;
+      journal @30 :Text $C.name;
       max @31 :UInt32;
     }
     endProcess :group {
-      journal @32 :Text;
+      journal @32 :Text $C.name;
       token @33 :UInt64;
       cursor @34 :UInt64;  # 0 = nothing moves
     }
     waitVisible @35 :Void;
     watchJournal :group {
-      journal @36 :Text;
+      journal @36 :Text $C.name;
     }
     keepJournal :group {
-      journal @37 :Text;
+      journal @37 :Text $C.name;
       keep @38 :Int64;
     }
     registerCache :group {
-      cache @39 :Text;
+      cache @39 :Text $C.name;
       remove @40 :Bool;
       maxStaleness @87 :Int64;  # milliseconds; 0 = the client is not told whether it is up to date
       settings @88 :UInt64;  # a digest, to be compared with other nodes'; 0 = none
@@ -131,28 +132,28 @@ struct Request {
       local @90 :Bool;  # it is of the client alone: nothing is streamed
     }
     invalidateCache :group {
-      cache @41 :Text;
-      key @42 :Data;  # null (not the same as empty) = the whole cache
+      cache @41 :Text $C.name;
+      key @42 :Data $C.optional;  # null (not the same as empty) = the whole cache
       wait @43 :Bool;
       except @44 :UInt64;  # the registerCache call that need not be told; 0 = none
-      copy @91 :CacheCopy;
-      mark @151 :Text;  # without a key: only entries with this mark
-      guard :group {  # as of appendJournal
-        lock @97 :Text;
+      copy @91 :CacheCopy $C.optional;
+      mark @151 :Text $C.name $C.omitEmpty;  # without a key: only entries with this mark
+      guard :group $C.optional {  # as of appendJournal
+        lock @97 :Text $C.name;
         fence @98 :UInt64;
       }
     }
     listCaches @45 :Void;
     publish :group {
-      channel @46 :Text;
+      channel @46 :Text $C.name;
       body @47 :Data;
     }
     listen :group {
-      channel @48 :Text;
+      channel @48 :Text $C.name;
       own @152 :Bool;
     }
     transferLeadership :group {
-      node @50 :Text;
+      node @50 :Text $C.name;
     }
     readSnapshot :group {
       view @51 :UInt64;  # 0 = a new one
@@ -160,19 +161,19 @@ struct Request {
       stale @53 :Bool;
     }
     explainMember :group {
-      node @54 :Text;
+      node @54 :Text $C.name;
     }
     getRoundTrip :group {
-      from @55 :Text;
-      to @56 :Text;
+      from @55 :Text $C.name;
+      to @56 :Text $C.name;
     }
     removeNode :group {
-      node @57 :Text;
+      node @57 :Text $C.name;
     }
     initWithout :group {
       seeds @58 :List(Address);
     }
-    discardRecord :group {
+    discardRecord :group $C.member("record") {
       hi @59 :UInt64;
       lo @60 :UInt64;
     }
@@ -180,59 +181,59 @@ struct Request {
       set @61 :List(Pair);
       remove @62 :List(Text);
     }
-    tellLock @64 :LockUse;
+    tellLock @64 :LockUse $C.member("use");
     setReadLease :group {
       lease @65 :Int64;  # milliseconds, 0 = none
     }
-    holdLevel @69 :Bool;
+    holdLevel @69 :Bool $C.member("hold");
     activateNode @74 :Void;
     passivateNode :group {
-      drainMs @75 :Int64;
+      drainMs @75 :Int64 $C.member("drain");
       untilRestart @134 :Bool;
     }
     getServices @76 :Void;
-    getSetup @77 :Void;
+    getSetup @77 :Void $C.type("get_plugins");
     orderJob :group {
-      id @78 :Text;
-      order @79 :JobOrderKind;
+      id @78 :Text $C.name;
+      order @79 :JobOrderKind $C.member("what");
     }
     jobOutput :group {
-      id @80 :Text;
+      id @80 :Text $C.name;
       number @81 :UInt64;  # of a run
     }
     changeKeys :group {  # of all members that are there
-      change @83 :UInt8;
-      keys @84 :Data;  # to install: lines of a key file
-      name @85 :Text;  # of the key to use or remove
+      change @83 :UInt8 $C.member("step.what") $C.last("remove");
+      keys @84 :Data $C.member("step.keys");  # to install: lines of a key file
+      name @85 :Text $C.name $C.member("step.name");  # of the key to use or remove
       force @86 :Bool;
     }
     breakLock :group {  # ends a hold, whoever has it
-      name @99 :Text;
+      name @99 :Text $C.name;
       fence @100 :UInt64;
     }
-    changeValue :group {  # a change in the kv store
-      key @101 :Text;
-      value @102 :Data;  # null (not the same as empty) = remove it
+    changeValue :group $C.type("set_kv") $C.member("change") {  # a change in the kv store
+      key @101 :Text $C.name;
+      value @102 :Data $C.optional;  # null (not the same as empty) = remove it
       ends @103 :Bool;  # with the node's session
       expected :union {  # the revision that it must have; 0 = it must not be there
         none @104 :Void;
         some @105 :UInt64;
       }
-      guard :group {  # as of appendJournal
-        lock @106 :Text;
+      guard :group $C.optional {  # as of appendJournal
+        lock @106 :Text $C.name;
         fence @107 :UInt64;
       }
     }
-    getValues :group {
-      key @108 :Text;
+    getValues :group $C.type("get_kv") {
+      key @108 :Text $C.name;
       prefix @109 :Bool;  # all whose keys begin like that
       keysOnly @110 :Bool;
-      after @111 :Text;  # as of listLocks
-      most @112 :UInt32;
+      after @111 :Text $C.name $C.member("part.after");  # as of listLocks
+      most @112 :UInt32 $C.member("part.max");
       maxBytes @160 :UInt32;  # a larger response is refused; 0 = no limit
     }
-    watchValues :group {
-      key @113 :Text;
+    watchValues :group $C.type("watch_kv") {
+      key @113 :Text $C.name;
       prefix @114 :Bool;
       after :union {
         none @115 :Void;  # from now on
@@ -240,29 +241,29 @@ struct Request {
       }
     }
     limitMessages :group {
-      journal @118 :Text;
+      journal @118 :Text $C.name;
       points @119 :UInt32;  # characters that a message may have
     }
     readJournal :group {
-      journal @120 :Text;
+      journal @120 :Text $C.name;
       after @121 :UInt64;  # 0 = from the oldest entry; all bits = what comes from now on
       max @122 :UInt32;
       wait @123 :Bool;  # until there is one
       maxBytes @161 :UInt32;  # as for getValues
     }
     listConsumers :group {
-      journal @124 :Text;
+      journal @124 :Text $C.name;
     }
     removeConsumer :group {
-      journal @125 :Text;
+      journal @125 :Text $C.name;
     }
     askNodes :group {
-      node @126 :Text;  # empty = all that are alive
-      channel @127 :Text;
+      node @126 :Text $C.name;  # empty = all that are alive
+      channel @127 :Text $C.name;
       body @128 :Data;
     }
     takeQuestions :group {  # this client answers what is asked on the channel
-      channel @129 :Text;
+      channel @129 :Text $C.name;
     }
     answerQuestion :group {
       question @130 :UInt64;
@@ -270,27 +271,27 @@ struct Request {
       body @132 :Data;  # or why there is none
     }
     getReplaceable @133 :Void;
-    setPlaces @135 :UInt32;  # runs that this node begins at once
+    setPlaces @135 :UInt32 $C.member("places");  # runs that this node begins at once
     setQueue @137 :Queues.QueueSet;
-    dropQueue @138 :Text;
+    dropQueue @138 :Text $C.name $C.member("queue");
     addEntries @139 :Queues.QueueAdd;
-    workQueue @140 :Queues.QueueWork;
-    endWork @141 :UInt64;  # the worker
+    workQueue @140 :Queues.WorkQueue;
+    endWork @141 :UInt64 $C.member("worker");  # the worker
     endEntry @142 :Queues.EndEntry;
     tellProgress @143 :Queues.TellProgress;
-    listQueues @144 :Text;  # empty = all
+    listQueues @144 :Text $C.name $C.member("queue");  # empty = all
     listAside @145 :Queues.ListAside;
-    orderEntry @146 :Queues.QueueOrder;  # without seen and card
-    stepValues @147 :Kv.KvStep;
-    pageValues @148 :Kv.KvPage;
-    closePages @149 :UInt64;  # the view
+    orderEntry @146 :Queues.OrderEntry;
+    stepValues @147 :Kv.KvStep $C.type("step_kv") $C.member("step");
+    pageValues @148 :Kv.KvPage $C.type("page_kv");
+    closePages @149 :UInt64 $C.member("view");  # the view
     getSuccesses @150 :Void;
-    addToken @153 :Token;
-    removeToken @154 :Text;  # its id
+    addToken @153 :Token $C.member("token");
+    removeToken @154 :Text $C.name $C.member("id");  # its id
     listTokens @155 :Void;
     followTokens @156 :Void;
-    setLeadZone @157 :Text;
-    getMembersWithoutPlaces @158 :Void;
+    setLeadZone @157 :Text $C.member("zone");
+    getMembersWithoutPlaces @158 :Void $C.custom;
     addCredit :group {
       worker @163 :UInt64;
       messageBytes @164 :UInt64;
@@ -298,7 +299,7 @@ struct Request {
   }
 }
 
-struct Cancel {
+struct Cancel $C.custom {
   call @0 :UInt64;
 }
 
@@ -312,7 +313,7 @@ struct Member {
     lo @5 :UInt64;
   }
   at :group {
-    host @6 :Text;
+    host @6 :Text $C.name;
     port @7 :UInt16;
   }
   since @8 :Int64;
@@ -354,25 +355,25 @@ struct Status {
   quorumAlive @16 :UInt32;
   quorumSize @17 :UInt32;
   warnings @18 :List(Text);
-  counters @19 :List(Count);
-  role @20 :Text;
-  parent @21 :Text;
-  depth @22 :UInt32;
-  children @23 :UInt32;
-  readLease @24 :UInt32;  # milliseconds, 0 = none
-  level @25 :UInt32;
-  supportedLevel @26 :UInt32;
-  levelWaitsFor @27 :List(Text);
+  role @20 :Text $C.member("place.role");
+  parent @21 :Text $C.member("place.parent");
+  depth @22 :UInt32 $C.member("place.depth");
+  children @23 :UInt32 $C.member("place.children");
+  readLease @24 :UInt32 $C.member("read_lease_ms");  # milliseconds, 0 = none
+  leaderReason @34 :Text;
+  leadZone @35 :Text;
+  level @25 :UInt32 $C.member("level.now");
+  supportedLevel @26 :UInt32 $C.member("level.supported");
+  levelWaitsFor @27 :List(Text) $C.member("level.waits_for");
   mayFail :union {  # voters that may go now
     none @28 :Void;
     some @29 :UInt32;
   }
-  rawNs @30 :Int64;
-  bootNs @31 :Int64;
+  rawNs @30 :Int64 $C.member("clocks.raw_ns");
+  bootNs @31 :Int64 $C.member("clocks.boot_ns");
   passive @32 :List(Text);
+  counters @19 :List(Count);
   otherClusters @33 :List(OtherCluster);
-  leaderReason @34 :Text;
-  leadZone @35 :Text;
 }
 
 struct OtherCluster {
@@ -382,7 +383,7 @@ struct OtherCluster {
   }
   node @2 :Text;
   at :group {
-    host @3 :Text;
+    host @3 :Text $C.name;
     port @4 :UInt16;
   }
   since @5 :Int64;
@@ -411,8 +412,8 @@ struct LockInfo {
   idle @6 :Bool;
   shared @7 :Bool;
   permits @8 :UInt32;  # of a semaphore; 0 = a lock
-  owners @9 :UInt32;  # how many share it; 0 = 1
-  others @10 :List(LockOwner);  # the first of them behind `owner`
+  owners @9 :UInt32 $C.via("at_least_one");  # how many share it; 0 = 1
+  others @10 :List(LockOwner) $C.omitEmpty;  # the first of them behind `owner`
   delayed @11 :Bool;  # the owner is gone, and its delay not over
 }
 
@@ -432,7 +433,7 @@ struct JobSuccess {
 }
 
 struct JobInfo {
-  job @0 :JobRecord;
+  job @0 :JobRecord $C.required;
   owner @1 :Text;
   runnable @2 :Bool;
   local @3 :Bool;
@@ -440,7 +441,7 @@ struct JobInfo {
 }
 
 struct RunInfo {
-  run @0 :JobRun;
+  run @0 :JobRun $C.required;
   node @1 :Text;
 }
 
@@ -482,6 +483,7 @@ struct Services {
   locks @2 :UInt64;
   journals @3 :UInt64;
   caches @4 :UInt64;
+  queues @12 :List(Queues.QueueInfo);
   nextJobs @5 :List(JobInfo);
   lastRuns @6 :List(RunInfo);
   topLocks @7 :List(LockInfo);
@@ -489,11 +491,10 @@ struct Services {
   firstCaches @9 :List(NodeCache);  # in the order of their names
   heard @10 :List(Count);  # milliseconds, by node
   events @11 :List(Event);
-  queues @12 :List(Queues.QueueInfo);
 }
 
 struct ComponentSet {
-  components @0 :List(Pair);  # versions by name
+  components @0 :List(Pair) $C.member("plugins");  # versions by name
   nodes @1 :List(Text);
   known @2 :Bool;
 }
@@ -506,13 +507,13 @@ struct Setup {
 
 struct NodeKeys {
   node @0 :Text;
-  outcome @1 :UInt8;
+  outcome @1 :UInt8 $C.last("refused");
   why @2 :Text;
 }
 
 # Each alternative names the requests that it answers. `done` answers those that no other one names; it also comes
 # first, without `last`, for addRunner, registerCache, listen and takeQuestions.
-struct Response {
+struct Response $C.variant("wire") {
   call @0 :UInt64;
   last @1 :Bool;  # of this call
   more @76 :Bool;  # of locks, jobs and values: this was a part, and there are names behind its last one
@@ -527,11 +528,11 @@ struct Response {
     }
   }
   union {
-    failure @2 :Failure;  # any
+    failure @2 :Failure $C.type("coterie::failure");  # any
     done @3 :Void;
-    status @4 :Status;  # getStatus
-    members @5 :List(Member);  # getMembers, waitMembers
-    event :group {  # followEvents, each
+    status @4 :Status $C.type("status_info");  # getStatus
+    members @5 :List(Member) $C.type("member_list") $C.member("members");  # getMembers, waitMembers
+    event :group $C.type("event_out") {  # followEvents, each
       index @6 :UInt64;
       time @7 :Int64;
       kind @8 :Text;
@@ -548,7 +549,7 @@ struct Response {
       deadlineRawNs @14 :Int64;
       deadlineBootNs @15 :Int64;
     }
-    locks @16 :List(LockInfo);  # listLocks
+    locks @16 :List(LockInfo) $C.type("lock_list") $C.member("locks");  # listLocks
     jobAdded :group {  # addJob
       id @17 :Text;
       version @18 :UInt64;
@@ -562,8 +563,8 @@ struct Response {
         some @23 :Int64;
       }
     }
-    jobs @24 :List(JobInfo);  # listJobs
-    runs @25 :List(RunInfo);  # jobHistory
+    jobs @24 :List(JobInfo) $C.type("job_list") $C.member("jobs");  # listJobs
+    runs @25 :List(RunInfo) $C.type("run_list") $C.member("runs");  # jobHistory
     runJob :group {  # addRunner, each; finishJob ends the run
       run @26 :JobRun;
       params @27 :List(Param);
@@ -590,30 +591,30 @@ struct Response {
       cursor @36 :UInt64;
     }
     journalReady @37 :Void;  # watchJournal, each time there is more
-    invalidation :group {  # registerCache, each
+    invalidation :group $C.type("invalidation_out") {  # registerCache, each
       cache @38 :Text;
-      key @39 :Data;  # null (not the same as empty) = the whole cache
+      key @39 :Data $C.optional;  # null (not the same as empty) = the whole cache
       origin @40 :Text;
       remote @41 :Bool;
       node :group {  # the same as origin
         hi @83 :UInt64;
         lo @84 :UInt64;
       }
-      copy @85 :CacheCopy;
-      mark @121 :Text;  # as of invalidateCache
+      copy @85 :CacheCopy $C.optional;
+      mark @121 :Text $C.omitEmpty;  # as of invalidateCache
     }
-    cacheVerified @86 :Bool;  # registerCache with maxStaleness, when it changes; true at first
-    caches @42 :List(CacheInfo);  # listCaches
-    message :group {  # listen, each
+    cacheVerified @86 :Bool $C.member("is");  # registerCache with maxStaleness, when it changes; true at first
+    caches @42 :List(CacheInfo) $C.type("cache_list") $C.member("caches");  # listCaches
+    message :group $C.type("message_out") {  # listen, each
       channel @43 :Text;
       body @44 :Data;
       sender @45 :Text;
       boot @46 :UInt64;
       seq @47 :UInt64;
     }
-    snapshot :group {  # readSnapshot
+    snapshot :group $C.type("snapshot_page") {  # readSnapshot
       view @48 :UInt64;
-      cluster @49 :Text;
+      cluster @49 :Text $C.name;
       id :group {
         hi @50 :UInt64;
         lo @51 :UInt64;
@@ -646,54 +647,54 @@ struct Response {
     }
     lockAsked @70 :Void;  # acquireLock, of a kept grant: is it in use? Answered by tellLock
     lockWanted @71 :Void;  # acquireLock, of a kept grant: release it when its owner is done
-    services @77 :Services;  # getServices
-    setup @78 :Setup;  # getSetup
-    jobOrdered @80 :UInt64;  # orderJob: the runs that it concerns, or whether something changed
-    jobOutput @81 :Text;  # jobOutput
-    keysChanged @82 :List(NodeKeys);  # changeKeys
-    valueSet :group {  # changeValue
+    services @77 :Services $C.type("services_info");  # getServices
+    setup @78 :Setup $C.type("plugins_info");  # getSetup
+    jobOrdered @80 :UInt64 $C.member("count");  # orderJob: the runs that it concerns, or whether something changed
+    jobOutput @81 :Text $C.type("job_output_text") $C.member("text");  # jobOutput
+    keysChanged @82 :List(NodeKeys) $C.member("nodes");  # changeKeys
+    valueSet :group $C.type("kv_set") {  # changeValue
       revision @87 :UInt64;
       changed @88 :Bool;
     }
-    values :group {  # getValues; and watchValues, first and without values
-      list @89 :List(ValueInfo);
+    values :group $C.type("kv_list") {  # getValues; and watchValues, first and without values
+      list @89 :List(ValueInfo) $C.member("values");
       revision @90 :UInt64;  # the kv store's revision
       view @117 :UInt64;  # of pageValues
     }
-    valueChanged :group {  # watchValues, each
+    valueChanged :group $C.type("kv_out") {  # watchValues, each
       key @91 :Text;
-      value @92 :Data;  # null (not the same as empty) = it was removed
+      value @92 :Data $C.optional;  # null (not the same as empty) = it was removed
       revision @93 :UInt64;
       ended @94 :Bool;  # with its session, or at its time
       more @118 :Bool;  # changes of the same revision follow
     }
-    consumers @98 :List(ConsumerInfo);  # listConsumers
+    consumers @98 :List(ConsumerInfo) $C.type("consumer_list") $C.member("consumers");  # listConsumers
     nodeAnswer :group {  # askNodes, one of each node; `done` follows
       node @99 :Text;
-      kind @100 :UInt8;
+      kind @100 :UInt8 $C.member("what") $C.last("busy");
       body @101 :Data;  # or why there is none
       sent @110 :Bool;  # the question was
     }
-    question :group {  # takeQuestions, each; answerQuestion ends it
-      id @102 :UInt64;
+    question :group $C.type("question_out") {  # takeQuestions, each; answerQuestion ends it
+      id @102 :UInt64 $C.member("question");
       channel @103 :Text;
       body @104 :Data;
       sender @105 :Text;
-      patienceMs @106 :Int64;  # so long the sender waits
+      patienceMs @106 :Int64 $C.member("patience");  # so long the sender waits
     }
-    replaceable :group {  # getReplaceable
+    replaceable :group $C.type("replaceable_info") {  # getReplaceable
       is @107 :Bool;
       mayFail @108 :UInt32;
       why @109 :Text;
     }
-    working @111 :UInt64;  # workQueue, first: the worker
+    working @111 :UInt64 $C.member("worker");  # workQueue, first: the worker
     entryGiven @112 :Queues.EntryGiven;
-    stopEntry @113 :UInt64;  # its fence
-    queues @114 :List(Queues.QueueInfo);  # listQueues
+    stopEntry @113 :UInt64 $C.member("fence");  # its fence
+    queues @114 :List(Queues.QueueInfo) $C.type("queue_list") $C.member("queues");  # listQueues
     entryList @115 :Queues.EntryList;  # listAside
-    queueChanged @116 :Bool;  # dropQueue, orderEntry
-    valuesStepped @119 :Kv.KvStepped;
-    jobSuccesses @120 :List(JobSuccess);  # getSuccesses
-    tokens @122 :List(Token);  # listTokens, followTokens
+    queueChanged @116 :Bool $C.member("is");  # dropQueue, orderEntry
+    valuesStepped @119 :Kv.KvStepped $C.type("kv_stepped");
+    jobSuccesses @120 :List(JobSuccess) $C.member("jobs");  # getSuccesses
+    tokens @122 :List(Token) $C.type("token_list") $C.member("tokens");  # listTokens, followTokens
   }
 }

@@ -2,6 +2,7 @@
 @0xb55d495b62535bfc;
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("coterie::wire::schema");
+using C = import "codec.capnp";
 using import "common.capnp".Id;
 using import "common.capnp".Pair;
 using Queues = import "queue.capnp";
@@ -49,7 +50,7 @@ enum DstOverlap {
 }
 
 # Times are milliseconds since 1970 UTC, durations milliseconds.
-struct Bounds {
+struct Bounds $C.custom {
   begin :union {
     none @0 :Void;
     some @1 :Int64;
@@ -61,7 +62,7 @@ struct Bounds {
   except @4 :List(UInt32);  # days: year << 16 | month << 8 | day; the year 0 is each year
 }
 
-struct Schedule {
+struct Schedule $C.custom {
   within @9 :Bounds;  # null = no bounds
   union {
     cron :group {
@@ -86,7 +87,7 @@ struct Schedule {
   }
 }
 
-struct ParamValue {
+struct ParamValue $C.custom {
   union {
     integer @0 :Int64;
     real @1 :Float64;
@@ -96,7 +97,7 @@ struct ParamValue {
 }
 
 # An element of a map; keys strictly rise.
-struct Param {
+struct Param $C.custom {
   key @0 :Text;
   union {
     one @1 :ParamValue;
@@ -105,8 +106,8 @@ struct Param {
 }
 
 struct JobConfig {
-  runner @0 :Text;
-  schedule @1 :Schedule;
+  runner @0 :Text $C.name;
+  schedule @1 :Schedule $C.member("when");
   params @2 :List(Param);
   onMisfire @3 :Misfire;
   onOverlap @4 :Overlap;
@@ -115,20 +116,20 @@ struct JobConfig {
   jitter @7 :Int64;
   retries @8 :UInt32;
   retryPause @9 :Int64 = 30000;
-  tags @10 :List(Pair);  # that a node needs
+  tags @10 :List(Pair) $C.omitEmpty;  # that a node needs
   keep @11 :Int64 = 604800000;
-  after @12 :Text;  # the job whose success it follows
-  onFailure @13 :Text;  # a runner
+  after @12 :Text $C.name $C.omitEmpty;  # the job whose success it follows
+  onFailure @13 :Text $C.name $C.omitEmpty;  # a runner
 }
 
 struct FireJob {
-  id @0 :Text;
+  id @0 :Text $C.name;
   version @1 :UInt64;
   scheduled @2 :Int64;
   attempt @3 :UInt32;
   coalesced @4 :UInt32;
   owner @5 :UInt64;
-  outcome :union {
+  outcome :union $C.member("what") {
     none @6 :Void;
     some @7 :Outcome;
   }
@@ -143,8 +144,8 @@ struct FireJob {
 }
 
 struct OrderJob {
-  id @0 :Text;
-  order @1 :JobOrderKind;
+  id @0 :Text $C.name;
+  order @1 :JobOrderKind $C.member("what");
   paused @2 :List(FireJob);  # of resume: the times that came meanwhile
   before :union {  # the job's next time when the leader looked for them
     none @3 :Void;
@@ -153,7 +154,7 @@ struct OrderJob {
 }
 
 struct ScheduleJob {
-  id @0 :Text;
+  id @0 :Text $C.name;
   config @1 :JobConfig;
   replace @2 :Bool;
   next :union {
@@ -163,7 +164,7 @@ struct ScheduleJob {
   due @5 :List(FireJob);  # of the version that is replaced
   offset @6 :Int16;
   rules @7 :UInt32;  # digest of the zone's rules
-  retimed @8 :RetimedJob;  # of the version that is replaced; null = its next time stays
+  retimed @8 :RetimedJob $C.optional;  # of the version that is replaced; null = its next time stays
 }
 
 struct RetimedJob {
@@ -189,13 +190,13 @@ struct JobTime {
 }
 
 struct FinishRun {
-  id @0 :Text;
+  id @0 :Text $C.name;
   fence @1 :UInt64;
-  outcome @2 :Outcome;
+  outcome @2 :Outcome $C.member("what");
   message @3 :Text;
   started @4 :Int64;
   took @5 :Int64;
-  output @6 :Text;
+  output @6 :Text $C.omitEmpty;
   cutOff @7 :Bool;
 }
 
@@ -204,7 +205,7 @@ struct JournalItem {
   message @1 :Text;
 }
 
-struct Command {
+struct Command $C.variant("machine") {
   session @0 :UInt64;
   seq @1 :UInt64;
   ack @2 :UInt64;
@@ -215,13 +216,13 @@ struct Command {
         hi @4 :UInt64;
         lo @5 :UInt64;
       }
-      name @6 :Text;
+      name @6 :Text $C.name;
       at :group {
-        host @7 :Text;
+        host @7 :Text $C.name;
         port @8 :UInt16;
       }
-      level @55 :UInt16;  # the highest that it supports; 0 = 1
-      key @66 :Data;      # that it signs with; empty = not known yet
+      level @55 :UInt16 $C.via("get_level");  # the highest that it supports; 0 = 1
+      key @66 :Data $C.omitEmpty;      # that it signs with; empty = not known yet
       grants @85 :UInt64;  # the highest number of one in a cluster that it comes from
     }
     removeMember :group {
@@ -246,7 +247,7 @@ struct Command {
       epoch @18 :UInt64;
       proposer @19 :UInt64;
     }
-    closeSession :group {
+    closeSession :group $C.custom {
       epoch @20 :UInt64;
       tellsBegun @61 :Bool;
       begun @62 :List(UInt64);  # fences of its runs
@@ -256,13 +257,13 @@ struct Command {
       stopping @22 :Bool;
     }
     registerRunner :group {
-      runner @23 :Text;
+      runner @23 :Text $C.name;
     }
     unregisterRunner :group {
-      runner @24 :Text;
+      runner @24 :Text $C.name;
     }
     lockAcquire :group {
-      name @25 :Text;
+      name @25 :Text $C.name;
       tryOnly @26 :Bool;
       label @27 :Text;
       shared @67 :Bool;
@@ -270,39 +271,39 @@ struct Command {
       delay @69 :Int64;
     }
     lockRelease :group {
-      name @28 :Text;
+      name @28 :Text $C.name;
       grant @29 :UInt64;
     }
     lockCancel :group {
-      name @30 :Text;
+      name @30 :Text $C.name;
       request @31 :UInt64;
     }
     scheduleJob @32 :ScheduleJob;
     unscheduleJob :group {
-      id @33 :Text;
+      id @33 :Text $C.name;
     }
     assignJob :group {
-      id @34 :Text;
+      id @34 :Text $C.name;
       version @35 :UInt64;
       owner @36 :UInt64;
     }
     fireJob @37 :FireJob;
     finishRun @38 :FinishRun;
     journalAppend :group {
-      journal @39 :Text;
+      journal @39 :Text $C.name;
       key @40 :Text;
       items @41 :List(JournalItem);
-      guard :group {
-        lock @70 :Text;  # empty = none
+      guard :group $C.optional {
+        lock @70 :Text $C.name;  # empty = none
         fence @71 :UInt64;
       }
     }
     journalTrim :group {
-      journal @42 :Text;
+      journal @42 :Text $C.name;
       upto @43 :UInt64;
     }
     journalRetention :group {
-      journal @44 :Text;
+      journal @44 :Text $C.name;
       keep @45 :Int64;
     }
     changeView :group {
@@ -312,14 +313,14 @@ struct Command {
     setReadLease :group {
       lease @48 :Int64;
     }
-    admitSession :group {
+    admitSession :group $C.custom {
       epoch @49 :UInt64;
       node :group {
         hi @50 :UInt64;
         lo @51 :UInt64;
       }
     }
-    fenceSession :group {
+    fenceSession :group $C.custom {
       epoch @52 :UInt64;
       node :group {
         hi @53 :UInt64;
@@ -343,58 +344,58 @@ struct Command {
     }
     orderJob @65 :OrderJob;
     lockEnd :group {
-      name @72 :Text;
+      name @72 :Text $C.name;
       fence @73 :UInt64;
       byHand @74 :Bool;
     }
-    changeValue :group {
-      key @75 :Text;
-      value @76 :Data;  # null (not the same as empty) = remove it
+    changeValue :group $C.type("change_kv") {
+      key @75 :Text $C.name;
+      value @76 :Data $C.optional;  # null (not the same as empty) = remove it
       ends @77 :Bool;  # with the session
       expected :union {  # the revision that it must have; 0 = it must not be there
         none @78 :Void;
         some @79 :UInt64;
       }
-      guard :group {  # as of journalAppend
-        lock @80 :Text;
+      guard :group $C.optional {  # as of journalAppend
+        lock @80 :Text $C.name;
         fence @81 :UInt64;
       }
     }
     journalMessageLimit :group {
-      journal @82 :Text;
+      journal @82 :Text $C.name;
       points @83 :UInt32;
     }
     setPlaces :group {
       places @86 :UInt32;
-      apart @87 :List(Text);  # runners
+      apart @87 :List(Text) $C.omitEmpty;  # runners
     }
     forgetJobs @88 :Void;
     queueSet @89 :Queues.QueueSet;
-    queueDrop @90 :Text;
+    queueDrop @90 :Text $C.name $C.member("queue");
     queueAdd @91 :Queues.QueueAdd;
     queueWork @92 :Queues.QueueWork;
     queueEnd @93 :Queues.QueueEnd;
     queueLoad @94 :Queues.QueueLoad;
     queueOrder @95 :Queues.QueueOrder;
     queueForgetKeys @96 :Void;
-    stepValues @97 :Kv.KvStep;
-    endValues @98 :Void;
-    addToken @99 :Token;
-    removeToken @100 :Text;  # its id
-    setLeadZone @101 :Text;
+    stepValues @97 :Kv.KvStep $C.type("step_kv");
+    endValues @98 :Void $C.type("end_kv");
+    addToken @99 :Token $C.type("token_add") $C.member("token");
+    removeToken @100 :Text $C.name $C.type("token_remove") $C.member("id");  # its id
+    setLeadZone @101 :Text $C.member("zone");
   }
 }
 
 # Also its record: o, id. src/machine/token_types.hpp says what the fields mean.
 struct Token {
-  id @0 :Text;
-  hash @1 :Text;
-  role @2 :UInt8;
-  names @3 :List(Text);
+  id @0 :Text $C.name;
+  hash @1 :Text $C.name;
+  role @2 :UInt8 $C.member("may") $C.last("operate");
+  names @3 :List(Text) $C.name;
   ends @4 :Int64;
 }
 
 # An entry's payload: commands that are applied one behind the other.
-struct Commands {
+struct Commands $C.custom {
   list @0 :List(Command);
 }

@@ -2,6 +2,7 @@
 @0x8949995628a13671;
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("coterie::wire::schema");
+using C = import "codec.capnp";
 
 # 128 bits: a node, a cluster, or a hash. Zero = none. Where it stands alone it is a group of the same two fields.
 struct Id {
@@ -11,20 +12,20 @@ struct Id {
 
 # host: numeric, without brackets, or a name.
 struct Address {
-  host @0 :Text;
+  host @0 :Text $C.name;
   port @1 :UInt16;
 }
 
 # An element of a map; keys strictly rise, compared as bytes.
 struct Pair {
-  key @0 :Text;
-  value @1 :Text;
+  key @0 :Text $C.member("first");
+  value @1 :Text $C.member("second");
 }
 
 # An element of a map from names to counts; names strictly rise.
 struct Count {
-  name @0 :Text;
-  value @1 :UInt64;
+  name @0 :Text $C.member("first");
+  value @1 :UInt64 $C.member("second");
 }
 
 # coterie::failure; code is the number of an errc.
@@ -37,7 +38,7 @@ struct Failure {
 
 # Who uses a lock's grant, where it is kept.
 struct LockUse {
-  name @0 :Text;
+  name @0 :Text $C.name;
   fence @1 :UInt64;
   used @2 :Bool;
   since @3 :Int64;
@@ -46,13 +47,13 @@ struct LockUse {
 }
 
 # A key and its value in the state.
-struct Item {
+struct Item $C.custom {
   key @0 :Data;
   value @1 :Data;
 }
 
 struct CacheInfo {
-  name @0 :Text;
+  name @0 :Text $C.name;
   invalidationsIn @1 :UInt64;
   invalidationsOut @2 :UInt64;
   gapsRepaired @3 :UInt64;
@@ -64,5 +65,5 @@ struct CacheInfo {
 struct CacheCopy {
   time @0 :UInt64;  # hybrid: microseconds since 1970, and later than all that its node had heard of
   schema @1 :UInt32;  # of the value's bytes
-  value @2 :Data;  # null (not the same as empty) = none
+  value @2 :Data $C.optional;  # null (not the same as empty) = none
 }

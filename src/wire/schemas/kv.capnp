@@ -3,26 +3,27 @@
 @0xc7e25a9d41b8f306;
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("coterie::wire::schema");
+using C = import "codec.capnp";
 
 struct KvCondition {
-  key @0 :Text;
+  key @0 :Text $C.name;
   revision @1 :UInt64;
 }
 
 struct KvOp {
-  what @0 :UInt8;
-  key @1 :Text;
-  value @2 :Data;
+  what @0 :UInt8 $C.last("touch");
+  key @1 :Text $C.name;
+  value @2 :Data $C.omitEmpty;
   amount @3 :Int64;
   lasts @4 :Int64;
   ends @5 :Bool;
 }
 
 struct KvStep {
-  conditions @0 :List(KvCondition);
+  conditions @0 :List(KvCondition) $C.omitEmpty;
   ops @1 :List(KvOp);
-  guard :group {  # null = none
-    lock @2 :Text;
+  guard :group $C.optional {  # null = none
+    lock @2 :Text $C.name;
     fence @3 :UInt64;
   }
 }
@@ -35,10 +36,10 @@ struct KvStepped {
 }
 
 struct KvPage {
-  prefix @0 :Text;
+  prefix @0 :Text $C.name;
   view @1 :UInt64;
-  after @2 :Text;
-  most @3 :UInt32;
+  after @2 :Text $C.name $C.member("part.after");
+  most @3 :UInt32 $C.member("part.max");
 }
 
 struct KvText {  # V, key of the kv store: the bytes of a long value

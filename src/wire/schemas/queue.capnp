@@ -3,6 +3,7 @@
 @0xd3a1f6c28b7e4095;
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("coterie::wire::schema");
+using C = import "codec.capnp";
 
 struct QueueOptions {
   attempts @0 :UInt32;
@@ -16,10 +17,10 @@ struct QueueOptions {
 }
 
 struct QueueItem {
-  type @0 :Text;
-  message @1 :Text;
-  key @2 :Text;
-  group @3 :Text;
+  type @0 :Text $C.omitEmpty;
+  message @1 :Text $C.omitEmpty;
+  key @2 :Text $C.name $C.omitEmpty;
+  group @3 :Text $C.name $C.omitEmpty;
   priority @4 :UInt8;
   delay @5 :Int64;
   expires @6 :Int64;
@@ -27,16 +28,16 @@ struct QueueItem {
 
 struct EntryCard {
   id @0 :UInt64;
-  place @1 :UInt8;
+  place @1 :UInt8 $C.last("taken");
   order @2 :UInt64;
-  priority @3 :UInt8;
-  group @4 :Text;
+  priority @3 :UInt8 $C.via("get_priority");
+  group @4 :Text $C.name $C.omitEmpty;
   size @5 :UInt32;
   attempt @6 :UInt32;
   losses @7 :UInt32;
   due @8 :Int64;
   ends @9 :Int64;
-  error @10 :Text;
+  error @10 :Text $C.omitEmpty;
   session @11 :UInt64;
   fence @12 :UInt64;
 }
@@ -44,8 +45,8 @@ struct EntryCard {
 struct EntryEnd {
   id @0 :UInt64;
   fence @1 :UInt64;
-  outcome @2 :UInt8;
-  error @3 :Text;
+  outcome @2 :UInt8 $C.member("what") $C.last("lost");
+  error @3 :Text $C.omitEmpty;
   pause :union {
     none @4 :Void;
     some @5 :Int64;
@@ -55,41 +56,41 @@ struct EntryEnd {
 # ---- commands; requests of the same fields use them, too ----
 
 struct QueueSet {
-  queue @0 :Text;
+  queue @0 :Text $C.name;
   options @1 :QueueOptions;
 }
 
 struct QueueAdd {
-  queue @0 :Text;
+  queue @0 :Text $C.name;
   items @1 :List(QueueItem);
 }
 
 struct QueueWork {
-  queue @0 :Text;
+  queue @0 :Text $C.name;
   places @1 :UInt32;
 }
 
 struct QueueEnd {
-  queue @0 :Text;
+  queue @0 :Text $C.name;
   ends @1 :List(EntryEnd);
 }
 
 struct QueueLoad {
-  queue @0 :Text;
-  place @1 :UInt8;
-  priority @2 :UInt8;
-  group @3 :Text;
+  queue @0 :Text $C.name;
+  place @1 :UInt8 $C.member("lane.place") $C.last("taken");
+  priority @2 :UInt8 $C.member("lane.priority");
+  group @3 :Text $C.name $C.member("lane.group");
   seen @4 :UInt64;
   cards @5 :List(EntryCard);
   next @6 :UInt64;
 }
 
 struct QueueOrder {
-  queue @0 :Text;
+  queue @0 :Text $C.name;
   id @1 :UInt64;
-  order @2 :UInt8;
+  order @2 :UInt8 $C.member("what") $C.last("remove");
   seen @3 :UInt64;
-  card @4 :EntryCard;  # null = none
+  card @4 :EntryCard $C.optional;  # null = none
 }
 
 # ---- records ----
@@ -105,9 +106,9 @@ struct LaneRecord {
 }
 
 struct QueueWorker {
-  session @0 :UInt64;
-  places @1 :UInt32;
-  served @2 :UInt64;
+  session @0 :UInt64 $C.member("first");
+  places @1 :UInt32 $C.member("second.places");
+  served @2 :UInt64 $C.member("second.served");
 }
 
 struct QueueTotals {
@@ -118,7 +119,7 @@ struct QueueTotals {
 }
 
 struct QueueRecord {  # u, queue
-  name @0 :Text;
+  name @0 :Text $C.name;
   options @1 :QueueOptions;
   clock @2 :UInt64;
   entries @3 :UInt64;
@@ -139,15 +140,15 @@ struct QueueRecord {  # u, queue
 }
 
 struct QueueGroup {  # p, queue, group
-  queue @0 :Text;
-  name @1 :Text;
+  queue @0 :Text $C.name;
+  name @1 :Text $C.name;
   head @2 :UInt64;
   behind @3 :LaneRecord;
 }
 
 struct QueueKey {  # d, queue, key
-  queue @0 :Text;
-  key @1 :Text;
+  queue @0 :Text $C.name;
+  key @1 :Text $C.name;
   id @2 :UInt64;
   until @3 :Int64;
 }
@@ -155,37 +156,50 @@ struct QueueKey {  # d, queue, key
 # In memory: t, queue, id. Else both L, queue, place (u8), priority of a line (u8), group of those behind, order, id;
 # and P, queue, id.
 struct FiledCard {
-  queue @0 :Text;
-  filing @1 :UInt8;
+  queue @0 :Text $C.name;
+  filing @1 :UInt8 $C.member("how") $C.last("by_id");
   card @2 :EntryCard;
 }
 
 struct EntryText {  # T, queue, id
-  queue @0 :Text;
+  queue @0 :Text $C.name;
   id @1 :UInt64;
   created @2 :Int64;
-  type @3 :Text;
-  message @4 :Text;
-  key @5 :Text;
+  type @3 :Text $C.omitEmpty;
+  message @4 :Text $C.omitEmpty;
+  key @5 :Text $C.name $C.omitEmpty;
   delay @6 :Int64;
   expires @7 :Int64;
 }
 
 # ---- requests and answers ----
 
+struct WorkQueue {
+  queue @0 :Text $C.name;
+  atATime @1 :UInt32;
+}
+
+struct OrderEntry {  # It has the layout of QueueOrder, whose last two fields a request does not use.
+  queue @0 :Text $C.name;
+  id @1 :UInt64;
+  order @2 :UInt8 $C.member("what") $C.last("remove");
+  seen @3 :UInt64 $C.custom;
+  card @4 :EntryCard $C.custom;
+}
+
 struct EndEntry {
-  queue @0 :Text;
+  queue @0 :Text $C.name;
   end @1 :EntryEnd;
 }
 
 struct TellProgress {
-  queue @0 :Text;
+  queue @0 :Text $C.name;
   fence @1 :UInt64;
-  text @2 :Text;
+  text @2 :Text $C.omitEmpty;
 }
 
 struct ListAside {
-  queue @0 :Text;
+  queue @0 :Text $C.name;
   after @1 :UInt64;
   max @2 :UInt32;
 }
@@ -196,7 +210,7 @@ struct QueueEntry {
   fence @2 :UInt64;
   attempt @3 :UInt32;
   created @4 :Int64;
-  error @5 :Text;
+  error @5 :Text $C.omitEmpty;
 }
 
 struct EntryGiven {
@@ -216,11 +230,11 @@ struct RunningEntry {
   id @0 :UInt64;
   attempt @1 :UInt32;
   began @2 :Int64;
-  progress @3 :Text;
+  progress @3 :Text $C.omitEmpty;
 }
 
 struct QueueInfo {
-  name @0 :Text;
+  name @0 :Text $C.name;
   options @1 :QueueOptions;
   due @2 :UInt64;
   behind @3 :UInt64;
@@ -232,6 +246,6 @@ struct QueueInfo {
   oldest @9 :Int64;
   rate @10 :Float64;
   totals @11 :QueueTotals;
-  warning @12 :Text;
+  warning @12 :Text $C.omitEmpty;
   here @13 :List(RunningEntry);
 }

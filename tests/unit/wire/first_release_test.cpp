@@ -1,7 +1,6 @@
 // What the first release sends is read: the elements of its lists may be smaller than ours, by what structs grew since.
 // The numbers are those of its schemas: words of data, and pointers.
 #include "catch.hpp"
-#include "wire/queue_structs.hpp"
 #include "wire/schemas/client.capnp.h"
 #include "wire/schemas/peer.capnp.h"
 #include "wire/structs.hpp"
