@@ -274,8 +274,8 @@ struct cache_core::impl : std::enable_shared_from_this<cache_core::impl> {
   }
   detail::errand<void> until_told(wire::invalidate_cache request) {
     ++invalidations_out;
-    wire::request first = request;
-    return detail::reading<void, wire::done>(
+    auto first = request;
+    return detail::reading<void>(
         std::move(first),
         [n = node, request = std::move(request)](const result<wire::done>& r) mutable -> result<void> {
           if (r) return {};
@@ -441,14 +441,14 @@ errand<void> remove_with_lock(const std::shared_ptr<cache_core::impl>& i, const 
   if (auto ok = may_be_guarded(*i).and_then([&] { return i->takes(key); }); !ok) return tl::unexpected(ok.error());
   std::optional<wire::cache_copy> copy;
   if (i->copies) copy = wire::cache_copy{.time = i->copies->stamp(key)};
-  return reading<void, wire::done>(wire::invalidate_cache{i->name, key, true, i->call.load().value, std::move(copy),
-                                                          machine::lock_guard{by.name, by.fence}},
-                                   [i, key, then](const result<wire::done>& r) -> result<void> {
-                                     if (!r) return tl::unexpected(i->node->calls.as_headers_say(r.error()));
-                                     ++i->invalidations_out;
-                                     then(*i, key);
-                                     return {};
-                                   });
+  return reading<void>(wire::invalidate_cache{i->name, key, true, i->call.load().value, std::move(copy),
+                                              machine::lock_guard{by.name, by.fence}},
+                       [i, key, then](const result<wire::done>& r) -> result<void> {
+                         if (!r) return tl::unexpected(i->node->calls.as_headers_say(r.error()));
+                         ++i->invalidations_out;
+                         then(*i, key);
+                         return {};
+                       });
 }
 
 void remove_now(cache_core::impl& i, const std::string& key) { i.contents.remove(key, i.now()); }
@@ -548,7 +548,7 @@ struct cache_manager::impl {
     }
     std::optional<node_id> copies_as;
     if (s.by_copy && !s.local) {
-      const auto status = node->calls.ask<wire::status_info>(wire::get_status{});
+      const auto status = node->calls.ask(wire::get_status{});
       if (!status) return tl::unexpected(status.error());
       copies_as = status->self;
     }

@@ -178,7 +178,7 @@ subscription election::watch(std::function<void(const std::optional<lock_info>&)
 }
 
 async_call<std::optional<lock_info>> election::async_leader() const {
-  return not_waiting(locks_->node(), detail::effect::none, detail::look_at_lock(name_));
+  return not_waiting(locks_->node(), detail::look_at_lock(name_));
 }
 
 }  // namespace coterie

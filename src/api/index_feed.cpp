@@ -303,11 +303,11 @@ result<bool> index_feed::impl::wait_current(ms timeout) {
     return fail(errc::in_callback,
                 "an index feed cannot be waited for from one of its own callbacks, because that would deadlock");
   const auto until = std::chrono::steady_clock::now() + std::clamp(timeout, ms(0), ms(std::chrono::hours(24 * 365)));
-  if (const auto seen = node->calls.ask<wire::done>(wire::wait_visible{}, timeout); !seen) {
+  if (const auto seen = node->calls.ask(wire::wait_visible{}, timeout); !seen) {
     if (seen.error().code == errc::timeout || seen.error().code == errc::indeterminate) return false;
     return tl::unexpected(seen.error());
   }
-  const auto now = node->calls.ask<wire::entries>(wire::read_journal{name, wire::from_now});
+  const auto now = node->calls.ask(wire::read_journal{name, wire::from_now});
   if (!now) return tl::unexpected(now.error());
   std::unique_lock lock(mutex);
   const auto over = [&] { return shown.state == index_state::stopped; };

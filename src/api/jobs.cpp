@@ -232,7 +232,7 @@ errand<bool> add_named(job_core& c, std::string_view id, const job_config& confi
   if (auto ok = machine::check_name("job", id); !ok) return tl::unexpected(ok.error());
   auto add = job_to_add(id, config, terms, how);
   if (!add) return tl::unexpected(add.error());
-  return reading<bool, wire::job_added>(
+  return reading<bool>(
       std::move(*add),
       [host = c.node->host, id = std::string(id)](const result<wire::job_added>& added) -> result<bool> {
         if (added) return added->changed;
@@ -246,43 +246,42 @@ errand<bool> add_named(job_core& c, std::string_view id, const job_config& confi
 errand<std::string> add_generated(const job_config& config, const job_terms& terms) {
   auto add = job_to_add({}, config, terms, if_exists::keep);
   if (!add) return tl::unexpected(add.error());
-  return asking<std::string, wire::job_added>(std::move(*add), [](wire::job_added a) { return std::move(a.id); });
+  return asking<std::string>(std::move(*add), [](wire::job_added a) { return std::move(a.id); });
 }
 
 errand<std::optional<wall_time>> success_of(std::string_view id) {
   if (auto ok = machine::check_name("job", id); !ok) return tl::unexpected(ok.error());
-  return asking<std::optional<wall_time>, wire::job_list>(
-      wire::list_jobs{std::string(id), ""},
-      [](const wire::job_list& l) { return machine::last_success(l.jobs.front().job); });
+  return asking<std::optional<wall_time>>(wire::list_jobs{std::string(id), ""}, [](const wire::job_list& l) {
+    return machine::last_success(l.jobs.front().job);
+  });
 }
 
 result<void> set_places(job_core& c, std::size_t n) {
   const auto places = static_cast<std::uint32_t>(std::min<std::size_t>(n, std::numeric_limits<std::uint32_t>::max()));
-  if (const auto ok = c.node->calls.ask<wire::done>(wire::set_places{places}); !ok) return tl::unexpected(ok.error());
+  if (const auto ok = c.node->calls.ask(wire::set_places{places}); !ok) return tl::unexpected(ok.error());
   c.node->runs(false).limit(n);
   return {};
 }
 
 errand<bool> remove_job(std::string_view id) {
-  return reading<bool, wire::response>(wire::remove_job{std::string(id)},
-                                       [](const result<wire::response>& r) -> result<bool> {
-                                         if (r || r.error().code == errc::not_found) return r.has_value();
-                                         return tl::unexpected(r.error());
-                                       });
+  return reading<bool>(wire::remove_job{std::string(id)}, [](const result<wire::done>& r) -> result<bool> {
+    if (r || r.error().code == errc::not_found) return r.has_value();
+    return tl::unexpected(r.error());
+  });
 }
 
 /// Gives how many runs it was about, or whether there were any.
 template <class Count>
 errand<Count> order(std::string_view id, machine::job_order what) {
   if (auto ok = machine::check_name("job", id); !ok) return tl::unexpected(ok.error());
-  return asking<Count, wire::job_ordered>(wire::order_job{std::string(id), what},
-                                          [](const wire::job_ordered& o) { return static_cast<Count>(o.count); });
+  return asking<Count>(wire::order_job{std::string(id), what},
+                       [](const wire::job_ordered& o) { return static_cast<Count>(o.count); });
 }
 
 errand<std::string> output_of(std::string_view id, std::uint64_t run) {
   if (auto ok = machine::check_name("job", id); !ok) return tl::unexpected(ok.error());
-  return asking<std::string, wire::job_output_text>(wire::job_output{std::string(id), run},
-                                                    [](wire::job_output_text t) { return std::move(t.text); });
+  return asking<std::string>(wire::job_output{std::string(id), run},
+                             [](wire::job_output_text t) { return std::move(t.text); });
 }
 
 std::vector<job_details> from_wire(const wire::job_list& list) {
@@ -308,24 +307,24 @@ result<stale<std::vector<Details>>> with_age(result<Answer> r) {
 std::uint32_t lines(std::size_t max) { return static_cast<std::uint32_t>(std::clamp<std::size_t>(max, 1, 1'000)); }
 
 errand<std::vector<job_details>> list_jobs(std::string_view runner) {
-  return listing<std::vector<job_details>, wire::job_list>(
+  return listing<std::vector<job_details>>(
       wire::list_jobs{"", std::string(runner)},
       [](const result<wire::job_list>& all) { return all.map([](const wire::job_list& l) { return from_wire(l); }); });
 }
 
 errand<stale<std::vector<job_details>>> stale_jobs(std::string_view runner, std::optional<ms> max_age) {
-  return listing<stale<std::vector<job_details>>, wire::job_list>(
-      wire::list_jobs{"", std::string(runner), wire::staleness{max_age}}, with_age<job_details, wire::job_list>);
+  return listing<stale<std::vector<job_details>>>(wire::list_jobs{"", std::string(runner), wire::staleness{max_age}},
+                                                  with_age<job_details, wire::job_list>);
 }
 
 errand<stale<std::vector<run_details>>> stale_history(std::string_view id, std::size_t max, std::optional<ms> max_age) {
-  return reading<stale<std::vector<run_details>>, wire::run_list>(
+  return reading<stale<std::vector<run_details>>>(
       wire::job_history{std::string(id), lines(max), wire::staleness{max_age}}, with_age<run_details, wire::run_list>);
 }
 
 errand<std::optional<job_details>> find_job(std::string_view id) {
   if (auto ok = machine::check_name("job", id); !ok) return tl::unexpected(ok.error());
-  return reading<std::optional<job_details>, wire::job_list>(
+  return reading<std::optional<job_details>>(
       wire::list_jobs{std::string(id), ""}, [](const result<wire::job_list>& l) -> result<std::optional<job_details>> {
         if (!l && l.error().code != errc::not_found) return tl::unexpected(l.error());
         return !l || l->jobs.empty() ? std::nullopt : std::optional(details_of(l->jobs.front()));
@@ -333,8 +332,8 @@ errand<std::optional<job_details>> find_job(std::string_view id) {
 }
 
 errand<std::vector<run_details>> history_of(std::string_view id, std::size_t max) {
-  return asking<std::vector<run_details>, wire::run_list>(wire::job_history{std::string(id), lines(max)},
-                                                          [](wire::run_list l) { return from_wire(std::move(l)); });
+  return asking<std::vector<run_details>>(wire::job_history{std::string(id), lines(max)},
+                                          [](wire::run_list l) { return from_wire(std::move(l)); });
 }
 
 }  // namespace
@@ -470,52 +469,52 @@ stale<std::vector<run_details>> job_service::stale_history(std::string_view id, 
 // ---- without a thread that waits ------------------------------------------------------------------------------------
 
 async_call<bool> job_service::async_schedule_job(std::string_view id, const job_config& config, if_exists how) {
-  return not_waiting(core_->node, detail::effect::some, detail::add_named(*core_, id, config, {}, how));
+  return not_waiting(core_->node, detail::add_named(*core_, id, config, {}, how));
 }
 async_call<bool> job_service::async_schedule_job(std::string_view id, const job_config& config, const job_terms& terms,
                                                  if_exists how) {
-  return not_waiting(core_->node, detail::effect::some, detail::add_named(*core_, id, config, terms, how));
+  return not_waiting(core_->node, detail::add_named(*core_, id, config, terms, how));
 }
 async_call<std::string> job_service::async_schedule_job(const job_config& config, const job_terms& terms) {
-  return not_waiting(core_->node, detail::effect::some, detail::add_generated(config, terms));
+  return not_waiting(core_->node, detail::add_generated(config, terms));
 }
 async_call<bool> job_service::async_unschedule(std::string_view id) {
-  return not_waiting(core_->node, detail::effect::some, detail::remove_job(id));
+  return not_waiting(core_->node, detail::remove_job(id));
 }
 async_call<bool> job_service::async_pause(std::string_view id) {
-  return not_waiting(core_->node, detail::effect::some, detail::order<bool>(id, machine::job_order::pause));
+  return not_waiting(core_->node, detail::order<bool>(id, machine::job_order::pause));
 }
 async_call<bool> job_service::async_resume(std::string_view id) {
-  return not_waiting(core_->node, detail::effect::some, detail::order<bool>(id, machine::job_order::resume));
+  return not_waiting(core_->node, detail::order<bool>(id, machine::job_order::resume));
 }
 async_call<bool> job_service::async_run_now(std::string_view id) {
-  return not_waiting(core_->node, detail::effect::some, detail::order<bool>(id, machine::job_order::run));
+  return not_waiting(core_->node, detail::order<bool>(id, machine::job_order::run));
 }
 async_call<std::size_t> job_service::async_cancel(std::string_view id) {
-  return not_waiting(core_->node, detail::effect::some, detail::order<std::size_t>(id, machine::job_order::cancel));
+  return not_waiting(core_->node, detail::order<std::size_t>(id, machine::job_order::cancel));
 }
 async_call<std::optional<job_details>> job_service::async_details(std::string_view id) const {
-  return not_waiting(core_->node, detail::effect::none, detail::find_job(id));
+  return not_waiting(core_->node, detail::find_job(id));
 }
 async_call<std::optional<wall_time>> job_service::async_last_success(std::string_view id) const {
-  return not_waiting(core_->node, detail::effect::none, detail::success_of(id));
+  return not_waiting(core_->node, detail::success_of(id));
 }
 async_call<std::vector<job_details>> job_service::async_jobs(std::string_view of_runner) const {
-  return not_waiting(core_->node, detail::effect::none, detail::list_jobs(of_runner));
+  return not_waiting(core_->node, detail::list_jobs(of_runner));
 }
 async_call<std::vector<run_details>> job_service::async_history(std::string_view id, std::size_t max) const {
-  return not_waiting(core_->node, detail::effect::none, detail::history_of(id, max));
+  return not_waiting(core_->node, detail::history_of(id, max));
 }
 async_call<std::string> job_service::async_output(std::string_view id, std::uint64_t run) const {
-  return not_waiting(core_->node, detail::effect::none, detail::output_of(id, run));
+  return not_waiting(core_->node, detail::output_of(id, run));
 }
 async_call<stale<std::vector<job_details>>> job_service::async_stale_jobs(std::string_view of_runner,
                                                                           std::optional<ms> max_age) const {
-  return not_waiting(core_->node, detail::effect::none, detail::stale_jobs(of_runner, max_age));
+  return not_waiting(core_->node, detail::stale_jobs(of_runner, max_age));
 }
 async_call<stale<std::vector<run_details>>> job_service::async_stale_history(std::string_view id, std::size_t max,
                                                                              std::optional<ms> max_age) const {
-  return not_waiting(core_->node, detail::effect::none, detail::stale_history(id, max, max_age));
+  return not_waiting(core_->node, detail::stale_history(id, max, max_age));
 }
 
 }  // namespace coterie

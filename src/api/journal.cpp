@@ -35,8 +35,7 @@ template <class T, class Make>
 errand<T> append(wire::append_journal what, Make make) {
   constexpr std::size_t usual = 2'047;
   if (std::ranges::none_of(what.items, [](const auto& i) { return i.message.size() > usual; }))
-    return detail::asking<T, wire::appended>(std::move(what),
-                                             [make](wire::appended a) { return make(std::move(a.ids)); });
+    return detail::asking<T>(std::move(what), [make](wire::appended a) { return make(std::move(a.ids)); });
   // Another node may have allowed it a moment ago: when it is refused, this one catches up and tries once more.
   wire::request first = what;
   return {std::move(first),
@@ -120,7 +119,7 @@ result<std::size_t> process(node_core& n, const place& at, std::size_t max, cons
     n.calls.cancel(begun->id);
     return tl::unexpected(cursor.error());
   }
-  auto ended = n.calls.ask<wire::done>(wire::end_process{name, token, *cursor, at.consumer});
+  auto ended = n.calls.ask(wire::end_process{name, token, *cursor, at.consumer});
   if (!ended) {
     n.calls.cancel(begun->id);
     return tl::unexpected(ended.error());
@@ -131,7 +130,7 @@ result<std::size_t> process(node_core& n, const place& at, std::size_t max, cons
 errand<std::vector<journal_entry>> peek_at(const place& at, std::size_t max) {
   const auto size = batch_size(max);
   if (!size) return tl::unexpected(size.error());
-  return detail::asking<std::vector<journal_entry>, wire::entries>(
+  return detail::asking<std::vector<journal_entry>>(
       wire::peek_journal{at.journal, *size, {}, at.consumer},
       [name = at.journal](wire::entries e) { return from_machine(name, std::move(e.list)); });
 }
@@ -143,24 +142,22 @@ journal_page page_of(const std::string& name, wire::entries e) {
 errand<journal_page> read_after(const std::string& name, std::uint64_t after, std::size_t max) {
   const auto size = batch_size(max);
   if (!size) return tl::unexpected(size.error());
-  return detail::asking<journal_page, wire::entries>(wire::read_journal{name, after, *size},
-                                                     [name](wire::entries e) { return page_of(name, std::move(e)); });
+  return detail::asking<journal_page>(wire::read_journal{name, after, *size},
+                                      [name](wire::entries e) { return page_of(name, std::move(e)); });
 }
 
 errand<std::uint64_t> counts(const place& at, std::uint64_t wire::journal_counts::*which) {
-  return detail::asking<std::uint64_t, wire::journal_counts>(
-      wire::count_journal{at.journal, {}, at.consumer}, [which](const wire::journal_counts& c) { return c.*which; });
+  return detail::asking<std::uint64_t>(wire::count_journal{at.journal, {}, at.consumer},
+                                       [which](const wire::journal_counts& c) { return c.*which; });
 }
 
 errand<std::vector<std::string>> consumers_of(const std::string& name) {
-  return detail::asking<std::vector<std::string>, wire::consumer_list>(wire::list_consumers{name},
-                                                                       [](wire::consumer_list l) {
-                                                                         std::vector<std::string> r;
-                                                                         r.reserve(l.consumers.size());
-                                                                         for (auto& c : l.consumers)
-                                                                           r.push_back(std::move(c.name));
-                                                                         return r;
-                                                                       });
+  return detail::asking<std::vector<std::string>>(wire::list_consumers{name}, [](wire::consumer_list l) {
+    std::vector<std::string> r;
+    r.reserve(l.consumers.size());
+    for (auto& c : l.consumers) r.push_back(std::move(c.name));
+    return r;
+  });
 }
 
 errand<void> set_allowed(const std::string& name, std::size_t characters) {
@@ -174,7 +171,7 @@ errand<bool> is_visible(ms timeout, errc late = errc::indeterminate) {
     if (r || r.error().code == errc::timeout || r.error().code == late) return r.has_value();
     return tl::unexpected(r.error());
   };
-  return detail::reading<bool, wire::done>(wire::wait_visible{}, in_time).with_patience(timeout);
+  return detail::reading<bool>(wire::wait_visible{}, in_time).with_patience(timeout);
 }
 
 /// Asks the node again and again, one call at a time, and tells the host what comes of it.
@@ -333,8 +330,8 @@ errand<std::size_t> finish_batch(std::shared_ptr<detail::journal_turn> turn, con
   if (!turn) return errand<std::size_t>(result<std::size_t>(0));
   const auto cursor = cursor_after(batch, how);
   if (!cursor) return tl::unexpected(cursor.error());
-  wire::request end = turn->end_at(*cursor);
-  return detail::asking<std::size_t, wire::done>(
+  auto end = turn->end_at(*cursor);
+  return detail::asking<std::size_t>(
       std::move(end), [turn = std::move(turn), n = count_up_to(batch, *cursor)](wire::done) { return n; });
 }
 
@@ -347,7 +344,7 @@ journal_batch::journal_batch(std::shared_ptr<detail::node_core> c, std::shared_p
 async_call<std::size_t> journal_batch::async_finish(processed how) {
   if (!core_)
     runtime::raise({errc::bad_argument, "this batch does not belong to a journal: get a batch from async_take"});
-  return not_waiting(core_, detail::effect::some, finish_batch(std::move(turn_), std::exchange(entries_, {}), how));
+  return not_waiting(core_, finish_batch(std::move(turn_), std::exchange(entries_, {}), how));
 }
 
 journal::journal(std::shared_ptr<detail::node_core> c, std::string name) noexcept
@@ -475,49 +472,48 @@ subscription journal::on_ready(std::function<void()> f, executor e) {
 
 async_call<std::uint64_t> journal::async_enqueue(std::string_view type, std::string_view message,
                                                  std::string_view key) {
-  return not_waiting(core_, detail::effect::some, append_one(name_, type, message, key));
+  return not_waiting(core_, append_one(name_, type, message, key));
 }
 async_call<std::vector<std::uint64_t>> journal::async_enqueue_all(items list, std::string_view key) {
-  return not_waiting(core_, detail::effect::some, append_all(name_, list, key));
+  return not_waiting(core_, append_all(name_, list, key));
 }
 async_call<std::uint64_t> journal::async_enqueue(const held_lock& by, std::string_view type, std::string_view message,
                                                  std::string_view key) {
-  return not_waiting(core_, detail::effect::some,
-                     append_one(name_, type, message, key, machine::lock_guard{by.name, by.fence}));
+  return not_waiting(core_, append_one(name_, type, message, key, machine::lock_guard{by.name, by.fence}));
 }
 async_call<journal_batch> journal::async_take(std::size_t max) { return take_batch(core_, {name_, consumer_}, max); }
 async_call<std::vector<journal_entry>> journal::async_peek(std::size_t max) const {
-  return not_waiting(core_, detail::effect::none, peek_at({name_, consumer_}, max));
+  return not_waiting(core_, peek_at({name_, consumer_}, max));
 }
 async_call<journal_page> journal::async_read(std::uint64_t after, std::size_t max) const {
-  return not_waiting(core_, detail::effect::none, read_after(name_, after, max));
+  return not_waiting(core_, read_after(name_, after, max));
 }
 async_call<std::uint64_t> journal::async_count() const {
-  return not_waiting(core_, detail::effect::none, counts({name_, consumer_}, &wire::journal_counts::count));
+  return not_waiting(core_, counts({name_, consumer_}, &wire::journal_counts::count));
 }
 async_call<std::uint64_t> journal::async_size() const {
-  return not_waiting(core_, detail::effect::none, counts({name_, consumer_}, &wire::journal_counts::retained));
+  return not_waiting(core_, counts({name_, consumer_}, &wire::journal_counts::retained));
 }
 async_call<std::uint64_t> journal::async_cursor() const {
-  return not_waiting(core_, detail::effect::none, counts({name_, consumer_}, &wire::journal_counts::cursor));
+  return not_waiting(core_, counts({name_, consumer_}, &wire::journal_counts::cursor));
 }
 async_call<void> journal::async_reset() {
-  return not_waiting(core_, detail::effect::some, detail::ordering(wire::reset_journal{name_, consumer_}));
+  return not_waiting(core_, detail::ordering(wire::reset_journal{name_, consumer_}));
 }
 async_call<bool> journal::async_wait_visible(ms timeout) {
-  return not_waiting(core_, detail::effect::none, is_visible(timeout, errc::no_quorum));
+  return not_waiting(core_, is_visible(timeout, errc::no_quorum));
 }
 async_call<void> journal::async_keep(ms retention) {
-  return not_waiting(core_, detail::effect::some, detail::ordering(wire::keep_journal{name_, retention}));
+  return not_waiting(core_, detail::ordering(wire::keep_journal{name_, retention}));
 }
 async_call<void> journal::async_allow(std::size_t characters) {
-  return not_waiting(core_, detail::effect::some, set_allowed(name_, characters));
+  return not_waiting(core_, set_allowed(name_, characters));
 }
 async_call<std::vector<std::string>> journal::async_consumers() const {
-  return not_waiting(core_, detail::effect::none, consumers_of(name_));
+  return not_waiting(core_, consumers_of(name_));
 }
 async_call<void> journal::async_remove_consumer(std::string_view name) {
-  return not_waiting(core_, detail::effect::some, detail::ordering(wire::remove_consumer{name_, std::string(name)}));
+  return not_waiting(core_, detail::ordering(wire::remove_consumer{name_, std::string(name)}));
 }
 
 }  // namespace coterie

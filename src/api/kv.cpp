@@ -28,7 +28,7 @@ kv_entry kv_entry_of(wire::kv_info&& v) {
 }
 
 errand<std::optional<kv_entry>> value_of(std::string_view key) {
-  return asking<std::optional<kv_entry>, wire::kv_list>(wire::get_kv{std::string(key)}, [](wire::kv_list l) {
+  return asking<std::optional<kv_entry>>(wire::get_kv{std::string(key)}, [](wire::kv_list l) {
     return l.values.empty() ? std::nullopt : std::optional(kv_entry_of(std::move(l.values.front())));
   });
 }
@@ -43,7 +43,7 @@ std::vector<kv_entry> kv_entries_of(std::vector<wire::kv_info>&& values) {
 errand<kv_list> values_of(std::string_view prefix) {
   wire::get_kv g{std::string(prefix)};
   g.prefix = true;
-  return detail::listing<kv_list, wire::kv_list>(std::move(g), [](result<wire::kv_list> all) {
+  return detail::listing<kv_list>(std::move(g), [](result<wire::kv_list> all) {
     return all.map([](wire::kv_list& l) { return kv_list{kv_entries_of(std::move(l.values)), l.revision}; });
   });
 }
@@ -54,7 +54,7 @@ errand<T> change_one(const node_core& n, std::string_view key, std::optional<std
   if (value && value->size() > machine::memory_value_bytes && n.calls.with_old_headers())  // which say so
     return fail(errc::limit, fmt::format("the value has {} bytes, at most {} are allowed", value->size(),
                                          machine::memory_value_bytes));
-  return asking<T, wire::kv_set>(
+  return asking<T>(
       wire::set_kv{{std::string(key), std::move(value), o.ends_with_node, expected, guard_of(o.only_with)}}, make);
 }
 
@@ -76,13 +76,13 @@ errand<bool> remove_value(const node_core& n, std::string_view key, std::optiona
 }
 
 errand<std::optional<ms>> time_left_of(std::string_view key) {
-  return asking<std::optional<ms>, wire::kv_list>(
-      wire::get_kv{std::string(key), false, true},
-      [key = std::string(key)](const wire::kv_list& l) -> result<std::optional<ms>> {
-        if (l.values.empty()) return fail(errc::not_found, fmt::format("there is no key '{}'", key));
-        const auto left = l.values.front().left;
-        return left == ms(0) ? std::nullopt : std::optional(left);
-      });
+  return asking<std::optional<ms>>(wire::get_kv{std::string(key), false, true},
+                                   [key = std::string(key)](const wire::kv_list& l) -> result<std::optional<ms>> {
+                                     if (l.values.empty())
+                                       return fail(errc::not_found, fmt::format("there is no key '{}'", key));
+                                     const auto left = l.values.front().left;
+                                     return left == ms(0) ? std::nullopt : std::optional(left);
+                                   });
 }
 
 wire::step_kv step_of(machine::kv_op op, const std::optional<held_lock>& only_with = {}) {
@@ -94,24 +94,24 @@ wire::step_kv step_of(machine::kv_op op, const std::optional<held_lock>& only_wi
 errand<std::uint64_t> put_with_end(std::string_view key, std::string_view value, ms lasts, const kv_options& o) {
   if (lasts <= ms(0))
     return fail(errc::bad_argument, fmt::format("the TTL must be positive, not {} ms", lasts.count()));
-  return asking<std::uint64_t, wire::kv_stepped>(
+  return asking<std::uint64_t>(
       step_of({machine::kv_action::put, std::string(key), std::string(value), 0, lasts, o.ends_with_node}, o.only_with),
       [](const wire::kv_stepped& s) { return s.revision; });
 }
 
 errand<bool> touch_value(std::string_view key, ms lasts) {
-  return asking<bool, wire::kv_stepped>(step_of({machine::kv_action::touch, std::string(key), {}, 0, lasts}),
-                                        [](const wire::kv_stepped& s) { return s.gives != 0; });
+  return asking<bool>(step_of({machine::kv_action::touch, std::string(key), {}, 0, lasts}),
+                      [](const wire::kv_stepped& s) { return s.gives != 0; });
 }
 
 errand<std::int64_t> add_to(std::string_view key, std::int64_t amount, ms lasts) {
-  return asking<std::int64_t, wire::kv_stepped>(step_of({machine::kv_action::add, std::string(key), {}, amount, lasts}),
-                                                [](const wire::kv_stepped& s) { return s.gives; });
+  return asking<std::int64_t>(step_of({machine::kv_action::add, std::string(key), {}, amount, lasts}),
+                              [](const wire::kv_stepped& s) { return s.gives; });
 }
 
 errand<std::uint64_t> remove_values(std::string_view prefix) {
   const auto step = step_of({machine::kv_action::remove_some, std::string(prefix)});
-  return detail::reading<std::uint64_t, wire::kv_stepped>(
+  return detail::reading<std::uint64_t>(
       step, [step, all = std::uint64_t{0}](result<wire::kv_stepped> s) mutable -> detail::next_step<std::uint64_t> {
         if (!s) return tl::unexpected(std::move(s.error()));
         all += static_cast<std::uint64_t>(s->gives);
@@ -213,7 +213,7 @@ struct detail::kv_steps {
     wire::step_kv s{{{}, {}, guard_of(step.lock_)}};
     for (const auto& c : step.conditions_) s.step.conditions.push_back({c.key, c.revision});
     for (const auto& c : step.changes_) s.step.ops.push_back({action_of(c.what), c.key, c.value, c.amount, c.lasts});
-    return asking<std::optional<std::uint64_t>, wire::kv_stepped>(
+    return asking<std::optional<std::uint64_t>>(
         std::move(s), [](const wire::kv_stepped& x) { return x.done ? std::optional(x.revision) : std::nullopt; });
   }
 };
@@ -231,7 +231,7 @@ class detail::kv_reader : public std::enable_shared_from_this<kv_reader> {
 
   errand<std::vector<kv_entry>> next() {
     if (is_over_) return errand<std::vector<kv_entry>>(std::vector<kv_entry>());
-    return asking<std::vector<kv_entry>, wire::kv_list>(
+    return asking<std::vector<kv_entry>>(
         next_, [self = shared_from_this()](wire::kv_list l) { return self->take(std::move(l)); });
   }
   std::uint64_t revision() const noexcept { return revision_; }
@@ -354,48 +354,50 @@ subscription kv_store::watch_all(std::string_view prefix, std::optional<std::uin
 // ---- without a thread that waits ------------------------------------------------------------------------------------
 
 async_call<std::optional<kv_entry>> kv_store::async_get(std::string_view key) const {
-  return not_waiting(core_, detail::effect::none, value_of(key));
+  return not_waiting(core_, value_of(key));
 }
 async_call<kv_list> kv_store::async_list(std::string_view prefix) const {
-  return not_waiting(core_, detail::effect::none, values_of(prefix));
+  return not_waiting(core_, values_of(prefix));
 }
 async_call<std::optional<ms>> kv_store::async_time_left(std::string_view key) const {
-  return not_waiting(core_, detail::effect::none, time_left_of(key));
+  return not_waiting(core_, time_left_of(key));
 }
 async_call<std::uint64_t> kv_store::async_put(std::string_view key, std::string_view value, const kv_options& how) {
-  return not_waiting(core_, detail::effect::some, put_value(*core_, key, value, how));
+  return not_waiting(core_, put_value(*core_, key, value, how));
 }
 async_call<std::uint64_t> kv_store::async_put_for(std::string_view key, std::string_view value, ms lasts,
                                                   const kv_options& how) {
-  return not_waiting(core_, detail::effect::some, put_with_end(key, value, lasts, how));
+  return not_waiting(core_, put_with_end(key, value, lasts, how));
 }
 async_call<bool> kv_store::async_touch(std::string_view key, ms lasts) {
-  return not_waiting(core_, detail::effect::some, touch_value(key, lasts));
+  return not_waiting(core_, touch_value(key, lasts));
 }
 async_call<std::int64_t> kv_store::async_add(std::string_view key, std::int64_t amount, ms lasts) {
-  return not_waiting(core_, detail::effect::some, add_to(key, amount, lasts));
+  return not_waiting(core_, add_to(key, amount, lasts));
 }
 async_call<std::optional<std::uint64_t>> kv_store::async_compare_and_set(std::string_view key, std::uint64_t revision,
                                                                          std::string_view value,
                                                                          const kv_options& how) {
-  return not_waiting(core_, detail::effect::some, compare_and_put(*core_, key, revision, value, how));
+  return not_waiting(core_, compare_and_put(*core_, key, revision, value, how));
 }
 async_call<bool> kv_store::async_remove(std::string_view key, const std::optional<held_lock>& only_with) {
-  return not_waiting(core_, detail::effect::some, remove_value(*core_, key, {}, only_with));
+  return not_waiting(core_, remove_value(*core_, key, {}, only_with));
 }
 async_call<bool> kv_store::async_compare_and_remove(std::string_view key, std::uint64_t revision,
                                                     const std::optional<held_lock>& only_with) {
-  return not_waiting(core_, detail::effect::some, remove_value(*core_, key, revision, only_with));
+  return not_waiting(core_, remove_value(*core_, key, revision, only_with));
 }
 async_call<std::uint64_t> kv_store::async_remove_all(std::string_view prefix) {
-  return not_waiting(core_, detail::effect::some, remove_values(prefix));
+  return not_waiting(core_, remove_values(prefix));
 }
 async_call<std::optional<std::uint64_t>> kv_store::async_change(const kv_step& step) {
-  return not_waiting(core_, detail::effect::some, detail::kv_steps::take(step));
+  return not_waiting(core_, detail::kv_steps::take(step));
 }
 
 async_call<std::vector<kv_entry>> kv_pages::async_next() {
-  return not_waiting(reader_->node(), detail::effect::some, reader_->next());
+  auto page = reader_->next();
+  page.has_effect = true;  // The reader moves on, so a cancelled page may be lost.
+  return not_waiting(reader_->node(), std::move(page));
 }
 
 }  // namespace coterie

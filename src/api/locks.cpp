@@ -411,18 +411,18 @@ std::optional<lock_info> only_lock(wire::lock_list list) {
 }
 
 errand<std::optional<lock_info>> look_at_lock(const std::string& name) {
-  return asking<std::optional<lock_info>, wire::lock_list>(wire::list_locks{name}, only_lock);
+  return asking<std::optional<lock_info>>(wire::list_locks{name}, only_lock);
 }
 
 namespace {
 
 errand<std::vector<lock_info>> all_locks() {
-  return listing<std::vector<lock_info>, wire::lock_list>(
-      wire::list_locks{""}, [](result<wire::lock_list> all) { return std::move(all).map(owned); });
+  return listing<std::vector<lock_info>>(wire::list_locks{""},
+                                         [](result<wire::lock_list> all) { return std::move(all).map(owned); });
 }
 
 errand<stale<std::vector<lock_info>>> stale_locks(std::optional<ms> max_age) {
-  return listing<stale<std::vector<lock_info>>, wire::lock_list>(
+  return listing<stale<std::vector<lock_info>>>(
       wire::list_locks{"", wire::staleness{max_age}}, [](result<wire::lock_list> all) {
         return all.map([](wire::lock_list& l) {
           const auto now = l.as_of.value_or(wire::as_of{});
@@ -622,7 +622,7 @@ async_call<std::optional<lock_lease>> cluster_mutex::async_try_lock_shared(ms wa
   return detail::lease_within(core_, name_, options_, {true}, wait);
 }
 async_call<std::optional<lock_info>> cluster_mutex::async_info() const {
-  return not_waiting(core_->node(), detail::effect::none, detail::look_at_lock(name_));
+  return not_waiting(core_->node(), detail::look_at_lock(name_));
 }
 
 async_call<lock_lease> cluster_semaphore::async_acquire() {
@@ -633,13 +633,13 @@ async_call<std::optional<lock_lease>> cluster_semaphore::async_try_acquire(ms wa
 }
 
 async_call<void> lock_service::async_break_lock(std::string_view name, std::uint64_t fence) {
-  return not_waiting(core_->node(), detail::effect::some, detail::take_away(name, fence));
+  return not_waiting(core_->node(), detail::take_away(name, fence));
 }
 async_call<std::vector<lock_info>> lock_service::async_list() const {
-  return not_waiting(core_->node(), detail::effect::none, detail::all_locks());
+  return not_waiting(core_->node(), detail::all_locks());
 }
 async_call<stale<std::vector<lock_info>>> lock_service::async_stale_list(std::optional<ms> max_age) const {
-  return not_waiting(core_->node(), detail::effect::none, detail::stale_locks(max_age));
+  return not_waiting(core_->node(), detail::stale_locks(max_age));
 }
 
 }  // namespace coterie

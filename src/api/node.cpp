@@ -86,7 +86,7 @@ member from_wire(wire::member_info&& m) {
 }
 
 detail::errand<std::vector<member>> all_members() {
-  return detail::asking<std::vector<member>, wire::member_list>(wire::get_members{}, [](wire::member_list list) {
+  return detail::asking<std::vector<member>>(wire::get_members{}, [](wire::member_list list) {
     std::vector<member> r;
     r.reserve(list.members.size());
     for (auto& m : list.members) r.push_back(from_wire(std::move(m)));
@@ -204,7 +204,7 @@ subscription node::on_state(std::function<void(node_state)> f, executor e) {
   return detail::life::on_state(impl_->core->shared_life(), std::move(f), std::move(e));
 }
 bool node::ready() const {
-  const auto s = impl_->core->calls.ask<wire::status_info>(wire::get_status{});
+  const auto s = impl_->core->calls.ask(wire::get_status{});
   if (!s && s.error().code == errc::in_callback) runtime::raise(s.error());
   return s && s->ready;
 }
@@ -239,18 +239,16 @@ async_call<bool> node::async_wait_ready(ms timeout) const {
                        [timeout](detail::life& l) { return l.until_ready(timeout); });
 }
 async_call<void> node::async_activate(ms timeout) {
-  return not_waiting(impl_->core, detail::effect::some, detail::ordering(wire::activate_node{}).with_patience(timeout));
+  return not_waiting(impl_->core, detail::ordering(wire::activate_node{}).with_patience(timeout));
 }
 async_call<void> node::async_passivate(ms drain, passive_until end) {
   return looking<void>(impl_->core, detail::effect::some,
                        [drain, end](detail::life& l) { return l.until_passive(drain, end); });
 }
-async_call<std::vector<member>> node::async_members() const {
-  return not_waiting(impl_->core, detail::effect::none, all_members());
-}
+async_call<std::vector<member>> node::async_members() const { return not_waiting(impl_->core, all_members()); }
 async_call<void> node::async_set_tags(const std::map<std::string, std::string>& set,
                                       const std::vector<std::string>& remove) {
-  return not_waiting(impl_->core, detail::effect::some, change_tags(set, remove));
+  return not_waiting(impl_->core, change_tags(set, remove));
 }
 
 }  // namespace coterie

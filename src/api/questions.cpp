@@ -207,7 +207,7 @@ std::vector<node_answer> messenger::ask_all(std::string_view channel, std::strin
 
 async_call<std::string> messenger::async_ask_one(std::string_view node, std::string_view channel,
                                                  std::string_view body) {
-  if (node.empty()) return not_waiting(core_, detail::effect::none, detail::errand<std::string>(names_no_node()));
+  if (node.empty()) return not_waiting(core_, detail::errand<std::string>(names_no_node()));
   return ask_later<std::string>(core_, {std::string(node), std::string(channel), std::string(body)},
                                 [core = core_](answers all) { return only_answer(*core, std::move(all)); });
 }

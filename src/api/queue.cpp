@@ -19,13 +19,13 @@ errand<std::vector<std::uint64_t>> add_items(const node_core& n, const std::stri
   wire::add_entries what{name};
   what.items.reserve(items.size());
   for (const auto& i : items) what.items.push_back(to_machine(i));
-  return asking<ids, wire::appended>(std::move(what), [](wire::appended a) { return std::move(a.ids); });
+  return asking<ids>(std::move(what), [](wire::appended a) { return std::move(a.ids); });
 }
 
 errand<std::uint64_t> add_item(const std::string& name, const queue_item& item) {
   wire::add_entries what{name};
   what.items.push_back(to_machine(item));
-  return asking<std::uint64_t, wire::appended>(std::move(what), [](const wire::appended& a) { return a.ids.at(0); });
+  return asking<std::uint64_t>(std::move(what), [](const wire::appended& a) { return a.ids.at(0); });
 }
 
 queue_info info_of_queue(wire::queue_list list) {
@@ -52,16 +52,16 @@ queue_info info_of_queue(wire::queue_list list) {
 }
 
 errand<queue_info> look_at_queue(const std::string& name) {
-  return asking<queue_info, wire::queue_list>(wire::list_queues{name}, info_of_queue);
+  return asking<queue_info>(wire::list_queues{name}, info_of_queue);
 }
 
 errand<std::vector<queue_entry>> entries_aside(const std::string& name, std::uint64_t after, std::size_t max) {
   using entries = std::vector<queue_entry>;
-  const auto page_of_aside = [name](std::uint64_t behind, std::size_t wanted) -> wire::request {
+  const auto page_of_aside = [name](std::uint64_t behind, std::size_t wanted) {
     return wire::list_aside{name, behind, static_cast<std::uint32_t>(std::min<std::size_t>(wanted, 1'000))};
   };
   if (max == 0) return errand<entries>(entries());
-  return reading<entries, wire::entry_list>(
+  return reading<entries>(
       page_of_aside(after, max),
       [page_of_aside, max, all = entries()](result<wire::entry_list> page) mutable -> next_step<entries> {
         if (!page) return tl::unexpected(std::move(page.error()));
@@ -71,8 +71,8 @@ errand<std::vector<queue_entry>> entries_aside(const std::string& name, std::uin
       });
 }
 
-errand<bool> change_queue(wire::request r) {
-  return asking<bool, wire::queue_changed>(std::move(r), [](const wire::queue_changed& c) { return c.is; });
+errand<bool> change_queue(wire::declared_request auto r) {
+  return asking<bool>(std::move(r), [](const wire::queue_changed& c) { return c.is; });
 }
 
 }  // namespace
@@ -142,31 +142,24 @@ bool queue::drop(std::error_code& ec) {
 // ---- without a thread that waits ------------------------------------------------------------------------------------
 
 async_call<std::uint64_t> queue::async_add(const queue_item& item) {
-  return not_waiting(core_, detail::effect::some, detail::add_item(name_, item));
+  return not_waiting(core_, detail::add_item(name_, item));
 }
 async_call<std::vector<std::uint64_t>> queue::async_add(std::span<const queue_item> items) {
-  return not_waiting(core_, detail::effect::some, detail::add_items(*core_, name_, items));
+  return not_waiting(core_, detail::add_items(*core_, name_, items));
 }
-async_call<queue_info> queue::async_info() const {
-  return not_waiting(core_, detail::effect::none, detail::look_at_queue(name_));
-}
+async_call<queue_info> queue::async_info() const { return not_waiting(core_, detail::look_at_queue(name_)); }
 async_call<std::vector<queue_entry>> queue::async_aside(std::uint64_t after, std::size_t max) const {
-  return not_waiting(core_, detail::effect::none, detail::entries_aside(name_, after, max));
+  return not_waiting(core_, detail::entries_aside(name_, after, max));
 }
 async_call<bool> queue::async_retry(std::uint64_t id) {
-  return not_waiting(core_, detail::effect::some,
-                     detail::change_queue(wire::order_entry{name_, id, machine::entry_order::retry}));
+  return not_waiting(core_, detail::change_queue(wire::order_entry{name_, id, machine::entry_order::retry}));
 }
 async_call<bool> queue::async_remove(std::uint64_t id) {
-  return not_waiting(core_, detail::effect::some,
-                     detail::change_queue(wire::order_entry{name_, id, machine::entry_order::remove}));
+  return not_waiting(core_, detail::change_queue(wire::order_entry{name_, id, machine::entry_order::remove}));
 }
-async_call<bool> queue::async_drop() {
-  return not_waiting(core_, detail::effect::some, detail::change_queue(wire::drop_queue{name_}));
-}
+async_call<bool> queue::async_drop() { return not_waiting(core_, detail::change_queue(wire::drop_queue{name_})); }
 async_call<void> queue::async_declare(const queue_options& options) {
-  return not_waiting(core_, detail::effect::some,
-                     detail::ordering(wire::set_queue{name_, detail::to_machine(options)}));
+  return not_waiting(core_, detail::ordering(wire::set_queue{name_, detail::to_machine(options)}));
 }
 
 }  // namespace coterie

@@ -49,4 +49,19 @@ class compiled_once : public Variant {
 template <class... T>
 using wide_variant = compiled_once<std::variant<T...>>;
 
+/// Some alternatives of a wide variant, so that each header can list its own.
+template <class... T>
+struct type_list {
+  template <class U>
+  static constexpr bool has = (std::is_same_v<U, T> || ...);
+  using variant = wide_variant<T...>;
+  template <class... More>
+  type_list<T..., More...> operator+(type_list<More...>) const;
+};
+
+template <class... Lists>
+using joined_variant = typename decltype((Lists() + ...))::variant;
+template <class T, class List>
+concept listed_in = List::template has<T>;
+
 }  // namespace coterie

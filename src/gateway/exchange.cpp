@@ -109,7 +109,7 @@ void exchange::look_up_token() {
     let_in();
   };
   if (const auto* known = all.token(who.id); known != nullptr && known->hash == who.hash) return take(known);
-  ask<wire::token_list>(wire::list_tokens{}, [this, take](const wire::token_list& l) {
+  ask(wire::list_tokens{}, [this, take](const wire::token_list& l) {
     const auto it = std::ranges::find(l.tokens, who.id, &machine::token_record::id);
     take(it == l.tokens.end() ? nullptr : &*it);
   });
@@ -267,7 +267,7 @@ bool exchange::has_room_for(std::size_t size) const {
 // Most reads that could be large are small. Such a read is first tried with a size limit, without waiting. Only if it
 // exceeds that limit does it reserve memory for the largest response, and run again.
 call_number exchange::call(wire::request r, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of f) {
-  const auto size = wire::expected_response_size(r);
+  const auto size = wire::response_limit(r);
   if (size <= wire::small_payload || is_finished_) return submit(std::move(r), timeout, is_stream, std::move(f));
   // The connection charges the bytes that `f` writes, and `f` may begin the next read.
   const hub::on_answer_of deliver = [this, then = std::move(f)](const wire::response& a, bool last) {

@@ -32,14 +32,14 @@ void reply_unavailable(exchange& x, std::string_view why) {
 
 /// Passes the node's response to `then`, or replies with 503. The deadline is kept here, because a loop that hangs
 /// cannot time out its own calls.
-template <class Response>
-void query_loop(exchange& x, wire::request r, std::function<void(const Response&)> then,
+template <wire::declared_request Request>
+void query_loop(exchange& x, Request r, std::function<void(const wire::response_to<Request>&)> then,
                 duration timeout = loop_timeout) {
   const auto deadline =
       std::make_shared<alarm>(x.all, x.guarded([&x] { reply_unavailable(x, "the node does not answer"); }));
   deadline->set_in(timeout);
   x.follow(std::move(r), [&x, deadline, next = std::move(then)](const wire::response& a, bool) {
-    if (const auto* wanted = std::get_if<Response>(&a)) return next(*wanted);
+    if (const auto* wanted = std::get_if<wire::response_to<Request>>(&a)) return next(*wanted);
     if (const auto* f = std::get_if<failure>(&a)) reply_unavailable(x, f->message);
   });
 }
@@ -53,13 +53,13 @@ void reply_readiness(exchange& x, bool is_good, const wire::status_info& s) {
 }
 
 void reply_overview(exchange& x, const wire::status_info& s, bool as_metrics) {
-  query_loop<wire::member_list>(x, wire::get_members{}, [&x, s, as_metrics](const wire::member_list& m) {
-    query_loop<wire::services_info>(x, wire::get_services{}, [&x, s, m, as_metrics](const wire::services_info& all) {
+  query_loop(x, wire::get_members{}, [&x, s, as_metrics](const wire::member_list& m) {
+    query_loop(x, wire::get_services{}, [&x, s, m, as_metrics](const wire::services_info& all) {
       if (!as_metrics) return reply_indented(x, http::cluster(s, m, all));
       const auto reply = [&x, s, m, queues = all.queues](const wire::job_successes& successes) {
         x.reply(http::metrics_type, http::metrics(s, m, queues, successes.jobs), "");
       };
-      query_loop<wire::job_successes>(x, wire::get_successes{}, reply);
+      query_loop(x, wire::get_successes{}, reply);
     });
   });
 }
@@ -70,20 +70,19 @@ void serve_monitoring(exchange& x) {
   if (x.asked.method != "GET" && x.asked.method != "HEAD")
     return reply_plain(x, 405, "method not allowed: use GET or HEAD", "Allow: GET, HEAD\r\n");
   const auto path = decoded(x.asked.path());
-  const auto with_status = [&x](auto then) { query_loop<wire::status_info>(x, wire::get_status{}, then); };
+  const auto with_status = [&x](auto then) { query_loop(x, wire::get_status{}, then); };
   if (path == "/") return serve_page(x);
   if (path == "/health/live") return with_status([&x](const auto&) { reply_plain(x, 200, "live"); });
   if (path == "/health/ready") return with_status([&x](const auto& s) { reply_readiness(x, s.ready, s); });
   if (path == "/health/gate")
     return with_status([&x](const auto& s) { reply_readiness(x, x.all.options.monitoring().accepts_requests, s); });
   if (path == "/health/replaceable")
-    return query_loop<wire::replaceable_info>(
+    return query_loop(
         x, wire::get_replaceable{},
         [&x](const auto& r) { reply_plain(x, r.is ? 200 : 503, r.is ? "replaceable" : r.why); }, replaceable_timeout);
   if (path == "/status") return with_status([&x](const auto& s) { reply_indented(x, http::to_json(s)); });
   if (path == "/members")
-    return query_loop<wire::member_list>(x, wire::get_members{},
-                                         [&x](const auto& m) { reply_indented(x, http::to_json(m)); });
+    return query_loop(x, wire::get_members{}, [&x](const auto& m) { reply_indented(x, http::to_json(m)); });
   if (path == "/cluster" || path == "/metrics")
     return with_status([&x, as_metrics = path == "/metrics"](const auto& s) { reply_overview(x, s, as_metrics); });
   reply_plain(x, 404,

@@ -2,6 +2,7 @@
 // how they are applied, or of how bytes look.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -13,11 +14,14 @@
 #include "base/bytes.hpp"
 #include "base/ids.hpp"
 #include "base/time.hpp"
+#include "machine/command_traits.hpp"
 
 namespace coterie::machine {
 
 /// A limit that clients go by, too.
 inline constexpr std::size_t most_value_bytes = 1u << 20;
+/// Before level 4, all values stay in memory and have at most this many bytes.
+inline constexpr std::size_t memory_value_bytes = 65'536;
 
 /// Guards an effect: it happens only while the lock is held by that fence.
 struct lock_guard {
@@ -36,6 +40,10 @@ struct change_kv {
   bool ends = false;                   ///< with the header's session
   std::optional<std::uint64_t> expected{};
   std::optional<lock_guard> guard{};
+  command_traits traits() const {
+    return {.level = value && value->size() > memory_value_bytes ? level_with::kv_on_disk : level_with::kv,
+            .grows_data = value.has_value()};
+  }
 };
 
 /// The key has this revision; 0 = it is not there.
@@ -70,10 +78,18 @@ struct step_kv {
   std::vector<kv_condition> conditions{};
   std::vector<kv_op> ops{};
   std::optional<lock_guard> guard{};
+  command_traits traits() const {
+    const auto stores = [](const kv_op& op) { return op.what == kv_action::put || op.what == kv_action::add; };
+    return {.level = level_with::kv_steps, .grows_data = std::any_of(ops.begin(), ops.end(), stores)};
+  }
 };
 
 /// By the leader: values whose end has come are removed, some at a time. From level 4 on.
-struct end_kv {};
+struct end_kv {
+  static constexpr command_traits traits() { return {.level = level_with::kv_steps}; }
+};
+
+using kv_commands = type_list<change_kv, step_kv, end_kv>;
 
 /// Counts the bytes in its keys and values.
 inline std::size_t bytes_of(const step_kv& s) {
@@ -87,8 +103,6 @@ inline std::size_t bytes_of(const step_kv& s) {
 
 /// Values up to so long stay in memory: apply can add to a counter.
 inline constexpr std::size_t short_value_bytes = 32;
-/// Before level 4 all do, and have up to so many bytes.
-inline constexpr std::size_t memory_value_bytes = 65'536;
 
 /// What memory has of a value.
 struct kv_value {

@@ -1,6 +1,6 @@
 sources = files(
   'check.cpp',
-  'command_levels.cpp',
+  'command_traits.cpp',
   'digest.cpp',
   'due.cpp',
   'duties.cpp',

@@ -16,6 +16,7 @@
 #include "base/bytes.hpp"
 #include "base/ids.hpp"
 #include "base/time.hpp"
+#include "machine/command_traits.hpp"
 
 namespace coterie::machine {
 
@@ -84,24 +85,28 @@ wall_time time_of_order(std::uint64_t);
 struct queue_set {
   std::string queue;
   queue_options options{};
+  static constexpr command_traits traits() { return {.level = level_with::queues}; }
 };
 
 /// Removes a queue with all its entries and keys; refused while it has workers. Answer: value = 1 when it was there;
 /// below level 5, `unavailable` with a value if only some of its keys were removed, and the command must be repeated.
 struct queue_drop {
   std::string queue;
+  static constexpr command_traits traits() { return {.level = level_with::queues}; }
 };
 
 /// All or none. Answer: value = first id, value2 = last id; with a key that was known `ids` has those of all items.
 struct queue_add {
   std::string queue;
   std::vector<queue_item> items{};
+  static constexpr command_traits traits() { return {.level = level_with::queues, .grows_data = true}; }
 };
 
 /// The header's session does so many entries at a time; 0 = no more.
 struct queue_work {
   std::string queue;
   std::uint32_t places = 0;
+  static constexpr command_traits traits() { return {.level = level_with::queues}; }
 };
 
 enum class work_outcome : std::uint8_t {
@@ -123,6 +128,7 @@ struct entry_end {
 struct queue_end {
   std::string queue;
   std::vector<entry_end> ends{};
+  static constexpr command_traits traits() { return {.level = level_with::queues}; }
 };
 
 /// By the leader: the first cards of a lane, as it read them from its disk when the queue's clock stood at `seen`. Void
@@ -133,6 +139,7 @@ struct queue_load {
   std::uint64_t seen = 0;
   std::vector<entry_card> cards{};
   std::uint64_t next = 0;  ///< of those that are later: the order of the first one behind `cards`
+  static constexpr command_traits traits() { return {.level = level_with::queues}; }
 };
 
 enum class entry_order : std::uint8_t { retry, remove };
@@ -145,6 +152,7 @@ struct queue_order {
   entry_order what = entry_order::retry;
   std::uint64_t seen = 0;
   std::optional<entry_card> card{};
+  static constexpr command_traits traits() { return {.level = level_with::queues}; }
 };
 enum class order_outcome : std::uint8_t {
   nothing,  ///< there is no such entry, or it is not aside and was to be tried again
@@ -153,7 +161,12 @@ enum class order_outcome : std::uint8_t {
 };
 
 /// By the leader: keys whose time is over go, some at a time.
-struct queue_forget_keys {};
+struct queue_forget_keys {
+  static constexpr command_traits traits() { return {.level = level_with::queues}; }
+};
+
+using queue_commands =
+    type_list<queue_set, queue_drop, queue_add, queue_work, queue_end, queue_load, queue_order, queue_forget_keys>;
 
 // ---- records -------------------------------------------------------------------------------------------------------
 

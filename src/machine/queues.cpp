@@ -71,7 +71,7 @@ answer queue_table::refuse_keys(const turn& t, const std::string& name) const {
 
 // ---- commands ------------------------------------------------------------------------------------------------------
 
-answer queue_table::set(turn& t, const queue_set& c, const registry& who) {
+answer queue_table::apply(turn& t, const queue_set& c, const registry& who) {
   if (auto no = no_room_for(t, c.queue)) return *no;
   auto& q = find_or_make(t, c.queue);
   q.set(t, c.options);
@@ -80,7 +80,7 @@ answer queue_table::set(turn& t, const queue_set& c, const registry& who) {
   return done();
 }
 
-answer queue_table::drop(turn& t, const queue_drop& c) {
+answer queue_table::apply(turn& t, const queue_drop& c, const registry&) {
   const auto it = queues_.find(c.queue);
   if (it == queues_.end()) return done(0);
   if (!it->second.record().workers.empty() || !it->second.taken().empty())
@@ -140,7 +140,7 @@ answer queue_table::add(turn& t, queue_add&& c, const registry& who, std::uint64
   return out;
 }
 
-answer queue_table::work(turn& t, const queue_work& c, const registry& who) {
+answer queue_table::apply(turn& t, const queue_work& c, const registry& who) {
   if (!t.session) return refuse(errc::bad_argument, "the command needs a session: open one first");
   if (c.places == 0 && !queues_.contains(c.queue)) return done();
   if (auto no = no_room_for(t, c.queue)) return *no;
@@ -150,7 +150,7 @@ answer queue_table::work(turn& t, const queue_work& c, const registry& who) {
   return done();
 }
 
-answer queue_table::end(turn& t, queue_end&& c, const registry& who) {
+answer queue_table::apply(turn& t, queue_end&& c, const registry& who) {
   const auto it = queues_.find(c.queue);
   std::uint64_t ended = 0;
   if (it != queues_.end())
@@ -161,14 +161,14 @@ answer queue_table::end(turn& t, queue_end&& c, const registry& who) {
   return done(ended);
 }
 
-answer queue_table::load(turn& t, queue_load&& c, const registry& who) {
+answer queue_table::apply(turn& t, queue_load&& c, const registry& who) {
   const auto it = queues_.find(c.queue);
   if (it == queues_.end() || !it->second.load(t, std::move(c))) return done(0);
   settle(t, it->second, who);
   return done(1);
 }
 
-answer queue_table::order(turn& t, const queue_order& c, const registry& who) {
+answer queue_table::apply(turn& t, const queue_order& c, const registry& who) {
   const auto it = queues_.find(c.queue);
   if (it == queues_.end()) return done(static_cast<std::uint64_t>(order_outcome::nothing));
   auto out = it->second.order(t, c);
@@ -176,7 +176,7 @@ answer queue_table::order(turn& t, const queue_order& c, const registry& who) {
   return out;
 }
 
-answer queue_table::forget_keys(const turn& t) {
+answer queue_table::apply(const turn& t, const queue_forget_keys&, const registry&) {
   keys_.forget(t.lived);
   return done();
 }

@@ -21,15 +21,15 @@ class queue_table {
   const map& all() const { return queues_; }
   const queue* find(std::string_view name) const;
 
-  answer set(turn&, const queue_set&, const registry&);
-  answer drop(turn&, const queue_drop&);
+  answer apply(turn&, const queue_set&, const registry&);
+  answer apply(turn&, const queue_drop&, const registry&);
   /// `last_id` is the counter.
   answer add(turn&, queue_add&&, const registry&, std::uint64_t& last_id);
-  answer work(turn&, const queue_work&, const registry&);
-  answer end(turn&, queue_end&&, const registry&);
-  answer load(turn&, queue_load&&, const registry&);
-  answer order(turn&, const queue_order&, const registry&);
-  answer forget_keys(const turn&);
+  answer apply(turn&, const queue_work&, const registry&);
+  answer apply(turn&, queue_end&&, const registry&);
+  answer apply(turn&, queue_load&&, const registry&);
+  answer apply(turn&, const queue_order&, const registry&);
+  answer apply(const turn&, const queue_forget_keys&, const registry&);
   /// The header's session takes work again.
   void on_active(turn&, const registry&);
   void end_session(turn&, session_epoch, bool expired, const registry&);

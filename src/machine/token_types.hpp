@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/time.hpp"
+#include "machine/command_traits.hpp"
 
 namespace coterie::machine {
 
@@ -25,10 +26,14 @@ struct token_record {
 /// The same hash again changes what the token may do. Another one under a known id is refused with errc::exists.
 struct token_add {
   token_record token;
+  static constexpr command_traits traits() { return {.level = level_with::tokens}; }
 };
 
 struct token_remove {
   std::string id;
+  static constexpr command_traits traits() { return {.level = level_with::tokens}; }
 };
+
+using token_commands = type_list<token_add, token_remove>;
 
 }  // namespace coterie::machine

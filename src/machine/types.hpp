@@ -2,6 +2,7 @@
 // look.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -18,6 +19,7 @@
 #include "base/time.hpp"
 #include "base/wide_variant.hpp"
 #include "calendar/schedule.hpp"
+#include "machine/command_traits.hpp"
 #include "machine/kv_types.hpp"
 #include "machine/queue_types.hpp"
 #include "machine/token_types.hpp"
@@ -47,6 +49,7 @@ struct add_member {
   feature_level level = first_level;  ///< the highest that it supports
   public_key key{};                   ///< that it signs with; not set = not known yet
   log_index grants{};  ///< from level 4 on: of a cluster that it comes from; later grants here have larger numbers
+  command_traits traits() const { return {.level = level_if(bool(grants), level_with::carried_fences)}; }
 };
 
 /// Left (by_itself) or removed by an operator; the id never returns.
@@ -56,24 +59,28 @@ struct remove_member {
   /// From level 4 on: by the leader, since the member was silent for long. Should it return, it takes another id by
   /// itself.
   bool forgotten = false;
+  command_traits traits() const { return {.level = level_if(forgotten, level_with::forgotten_members)}; }
 };
 
 /// What gossip found, agreed by all: one change of the view, however many it names (docs/internals/membership.md 1).
 struct change_view {
   std::vector<node_id> failed;  ///< unreachable; who stopped in order has not failed
   std::vector<node_id> back;    ///< answer again
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// Leaders may answer reads alone for so long (docs/internals/consensus.md 1.8); zero = never. The Raft configuration
 /// follows.
 struct set_read_lease {
   milliseconds lease{0};
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// Leaders come from this zone while a voter there is fit (docs/how-to/multi-region.md); empty = from any. From level 4
 /// on.
 struct set_lead_zone {
   std::string zone;
+  static constexpr command_traits traits() { return {.level = level_with::lead_by_distance}; }
 };
 
 /// All members support it: from here on the state goes by the rules of that level (docs/how-to/upgrade.md). Its entry
@@ -81,6 +88,7 @@ struct set_lead_zone {
 struct raise_level {
   feature_level level = first_level;
   milliseconds leap{0};  ///< as in set_time: of the time before that was known, which nothing told
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// By the leader: the last stamp is not what the voters' clocks say, and the time of the log goes on from here
@@ -88,6 +96,7 @@ struct raise_level {
 struct set_time {
   wall_time now;
   milliseconds leap{0};  ///< by how much the time was set, of what is no passing of time; negative: back
+  static constexpr command_traits traits() { return {.level = level_with::time_corrections}; }
 };
 
 /// By the leader, after the time was set back: jobs that have a time between the new time and their next one.
@@ -100,6 +109,7 @@ struct job_time {
 struct correct_jobs {
   std::vector<job_time> jobs;
   std::string next_id;  ///< jobs before it are all right now; empty = all are
+  static constexpr command_traits traits() { return {.level = level_with::time_corrections}; }
 };
 
 // Sessions (docs/internals/consensus.md 1.9).
@@ -109,12 +119,14 @@ struct open_session {
   std::uint64_t nonce = 0;
   milliseconds ttl{5'000};
   bool active = true;
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// Void unless proposer is the entry's term.
 struct expire_session {
   session_epoch epoch;
   term_number proposer;
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// clean: locks are free at once, and runs are `lost` (before level 2 `aborted`).
@@ -122,28 +134,33 @@ struct close_session {
   session_epoch epoch;
   /// From level 2 on: its runs that had begun, by fence, as its node says. The others never begin, and are handed back.
   std::optional<std::vector<std::uint64_t>> begun{};
+  command_traits traits() const { return {.level = level_if(bool(begun), level_with::owed_runs)}; }
 };
 
 /// The header's session takes work from now on, or none.
 struct set_activity {
   bool active = true;
   bool stopping = false;
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// The header's session can run jobs with that runner.
 struct register_runner {
   std::string runner;
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// It can't any more.
 struct unregister_runner {
   std::string runner;
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// How many runs the header's session takes at once. From level 4 on.
 struct set_places {
   std::uint32_t places = usual_places;
   std::vector<std::string> apart;  ///< runners whose runs take none of these places, sorted
+  static constexpr command_traits traits() { return {.level = level_with::job_places}; }
 };
 
 // Locks. The owner is (header session, header seq).
@@ -156,18 +173,23 @@ struct lock_acquire {
   bool shared = false;        ///< beside others who share it
   std::uint32_t permits = 0;  ///< so many may share a semaphore, and nobody has it alone; 0 = a lock
   milliseconds delay{0};      ///< nobody gets it for so long after the owner's session has expired
+  command_traits traits() const {
+    return {.level = level_if(shared || permits != 0 || delay != milliseconds(0), level_with::shared_locks)};
+  }
 };
 
 /// GiveBack: ignored unless it is the current grant.
 struct lock_release {
   std::string name;
   grant_id grant;
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// Ends a waiter, or releases what it was granted.
 struct lock_cancel {
   std::string name;
   request_seq request;
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// Ends a hold, whoever has it: by the leader when its delay is over, or by an operator at once. From level 3 on.
@@ -175,6 +197,7 @@ struct lock_end {
   std::string name;
   std::uint64_t fence = 0;  ///< that any owner had by the grant
   bool by_hand = false;
+  static constexpr command_traits traits() { return {.level = level_with::shared_locks}; }
 };
 
 // Jobs. Times are computed by the leader and stand in the entry: apply reads no clock and no zone rules.
@@ -205,19 +228,25 @@ struct job_config {
 
 /// False: it only runs after another job.
 bool has_times(const job_config&);
+/// Returns the feature level that these options need.
+feature_level level_of(const job_config&);
 
 struct unschedule_job {
   std::string id;
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// By the leader: jobs that never run again and were kept long enough go, some at a time. From level 4 on.
-struct forget_jobs {};
+struct forget_jobs {
+  static constexpr command_traits traits() { return {.level = level_with::forgotten_jobs}; }
+};
 
 /// By the leader; zero = nobody. From level 4 on nobody owns a job, and this is void.
 struct assign_job {
   std::string id;
   std::uint64_t version = 0;
   session_epoch owner;
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// One fire: runs on the owner's session, or, when `what` is set, is only recorded. Void unless `scheduled` is the
@@ -236,6 +265,7 @@ struct fire_job {
   bool by_hand = false;            ///< job_run_record::by_hand
   bool paused = false;             ///< void unless the job is paused
   bool follows = false;            ///< job_run_record::follows, unless the run is owed
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// What people ask of a job, whatever its schedule says.
@@ -246,6 +276,7 @@ struct order_job {
   job_order what{};
   std::vector<fire_job> paused{};     ///< resume records the times that came meanwhile; by machine::prepare
   std::optional<wall_time> before{};  ///< the job's next time then; another one makes them void
+  static constexpr command_traits traits() { return {.level = level_with::job_orders}; }
 };
 
 /// A next time that a leader worked out anew, by its rules of the job's zone. Void unless the job's next time is still
@@ -262,6 +293,7 @@ struct retimed_job {
 /// zones").
 struct retime_jobs {
   std::vector<retimed_job> jobs;
+  static constexpr command_traits traits() { return {.level = level_with::job_zones}; }
 };
 
 /// Replacing a job first fires what its old version still owes up to the stamp, in the same entry: all but the
@@ -277,6 +309,7 @@ struct schedule_job {
   std::uint32_t rules = 0;         ///< digest of the zone's rules; 0 in another zone than UTC: the leader has none
   /// Corrects the version that is replaced, before its fires. They are void when an entry between gave it other rules.
   std::optional<retimed_job> retimed{};
+  command_traits traits() const { return {.level = level_of(config), .grows_data = true}; }
 };
 
 /// From level 2 on `unavailable` hands the run back: its node will not begin it.
@@ -289,6 +322,11 @@ struct finish_run {
   milliseconds took{0};
   std::string output{};  ///< what it printed, or the end of that; from level 2 on
   bool cut_off = false;  ///< its node asked it to stop, and no person did; from level 4 on
+  command_traits traits() const {
+    return {.level = std::max({level_if(cut_off, level_with::cut_off_runs),
+                               level_if(!output.empty(), level_with::job_orders),
+                               level_if(what == outcome::unavailable, level_with::owed_runs)})};
+  }
 };
 
 // Journals.
@@ -302,39 +340,44 @@ struct journal_append {
   std::string key;
   std::vector<journal_item> items;
   std::optional<lock_guard> guard{};  ///< from level 3 on
+  command_traits traits() const {
+    return {.level = level_if(bool(guard), level_with::lock_guards), .grows_data = true};
+  }
 };
 
 /// By the leader: removes ids <= upto.
 struct journal_trim {
   std::string journal;
   std::uint64_t upto = 0;
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 struct journal_retention {
   std::string journal;
   milliseconds keep{0};
+  static constexpr command_traits traits() { return {.level = first_level}; }
 };
 
 /// How many characters a message may have. From level 3 on.
 struct journal_message_limit {
   std::string journal;
   std::uint32_t points = 0;
+  static constexpr command_traits traits() { return {.level = level_with::long_entries}; }
 };
 
-struct command_body
-    : wide_variant<add_member, remove_member, change_view, set_read_lease, open_session, expire_session, close_session,
-                   set_activity, register_runner, unregister_runner, lock_acquire, lock_release, lock_cancel,
-                   schedule_job, unschedule_job, assign_job, fire_job, finish_run, journal_append, journal_trim,
-                   journal_retention, raise_level, set_time, correct_jobs, retime_jobs, order_job, lock_end, change_kv,
-                   journal_message_limit, set_places, forget_jobs, queue_set, queue_drop, queue_add, queue_work,
-                   queue_end, queue_load, queue_order, queue_forget_keys, step_kv, end_kv, token_add, token_remove,
-                   set_lead_zone> {
+using core_commands =
+    type_list<add_member, remove_member, change_view, set_read_lease, open_session, expire_session, close_session,
+              set_activity, register_runner, unregister_runner, lock_acquire, lock_release, lock_cancel, schedule_job,
+              unschedule_job, assign_job, fire_job, finish_run, journal_append, journal_trim, journal_retention,
+              raise_level, set_time, correct_jobs, retime_jobs, order_job, lock_end, journal_message_limit, set_places,
+              forget_jobs, set_lead_zone>;
+
+struct command_body : joined_variant<core_commands, kv_commands, queue_commands, token_commands> {
   using compiled_once::compiled_once;
 };
 
-/// From which level on a command may stand in the log.
-feature_level level_of(const command_body&);
-feature_level level_of(const job_config&);
+command_traits traits_of(const command_body&);
+inline feature_level level_of(const command_body& b) { return traits_of(b).level; }
 
 /// What the log is made of; see shared_size for those that share an entry. With a session it is executed at most once
 /// per (session, seq); `ack` is the largest seq below which (inclusive) the client has all its answers. Without one

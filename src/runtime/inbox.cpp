@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/oldest_first.hpp"
-#include "base/overloaded.hpp"
 
 namespace coterie::runtime {
 
@@ -17,65 +16,10 @@ constexpr std::uint64_t unheard = 1ull << 63;
 template <class T, class... Of>
 concept one_of = (std::same_as<T, Of> || ...);
 
-/// Each of them ends something that was taken before, so there can't be more of them than of that.
-template <class T>
-concept ending = one_of<T, wire::release_lock, wire::tell_lock, wire::finish_job, wire::end_process, wire::stop_node,
-                        wire::leave_cluster, wire::answer_question, wire::end_entry, wire::end_work, wire::close_pages,
-                        wire::add_credit>;
-
-bool ends_something(const wire::request& r) {
-  return std::visit([]<class T>(const T&) { return ending<T>; }, r);
-}
-
 /// Published messages, and what has to wait until they are out.
 bool goes_with_messages(const wire::request& r) {
   return std::visit(
       []<class T>(const T&) { return one_of<T, wire::publish, wire::ask_nodes, wire::stop_node, wire::leave_cluster>; },
-      r);
-}
-
-std::size_t size_of(const machine::job_param& p) {
-  const auto* text = std::get_if<std::string>(&p);
-  return sizeof p + (text == nullptr ? 0 : text->size());
-}
-
-std::size_t size_of(const machine::job_params& all) {
-  std::size_t n = 0;
-  for (const auto& [name, value] : all) {
-    if (const auto* list = std::get_if<std::vector<machine::job_param>>(&value))
-      for (const auto& p : *list) n += size_of(p);
-    else
-      n += size_of(std::get<machine::job_param>(value));
-  }
-  return n;
-}
-
-/// Counts the bytes in those parts of a request that can be large. Each item of a batch counts, even an empty one.
-std::size_t size_of(const wire::request& r) {
-  return std::visit(
-      overloaded{
-          [](const wire::publish& p) { return p.channel.size() + p.body.size(); },
-          [](const wire::ask_nodes& a) { return a.channel.size() + a.body.size(); },
-          [](const wire::answer_question& a) { return a.body.size(); },
-          [](const wire::invalidate_cache& i) {
-            return (i.key ? i.key->size() : 0) + (i.copy && i.copy->value ? i.copy->value->size() : 0);
-          },
-          [](const wire::append_journal& a) {
-            std::size_t n = 0;
-            for (const auto& i : a.items) n += sizeof i + i.type.size() + i.message.size();
-            return n;
-          },
-          [](const wire::add_entries& a) {
-            std::size_t n = 0;
-            for (const auto& i : a.items) n += sizeof i + bytes_of(i);
-            return n;
-          },
-          [](const wire::tell_progress& p) { return p.text.size(); },
-          [](const wire::set_kv& s) { return s.change.key.size() + (s.change.value ? s.change.value->size() : 0); },
-          [](const wire::step_kv& s) { return bytes_of(s.step) + s.step.ops.size() * sizeof(machine::kv_op); },
-          [](const wire::add_job& a) { return size_of(a.job.config.params); },
-          [](const auto&) { return std::size_t{0}; },
-      },
       r);
 }
 
@@ -102,8 +46,8 @@ std::list<inbox::entry> make(Item&& what, std::size_t bytes = 0) {
 }  // namespace
 
 inbox::added inbox::add(wire::request&& what, on_answer& answer, options o) {
-  const auto size = size_of(what);
-  const bool heard = static_cast<bool>(answer), last_word = o.own || ends_something(what);
+  const auto size = payload_size(what);
+  const bool heard = static_cast<bool>(answer), last_word = o.own || traits_of(what).releases;
   const bool message = goes_with_messages(what);
   const bool counted =
       rate_.is_set() && (std::holds_alternative<wire::publish>(what) || std::holds_alternative<wire::ask_nodes>(what));

@@ -42,27 +42,6 @@ void get_outer_fields(Request::Reader r, T& v) {
   if constexpr (std::same_as<T, work_queue>) v.window = r.getWindow();
 }
 
-/// About how many bytes it takes.
-std::size_t hint_of(const request& v) {
-  std::size_t n = 512;
-  if (const auto* append = std::get_if<append_journal>(&v)) {
-    for (const auto& item : append->items) n += 32 + item.type.size() + item.message.size();
-  } else if (const auto* p = std::get_if<publish>(&v)) {
-    n += p->body.size();
-  } else if (const auto* s = std::get_if<set_kv>(&v)) {
-    n += s->change.value ? s->change.value->size() : 0;
-  } else if (const auto* step = std::get_if<step_kv>(&v)) {
-    n += size_of(step->step);
-  } else if (const auto* q = std::get_if<ask_nodes>(&v)) {
-    n += q->body.size();
-  } else if (const auto* a = std::get_if<answer_question>(&v)) {
-    n += a->body.size();
-  } else if (const auto* e = std::get_if<add_entries>(&v)) {
-    n += size_of(e->items);
-  }
-  return n;
-}
-
 }  // namespace
 }  // namespace schema
 
@@ -71,7 +50,7 @@ constexpr std::int64_t longest_timeout_ms = 365ll * 24 * 3'600'000;
 }
 
 bytes encode(std::uint64_t call, const request& v, std::optional<milliseconds> timeout) {
-  return build_frame<schema::Request>(frame_kind::request, schema::hint_of(v), [&](schema::Request::Builder b) {
+  return build_frame<schema::Request>(frame_kind::request, 512 + payload_size(v), [&](schema::Request::Builder b) {
     b.setCall(call);
     if (timeout) b.setTimeoutMs(std::max<std::int64_t>(timeout->count(), 0));
     std::visit(

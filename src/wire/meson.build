@@ -13,6 +13,7 @@ sources = files(
   'codec_peer.cpp',
   'codec_request.cpp',
   'codec_response.cpp',
+  'request.cpp',
   'response_size.cpp',
   'variants.cpp',
 )

@@ -18,7 +18,7 @@ inline const std::string& name_of(const job_info& j) { return j.job.id; }
 inline const std::string& name_of(const kv_info& v) { return v.key; }
 
 /// The whole list that a request names, a part at a time. What is said of the first part's age is said of the whole.
-template <class Request, class List>
+template <class Request, class List = response_to<Request>>
 class list_in_parts {
  public:
   explicit list_in_parts(Request what) : next_(std::move(what)) { next_.part.max = part_size; }

@@ -1,91 +1,15 @@
-// What a client of a node asks and is told about queues (docs/services/queues.md). Plain data; wire/request.hpp has all
-// else.
+// Requests and responses for queues. They are plain data, declared as wire/operation.hpp describes.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "machine/queue_types.hpp"
+#include "wire/operation.hpp"
 
 namespace coterie::wire {
-
-// ---- requests ------------------------------------------------------------------------------------------------------
-
-/// Makes the queue, or changes its options.
-struct set_queue {
-  std::string queue;
-  machine::queue_options options{};
-};
-
-/// Removes it with all its entries. Answer: queue_changed; errc::held while it has workers, or entries are taken.
-struct drop_queue {
-  std::string queue;
-};
-
-/// All or none. Answer: appended, with an id for each item.
-struct add_entries {
-  std::string queue;
-  std::vector<machine::queue_item> items{};
-};
-
-/// The caller does so many entries at a time. It is told `working` at once. Then come entry_given, stop_entry, and
-/// lock_renewed while it has entries. The last answer is `done` after an end_work, or a failure.
-/// A caller that goes away loses its entries at the last deadline that it was told.
-struct work_queue {
-  std::string queue;
-  std::uint32_t at_a_time = 1;
-  /// If not 0, deliveries pause while this many bytes of messages have not been acknowledged by add_credit.
-  std::uint32_t window = 0;
-};
-
-/// Acknowledges this many bytes of the messages that were delivered to a worker with a window.
-struct add_credit {
-  std::uint64_t worker = 0, message_bytes = 0;
-};
-
-/// The worker gets no more entries, but those that are on their way to it. An entry that fails from now on was cut off.
-/// Its call ends with the last of them.
-struct end_work {
-  std::uint64_t worker = 0;
-};
-
-/// The node carries it into the log, and answers at once; errc::lock_lost when the entry is not the caller's any more.
-/// `fence`, `what`, `error` and `pause` count. After a stop_entry a failure is no attempt.
-struct end_entry {
-  std::string queue;
-  machine::entry_end end{};
-};
-
-/// How far the work on an entry is. Its node shows that, and no other.
-struct tell_progress {
-  std::string queue;
-  std::uint64_t fence = 0;
-  std::string text{};
-};
-
-/// Answer: queue_list, with nothing for a queue that is not there; linearizable.
-struct list_queues {
-  std::string queue{};  ///< empty = all
-};
-
-/// Entries that were put aside, by id. Answer: entry_list; linearizable.
-struct list_aside {
-  std::string queue;
-  std::uint64_t after = 0;
-  std::uint32_t max = 100;
-};
-
-/// Answer: queue_changed; errc::held for removing an entry that is taken.
-struct order_entry {
-  std::string queue;
-  std::uint64_t id = 0;
-  machine::entry_order what = machine::entry_order::retry;
-};
-
-// ---- answers -------------------------------------------------------------------------------------------------------
 
 struct working {
   std::uint64_t worker = 0;  ///< names it in end_work
@@ -149,5 +73,134 @@ struct entry_list {
 struct queue_changed {
   bool is = false;  ///< false: there was nothing to do it to
 };
+
+using queue_responses = type_list<working, entry_given, stop_entry, queue_list, entry_list, queue_changed>;
+
+// ---- requests ------------------------------------------------------------------------------------------------------
+
+/// Creates a queue or changes its options.
+struct set_queue {
+  std::string queue;
+  machine::queue_options options{};
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::queues}; }
+};
+
+/// Removes a queue with all its entries. Fails with errc::held while it has workers or active entries.
+struct drop_queue {
+  std::string queue;
+
+  using response_type = queue_changed;
+  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::queues}; }
+};
+
+/// Adds entries atomically, and returns an id for each.
+struct add_entries {
+  std::string queue;
+  std::vector<machine::queue_item> items{};
+
+  using response_type = appended;
+  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::queues}; }
+  std::size_t payload_size() const {
+    std::size_t n = 0;
+    for (const auto& i : items) n += sizeof i + bytes_of(i);
+    return n;
+  }
+};
+
+/// Registers a worker, and then streams entry_given, stop_entry, and lock_renewed while it has entries. The stream ends
+/// with `done` after end_work, or with a failure. A worker that disconnects loses its entries at the last deadline that
+/// it was sent.
+struct work_queue {
+  std::string queue;
+  std::uint32_t at_a_time = 1;
+  /// If not 0, deliveries pause while this many bytes of messages have not been acknowledged by add_credit.
+  std::uint32_t window = 0;
+
+  using response_type = working;
+  static constexpr operation traits() { return {.access = access_mode::write}; }
+};
+
+/// Acknowledges this many bytes of the messages that were delivered to a worker with a window.
+struct add_credit {
+  std::uint64_t worker = 0, message_bytes = 0;
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {.access = access_mode::write, .while_stopping = true, .releases = true};
+  }
+};
+
+/// Stops deliveries to a worker, except for those in flight. An entry that fails from now on is requeued. The worker's
+/// stream ends with its last entry.
+struct end_work {
+  std::uint64_t worker = 0;
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {.access = access_mode::write, .while_stopping = true, .releases = true};
+  }
+};
+
+/// Reports an entry's outcome (`fence`, `what`, `error` and `pause`), and responds before it is committed. Fails with
+/// errc::lock_lost if the caller no longer has the entry. A failure after stop_entry does not count as an attempt.
+struct end_entry {
+  std::string queue;
+  machine::entry_end end{};
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {.access = access_mode::write, .while_stopping = true, .releases = true};
+  }
+};
+
+/// Reports the progress of an entry, which only the worker's node shows.
+struct tell_progress {
+  std::string queue;
+  std::uint64_t fence = 0;
+  std::string text{};
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {.access = access_mode::write,
+            .while_stopping = true,
+            .no_route = "only the node of a worker can show its progress"};
+  }
+  std::size_t payload_size() const { return text.size(); }
+};
+
+/// Describes one queue, if it exists, or all queues. The read is linearizable.
+struct list_queues {
+  std::string queue{};  ///< empty = all
+
+  using response_type = queue_list;
+  static constexpr operation traits() { return {.access = access_mode::read, .level = level_with::queues}; }
+  std::size_t response_limit() const { return page_size_of(queue.empty() ? 1'000 : 1, described_item); }
+};
+
+/// Lists dead-lettered entries in the order of their ids. The read is linearizable.
+struct list_aside {
+  std::string queue;
+  std::uint64_t after = 0;
+  std::uint32_t max = 100;
+
+  using response_type = entry_list;
+  static constexpr operation traits() { return {.access = access_mode::read, .level = level_with::queues}; }
+  std::size_t response_limit() const { return page_size_of(max, largest_item); }
+};
+
+/// Retries or removes one entry. Removing an active entry fails with errc::held.
+struct order_entry {
+  std::string queue;
+  std::uint64_t id = 0;
+  machine::entry_order what = machine::entry_order::retry;
+
+  using response_type = queue_changed;
+  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::queues}; }
+};
+
+using queue_requests = type_list<set_queue, drop_queue, add_entries, work_queue, add_credit, end_work, end_entry,
+                                 tell_progress, list_queues, list_aside, order_entry>;
 
 }  // namespace coterie::wire

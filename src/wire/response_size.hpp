@@ -16,8 +16,6 @@ inline constexpr std::size_t small_payload = 32u << 10;
 /// A payload exists up to this many times at once: as bytes, as a struct, and in transit between threads.
 inline constexpr std::size_t payload_copies = 3;
 
-/// Returns the size to reserve for the response to a read, or 0 if the response is always small or is a stream.
-std::size_t expected_response_size(const request&);
 /// Returns the size of the parts of a response that can be large.
 std::size_t response_size(const response&);
 std::size_t response_size(const std::vector<machine::journal_entry>&);

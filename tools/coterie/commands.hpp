@@ -25,7 +25,7 @@ struct common {
   /// know.
   client connect_since(feature_level needed, const char* what_it_lacks) const {
     auto n = connect();
-    if (n.ask<wire::status_info>(wire::get_status{}, patience()).level.supported < needed)
+    if (n.ask(wire::get_status{}, patience()).level.supported < needed)
       raise(failure{errc::unavailable, what_it_lacks});
     return n;
   }

@@ -61,9 +61,9 @@ class calls {
   failure as_headers_say(failure) const;
   /// Waits for the one answer; a failure and an answer of another kind are errors. `patience`: then it is cancelled,
   /// and the error is indeterminate.
-  template <class Answer>
-  result<Answer> ask(wire::request r, std::optional<ms> patience = {}) {
-    return answer_as<Answer>(ask_any(std::move(r), patience));
+  template <wire::declared_request Request>
+  result<wire::response_to<Request>> ask(Request r, std::optional<ms> patience = {}) {
+    return answer_as<wire::response_to<Request>>(ask_any(std::move(r), patience));
   }
   template <class T>
   result<T> wait_for(errand<T> e) {

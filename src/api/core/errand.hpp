@@ -21,7 +21,8 @@ using next_step = std::variant<result<T>, wire::request>;
 template <class T>
 struct errand {
   using reader = std::function<next_step<T>(result<wire::response>)>;
-  errand(wire::request what, reader r) : first(std::move(what)), read(std::move(r)) {}
+  errand(wire::request what, reader r)
+      : has_effect(traits_of(what).writes()), first(std::move(what)), read(std::move(r)) {}
   /// Nothing has to be asked.
   explicit errand(result<T> known) : first(std::move(known)) {}
   // NOLINTNEXTLINE(google-explicit-constructor): a refusal is returned as it is from functions with a result
@@ -33,55 +34,52 @@ struct errand {
     return std::move(*this);
   }
 
+  bool has_effect = false;  ///< Something may have changed even if the call is cancelled.
   next_step<T> first;
   /// Gets each answer; on the loop thread where nobody waits. So it neither waits nor calls the host.
   reader read{};
   std::optional<ms> patience{};
 };
 
-/// An answer of another kind is an error; wire::response stands for whatever says that it is done.
-template <class Answer>
-result<Answer> answer_as(result<wire::response>&& r) {
+/// A response of another type is an error.
+template <class Response>
+result<Response> answer_as(result<wire::response>&& r) {
   if (!r) return tl::unexpected(std::move(r.error()));
-  if constexpr (std::is_same_v<Answer, wire::response>)
-    return std::move(r);
-  else if (auto* wanted = std::get_if<Answer>(&*r))
-    return std::move(*wanted);
-  else
-    return fail(errc::unavailable, "internal error: the node returned an unexpected type of response");
+  if (auto* wanted = std::get_if<Response>(&*r)) return std::move(*wanted);
+  return fail(errc::unavailable, "internal error: the node returned an unexpected type of response");
 }
 
-/// `read` takes a result<Answer>, and gives a result<T> or a next_step<T>.
-template <class T, class Answer, class Read>
-errand<T> reading(wire::request what, Read read) {
+/// `read` takes the response or its failure, and returns a result<T> or a next_step<T>.
+template <class T, wire::declared_request Request, class Read>
+errand<T> reading(Request what, Read read) {
   return {std::move(what), [read = std::move(read)](result<wire::response> r) mutable -> next_step<T> {
-            return read(answer_as<Answer>(std::move(r)));
+            return read(answer_as<wire::response_to<Request>>(std::move(r)));
           }};
 }
 
-/// One request, whose failure is that of the call. `make` takes the Answer.
-template <class T, class Answer, class Make>
-errand<T> asking(wire::request what, Make make) {
-  return {std::move(what), [make = std::move(make)](result<wire::response> r) -> next_step<T> {
-            auto a = answer_as<Answer>(std::move(r));
-            return a ? result<T>(make(std::move(*a))) : result<T>(tl::unexpected(std::move(a.error())));
-          }};
+/// Makes one request, whose failure is that of the call. `make` takes the response.
+template <class T, wire::declared_request Request, class Make>
+errand<T> asking(Request what, Make make) {
+  return reading<T>(std::move(what), [make = std::move(make)](result<wire::response_to<Request>> r) {
+    return r ? result<T>(make(std::move(*r))) : result<T>(tl::unexpected(std::move(r.error())));
+  });
 }
 
-/// The same for an answer that tells nothing more.
-inline errand<void> ordering(wire::request what) {
-  return asking<void, wire::response>(std::move(what), [](const wire::response&) { return result<void>(); });
+/// Makes one request that returns no value.
+template <wire::declared_request Request>
+errand<void> ordering(Request what) {
+  return asking<void>(std::move(what), [](wire::done) { return result<void>(); });
 }
 
-/// A whole list, in parts. `make` takes the result<List>.
-template <class T, class List, class Request, class Make>
+/// Reads a whole list, page by page. `make` takes the list or its failure.
+template <class T, wire::declared_request Request, class Make>
 errand<T> listing(Request what, Make make) {
-  wire::list_in_parts<Request, List> parts(std::move(what));
-  wire::request first = parts.next();
-  return reading<T, List>(std::move(first), [parts, make = std::move(make)](result<List> part) mutable -> next_step<T> {
+  using list = wire::response_to<Request>;
+  wire::list_in_parts<Request> parts(std::move(what));
+  return reading<T>(parts.next(), [parts, make = std::move(make)](result<list> part) mutable -> next_step<T> {
     if (!part) return result<T>(make(std::move(part)));
     if (parts.add(std::move(*part))) return wire::request(parts.next());
-    return result<T>(make(result<List>(parts.take())));
+    return result<T>(make(result<list>(parts.take())));
   });
 }
 

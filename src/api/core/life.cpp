@@ -153,17 +153,15 @@ void life::report_missing(const wire::status_info& s) {
 
 errand<bool> life::until_ready(ms timeout) {
   const auto until = std::chrono::steady_clock::now() + bounded(timeout);
-  return reading<bool, wire::status_info>(wire::get_status{},
-                                          [this, until](result<wire::status_info> s) -> next_step<bool> {
-                                            if (!s && s.error().code == errc::in_callback)
-                                              return tl::unexpected(s.error());
-                                            if (s && s->ready) return result<bool>(true);
-                                            if (over() || is_final(state_)) return result<bool>(false);
-                                            const auto now = std::chrono::steady_clock::now();
-                                            if (now < until) return wire::request(wire::get_status{});
-                                            if (s && now >= began_ + patience_at_start) report_missing(*s);
-                                            return result<bool>(false);
-                                          });
+  return reading<bool>(wire::get_status{}, [this, until](result<wire::status_info> s) -> next_step<bool> {
+    if (!s && s.error().code == errc::in_callback) return tl::unexpected(s.error());
+    if (s && s->ready) return result<bool>(true);
+    if (over() || is_final(state_)) return result<bool>(false);
+    const auto now = std::chrono::steady_clock::now();
+    if (now < until) return wire::request(wire::get_status{});
+    if (s && now >= began_ + patience_at_start) report_missing(*s);
+    return result<bool>(false);
+  });
 }
 
 bool life::wait_ready(ms timeout) {
@@ -204,7 +202,7 @@ result<void> life::passivate(ms drain, passive_until end) {
   if (host_.is_calling()) return waits_for_callbacks();
   const auto until = std::chrono::steady_clock::now() + gate_delay_ + bounded(drain);
   const wire::passivate_node how{bounded(drain), end == passive_until::restart};
-  if (auto done = calls_.ask<wire::done>(how); !done) return tl::unexpected(done.error());
+  if (auto done = calls_.ask(how); !done) return tl::unexpected(done.error());
   work_.wait_idle(until);
   wait_told();
   return {};

@@ -144,7 +144,7 @@ result<void> node_core::leave(ms timeout) {
     return fail(errc::in_callback, "a node cannot leave the cluster from one of its own callbacks");
   const std::scoped_lock lock(end_mutex_);
   if (ended_) return tl::unexpected(node_closed(true));
-  if (auto left = calls.ask<wire::done>(wire::leave_cluster{}, timeout); !left)
+  if (auto left = calls.ask(wire::leave_cluster{}, timeout); !left)
     return tl::unexpected(calls.as_headers_say(left.error()));
   life.wait_halted(std::chrono::steady_clock::now() + std::chrono::seconds(2));  // that it left is written down
   finish(bounded(timeout));

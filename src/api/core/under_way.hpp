@@ -133,7 +133,8 @@ pending_call begin_errand(const std::shared_ptr<node_core>& n, errand<T> e, unde
 }
 
 template <class T>
-async_call<T> not_waiting(const std::shared_ptr<node_core>& n, effect stays, errand<T> e) {
+async_call<T> not_waiting(const std::shared_ptr<node_core>& n, errand<T> e) {
+  const auto stays = e.has_effect ? effect::some : effect::none;
   return beginning_with<T>(*n, stays, [n, e = std::move(e)](std::optional<ms> limit, finish<T> f) mutable {
     return begin_errand(n, std::move(e), {limit}, std::move(f));
   });

@@ -7,7 +7,6 @@
 
 #include "base/overloaded.hpp"
 #include "engine/node/node.hpp"
-#include "engine/requests/admission.hpp"
 #include "machine/check.hpp"
 
 namespace coterie::engine {
@@ -46,15 +45,16 @@ void node::on_call(call& c) {
   const duration timeout = c.timeout ? duration(std::min(*c.timeout, longest)) : opt.call_timeout;
   const auto deadline = ctx.now.steady + timeout;
   const auto id = c.id;
-  const auto rule = admission_of(c.what);
-  if (opt.gossip_only && rule.needs_log)
+  const auto rule = traits_of(c.what);
+  const bool needs_formed = rule.needs == wire::prerequisite::formed_cluster;
+  if (opt.gossip_only && rule.needs != wire::prerequisite::none)
     return ctx.refuse(id, errc::unavailable,
                       "this node runs with --gossip-only: it supports membership and messaging, but no service that "
                       "needs the replicated log");
   if (ctx.end != end_wanted::none && !rule.while_stopping)
     return ctx.refuse(id, errc::closed, "the node is stopping: use another node");
-  if (rule.needs_formed && healer) return ctx.refuse(id, errc::unavailable, healer->situation());
-  if (rule.needs_formed && !replica)
+  if (needs_formed && healer) return ctx.refuse(id, errc::unavailable, healer->situation());
+  if (needs_formed && !replica)
     return ctx.refuse(id, errc::unavailable,
                       fmt::format("the cluster is not formed yet ({}): wait, or see coterie status",
                                   genesis ? genesis->situation() : ""));
@@ -70,13 +70,14 @@ void node::on_call(call& c) {
     else
       ctx.reply(id, r.error());
   };
-  const auto submit = [&](machine::command_body&& b) { submissions.submit(id, std::move(b), timeout); };
-  const auto submit_from = [&](feature_level needed, machine::command_body b) {
-    from_level(needed, id, timeout,
+  const auto submit = [&](machine::command_body&& b) {
+    if (rule.level == first_level) return submissions.submit(id, std::move(b), timeout);
+    from_level(rule.level, id, timeout,
                [this, id, b = std::move(b)](duration left) mutable { submissions.submit(id, std::move(b), left); });
   };
-  const auto read_from = [&](feature_level needed, linearizable_read r) {
-    from_level(needed, id, timeout,
+  const auto read = [&](linearizable_read r) {
+    if (rule.level == first_level) return reads.wait(id, std::move(r), deadline);
+    from_level(rule.level, id, timeout,
                [this, id, r = std::move(r), deadline](duration) mutable { reads.wait(id, std::move(r), deadline); });
   };
   std::visit(overloaded{
@@ -103,7 +104,7 @@ void node::on_call(call& c) {
                  [&](const wire::set_read_lease& x) { submit(machine::set_read_lease{x.lease}); },
                  [&](const wire::set_lead_zone& x) {
                    if (const auto ok = placement.check_zone(x.zone); !ok) return ctx.reply(id, ok.error());
-                   submit_from(level_with::lead_by_distance, machine::set_lead_zone{x.zone});
+                   submit(machine::set_lead_zone{x.zone});
                  },
                  [&](const wire::hold_level& x) { levels.hold(id, x.hold); },
                  [&](const wire::activate_node&) {
@@ -119,12 +120,12 @@ void node::on_call(call& c) {
                  },
                  // Locks
                  [&](const wire::acquire_lock& x) {
-                   if (!x.shared && x.delay == x.delay.zero()) return locks.acquire(id, x, timeout);
-                   from_level(level_with::shared_locks, id, timeout,
+                   if (rule.level == first_level) return locks.acquire(id, x, timeout);
+                   from_level(rule.level, id, timeout,
                               [this, id, x, timeout](duration) { locks.acquire(id, x, timeout); });
                  },
                  [&](const wire::break_lock& x) {
-                   from_level(level_with::shared_locks, id, timeout, [this, id, x](duration left) {
+                   from_level(rule.level, id, timeout, [this, id, x](duration left) {
                      guards.take_away(id, {x.name, x.fence}, [this, id, x, left] {
                        submissions.submit(id, machine::lock_end{x.name, x.fence, true}, left);
                      });
@@ -179,7 +180,7 @@ void node::on_call(call& c) {
                    submit(machine::journal_retention{x.journal, x.keep});
                  },
                  [&](const wire::limit_messages& x) {
-                   submit_from(level_with::long_entries, machine::journal_message_limit{x.journal, x.points});
+                   submit(machine::journal_message_limit{x.journal, x.points});
                  },
                  [&](const wire::read_journal& x) {
                    if (!journals.is_ahead(x, replica->machine())) return journals.read(id, x, *replica);
@@ -205,7 +206,7 @@ void node::on_call(call& c) {
                      return ctx.reply(id, ok.error());
                    reads.wait(id, x, deadline);
                  },
-                 [&](const wire::wait_visible& x) { reads.wait(id, x, deadline); },
+                 [&](const wire::wait_visible& x) { read(x); },
                  // The kv store
                  [&](wire::set_kv& x) {
                    if (const auto ok = fits_level(x.change, replica); !ok) return ctx.reply(id, ok.error());
@@ -216,36 +217,36 @@ void node::on_call(call& c) {
                    const auto guard = x.step.guard;
                    submit_guarded(id, std::move(x.step), guard, timeout);
                  },
-                 [&](const wire::page_kv& x) { x.view == 0 ? read_from(level_with::kv, x) : kv_reads.page(id, x); },
+                 [&](const wire::page_kv& x) { x.view == 0 ? read(x) : kv_reads.page(id, x); },
                  [&](const wire::close_pages& x) {
                    kv_reads.close(x.view);
                    ctx.reply(id, wire::done{});
                  },
                  [&](const wire::get_kv& x) {
                    if (x.stale) return read_own(id, x, deadline);
-                   read_from(level_with::kv, x);
+                   read(x);
                  },
-                 [&](const wire::watch_kv& x) { read_from(level_with::kv, x); },
+                 [&](const wire::watch_kv& x) { read(x); },
                  // Queues
                  [&](const wire::set_queue& x) {
-                   submit_from(level_with::queues, machine::queue_set{x.queue, x.options});
+                   submit(machine::queue_set{x.queue, x.options});
                  },
-                 [&](const wire::drop_queue& x) { submit_from(level_with::queues, machine::queue_drop{x.queue}); },
+                 [&](const wire::drop_queue& x) { submit(machine::queue_drop{x.queue}); },
                  [&](wire::add_entries& x) {
-                   submit_from(level_with::queues, machine::queue_add{std::move(x.queue), std::move(x.items)});
+                   submit(machine::queue_add{std::move(x.queue), std::move(x.items)});
                  },
                  [&](const wire::work_queue& x) { queues.add_worker(id, x); },
                  [&](const wire::add_credit& x) { queues.add_credit(id, x); },
                  [&](const wire::end_work& x) { queues.end_worker(id, x); },
                  [&](const wire::end_entry& x) { queues.end(id, x); },
                  [&](const wire::tell_progress& x) { queues.tell_progress(id, x); },
-                 [&](const wire::list_queues& x) { read_from(level_with::queues, x); },
-                 [&](const wire::list_aside& x) { read_from(level_with::queues, x); },
-                 [&](const wire::order_entry& x) { read_from(level_with::queues, x); },
+                 [&](const wire::list_queues& x) { read(x); },
+                 [&](const wire::list_aside& x) { read(x); },
+                 [&](const wire::order_entry& x) { read(x); },
                  // Tokens
-                 [&](const wire::add_token& x) { submit_from(level_with::tokens, machine::token_add{x.token}); },
-                 [&](const wire::remove_token& x) { submit_from(level_with::tokens, machine::token_remove{x.id}); },
-                 [&](const wire::list_tokens& x) { reads.wait(id, x, deadline); },
+                 [&](const wire::add_token& x) { submit(machine::token_add{x.token}); },
+                 [&](const wire::remove_token& x) { submit(machine::token_remove{x.id}); },
+                 [&](const wire::list_tokens& x) { read(x); },
                  [&](const wire::follow_tokens&) { tokens.follow(id, replica->machine()); },
                  // Caches and messages
                  [&](const wire::register_cache& x) { bus.register_cache(id, x); },

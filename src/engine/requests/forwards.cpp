@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "engine/log/work.hpp"
-#include "engine/requests/admission.hpp"
 #include "wire/codec.hpp"
 
 namespace coterie::engine {
@@ -33,7 +32,7 @@ void forwards::on_forward(node_id from, const wire::forward& f) {
     }
     if (is_of_leaders_own(c->body)) {
       ctx_.stats.add("forward.expire_refused");
-    } else if (ctx_.low_disk && grows_data(c->body)) {
+    } else if (ctx_.low_disk && traits_of(c->body).grows_data) {
       refused.code = errc::limit;
       refused.requests.emplace_back(c->session, c->seq);
     } else if (replica_->is_overloaded() && waiting_lanes::is_data(c->body) &&

@@ -8,7 +8,6 @@
 
 #include "base/limit_kind.hpp"
 #include "base/oldest_first.hpp"
-#include "engine/requests/admission.hpp"
 #include "machine/check.hpp"
 
 namespace coterie::engine {
@@ -29,7 +28,7 @@ bool may_fill_queue(const machine::command_body& body, const machine::machine& m
 }  // namespace
 
 void submissions::submit(call_id id, machine::command_body&& body, duration timeout) {
-  if (ctx_.low_disk && grows_data(body))
+  if (ctx_.low_disk && traits_of(body).grows_data)
     return ctx_.refuse(id, errc::limit, "the disk of this node is nearly full: free space, then try again");
   const auto ok = replica_ ? replica_->machine().allows(body) : machine::check(body, ctx_.opt->limits);
   if (!ok) return ctx_.reply(id, ok.error());

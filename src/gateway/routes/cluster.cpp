@@ -34,23 +34,21 @@ void carry_out(exchange& x, std::vector<node_order> orders) {
   if (orders.empty()) return serve::show_status(x);
   auto first = std::move(orders.front());
   orders.erase(orders.begin());
-  x.ask<wire::done>(
-      std::move(first.what), [&x, orders = std::move(orders)](const wire::done&) { carry_out(x, orders); },
-      first.patience);
+  x.execute(
+      std::move(first.what), [&x, orders = std::move(orders)] { carry_out(x, orders); }, first.patience);
 }
 
 }  // namespace
 
 void serve::show_status(exchange& x) {
-  x.ask<wire::status_info>(wire::get_status{}, [&x](wire::status_info s) {
+  x.ask(wire::get_status{}, [&x](wire::status_info s) {
     if (!x.who.names.empty()) s.warnings.clear();  // they name jobs and queues
     x.reply(http::to_json(s));
   });
 }
 
 void serve::list_members(exchange& x) {
-  x.ask<wire::member_list>(wire::get_members{},
-                           [&x](const wire::member_list& l) { x.reply(page_of(http::to_json(l))); });
+  x.ask(wire::get_members{}, [&x](const wire::member_list& l) { x.reply(page_of(http::to_json(l))); });
 }
 
 void serve::list_events(exchange& x) {
@@ -64,9 +62,9 @@ void serve::list_events(exchange& x) {
 }
 
 void serve::show_cluster(exchange& x) {
-  x.ask<wire::status_info>(wire::get_status{}, [&x](const wire::status_info& s) {
-    x.ask<wire::member_list>(wire::get_members{}, [&x, s](const wire::member_list& m) {
-      x.ask<wire::services_info>(wire::get_services{}, [&x, s, m](const wire::services_info& all) {
+  x.ask(wire::get_status{}, [&x](const wire::status_info& s) {
+    x.ask(wire::get_members{}, [&x, s](const wire::member_list& m) {
+      x.ask(wire::get_services{}, [&x, s, m](const wire::services_info& all) {
         auto document = http::cluster(s, m, all);
         document["caller_role"] = http::role_names.at(static_cast<std::size_t>(x.who.may));
         x.reply(document);
@@ -102,11 +100,11 @@ void serve::patch_cluster(exchange& x) {
 }
 
 void serve::remove_member(exchange& x) {
-  x.ask<wire::done>(wire::remove_node{x.name}, [&x](const wire::done&) { x.reply(); });
+  x.ask(wire::remove_node{x.name}, [&x](const wire::done&) { x.reply(); });
 }
 
 void serve::list_tokens(exchange& x) {
-  x.ask<wire::token_list>(wire::list_tokens{}, [&x](const wire::token_list& l) {
+  x.ask(wire::list_tokens{}, [&x](const wire::token_list& l) {
     json items;
     for (const auto& t : l.tokens) items.push_back(http::to_json(t));
     x.reply(page_of(std::move(items)));
@@ -124,11 +122,11 @@ void serve::add_token(exchange& x) {
     refuse(errc::bad_argument, "'ends' is in the past: specify a future expiry time, or omit it");
   auto shown = http::to_json(record);
   shown["token"] = token;
-  x.ask<wire::done>(wire::add_token{record}, [&x, shown = std::move(shown)](const wire::done&) { x.reply(shown); });
+  x.ask(wire::add_token{record}, [&x, shown = std::move(shown)](const wire::done&) { x.reply(shown); });
 }
 
 void serve::remove_token(exchange& x) {
-  x.ask<wire::done>(wire::remove_token{x.name}, [&x](const wire::done&) { x.reply(); });
+  x.ask(wire::remove_token{x.name}, [&x](const wire::done&) { x.reply(); });
 }
 
 void serve::describe(exchange& x) { x.reply("application/json", openapi(), ""); }

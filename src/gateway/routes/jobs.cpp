@@ -11,13 +11,13 @@ namespace coterie::gateway {
 namespace {
 
 void order_for_job(exchange& x, machine::job_order what) {
-  x.ask<wire::job_ordered>(wire::order_job{x.name, what}, [&x](const auto& o) { x.reply({{"count", o.count}}); });
+  x.ask(wire::order_job{x.name, what}, [&x](const auto& o) { x.reply({{"count", o.count}}); });
 }
 
 /// A token with prefixes may start only jobs whose runner it reaches.
 void start_job(exchange& x, machine::job_order what) {
   if (x.who.names.empty()) return order_for_job(x, what);
-  x.ask<wire::job_list>(wire::list_jobs{x.name, ""}, [&x, what](const wire::job_list& l) {
+  x.ask(wire::list_jobs{x.name, ""}, [&x, what](const wire::job_list& l) {
     if (l.jobs.empty()) refuse(errc::not_found, fmt::format("there is no job '{}'", x.name));
     x.check_reach(l.jobs.front().job.config.runner);
     order_for_job(x, what);
@@ -27,14 +27,14 @@ void start_job(exchange& x, machine::job_order what) {
 }  // namespace
 
 void serve::list_jobs(exchange& x) {
-  reply_page<wire::job_list>(
+  reply_page(
       x, wire::list_jobs{"", x.query.text("runner"), x.staleness(), {x.query.text("after"), x.limit()}},
       &wire::job_list::jobs, [](const wire::job_info& j) { return j.job.id; },
       [](const wire::job_info& j) { return http::to_json(j); });
 }
 
 void serve::show_job(exchange& x) {
-  x.ask<wire::job_list>(wire::list_jobs{x.name, "", x.staleness()}, [&x](const wire::job_list& l) {
+  x.ask(wire::list_jobs{x.name, "", x.staleness()}, [&x](const wire::job_list& l) {
     if (l.jobs.empty()) refuse(errc::not_found, fmt::format("there is no job '{}'", x.name));
     auto j = http::to_json(l.jobs.front());
     j["params"] = json_of_params(l.jobs.front().job.config.params);
@@ -50,7 +50,7 @@ void serve::put_job(exchange& x) {
   a.job.replace = !x.asked.if_none_match;
   for (const auto* other : {&a.job.config.runner, &a.job.config.after, &a.job.config.on_failure})
     if (!other->empty()) x.check_reach(*other);
-  x.ask<wire::job_added>(std::move(a), [&x](const wire::job_added& j) {
+  x.ask(std::move(a), [&x](const wire::job_added& j) {
     x.reply({{"id", j.id}, {"version", j.version}, {"changed", j.changed}, {"next", http::json_of(j.next)}});
   });
 }
@@ -62,11 +62,11 @@ void serve::patch_job(exchange& x) {
 }
 
 void serve::remove_job(exchange& x) {
-  x.ask<wire::done>(wire::remove_job{x.name}, [&x](const wire::done&) { x.reply(); });
+  x.ask(wire::remove_job{x.name}, [&x](const wire::done&) { x.reply(); });
 }
 
 void serve::list_runs(exchange& x) {
-  x.ask<wire::run_list>(wire::job_history{x.name, x.limit(), x.staleness()}, [&x](const wire::run_list& l) {
+  x.ask(wire::job_history{x.name, x.limit(), x.staleness()}, [&x](const wire::run_list& l) {
     json items;
     for (const auto& run : l.runs) items.push_back(http::to_json(run));
     x.reply(page_of(std::move(items), nullptr, l.as_of));

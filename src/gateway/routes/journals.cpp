@@ -57,12 +57,12 @@ void serve::append(exchange& x) {
   } else {
     a.items.push_back({x.query.text("type"), std::move(x.asked.body)});
   }
-  x.ask<wire::appended>(std::move(a), [&x](const wire::appended& done) { x.reply({{"ids", done.ids}}); });
+  x.ask(std::move(a), [&x](const wire::appended& done) { x.reply({{"ids", done.ids}}); });
 }
 
 void serve::read_journal(exchange& x) {
   if (x.query.flag("watch")) return void(x.start<journal_lines>());
-  x.ask<wire::entries>(wire::read_journal{x.name, position_in(x.query), x.limit()}, [&x](const wire::entries& all) {
+  x.ask(wire::read_journal{x.name, position_in(x.query), x.limit()}, [&x](const wire::entries& all) {
     json items;
     for (const auto& e : all.list) items.push_back(http::to_json(x.name, e));
     auto page = page_of(std::move(items), all.behind > 0 ? json(all.next) : json());

@@ -8,11 +8,11 @@
 
 namespace coterie::gateway {
 
-/// `items_of` gives the vector in a List, `name_of` and `json_of` take one of its items. Pages that have nothing for
-/// the caller are passed over: `next` would tell a name that it may not know.
-template <class List, class Request, class Items, class Name, class Json>
+/// `items_of` returns the vector in the response, `name_of` and `json_of` take one of its items. Pages that have
+/// nothing for the caller are passed over: `next` would tell a name that it may not know.
+template <class Request, class Items, class Name, class Json>
 void reply_page(exchange& x, Request r, Items items_of, Name name_of, Json json_of) {
-  x.ask<List>(r, [=, &x](const List& l) mutable {
+  x.ask(r, [=, &x](const wire::response_to<Request>& l) mutable {
     auto items = json::array();
     std::string last;
     for (const auto& one : std::invoke(items_of, l)) {
@@ -21,7 +21,7 @@ void reply_page(exchange& x, Request r, Items items_of, Name name_of, Json json_
       items.push_back(json_of(one));
       last = r.part.after;
     }
-    if (l.more && items.empty()) return reply_page<List>(x, std::move(r), items_of, name_of, json_of);
+    if (l.more && items.empty()) return reply_page(x, std::move(r), items_of, name_of, json_of);
     x.reply(page_of(std::move(items), l.more ? json(last) : json(), l.as_of));
   });
 }

@@ -117,7 +117,7 @@ class leader_lines final : public activity {
     is_outdated_ = is_looking_ || x.is_slow();
     if (is_outdated_) return;
     is_looking_ = true;
-    x.ask<wire::lock_list>(wire::list_locks{x.name, wire::staleness{}}, [this](const wire::lock_list& l) {
+    x.ask(wire::list_locks{x.name, wire::staleness{}}, [this](const wire::lock_list& l) {
       is_looking_ = false;
       auto leader = http::leader_in(x.name, l.locks);
       const auto fence = leader.value("fence", "");
@@ -140,14 +140,13 @@ std::string label_or_caller(const exchange& x, std::string label) {
 }  // namespace
 
 void serve::list_locks(exchange& x) {
-  reply_page<wire::lock_list>(x, wire::list_locks{"", x.staleness(), {x.query.text("after"), x.limit()}},
-                              &wire::lock_list::locks, &wire::lock_info::name,
-                              [](const wire::lock_info& l) { return http::to_json(l); });
+  reply_page(x, wire::list_locks{"", x.staleness(), {x.query.text("after"), x.limit()}}, &wire::lock_list::locks,
+             &wire::lock_info::name, [](const wire::lock_info& l) { return http::to_json(l); });
 }
 
 void serve::show_lock(exchange& x) {
-  x.ask<wire::lock_list>(wire::list_locks{x.name, x.staleness()},
-                         [&x](const auto& l) { x.reply(with_age(http::lock_in(x.name, l.locks), l.as_of)); });
+  x.ask(wire::list_locks{x.name, x.staleness()},
+        [&x](const auto& l) { x.reply(with_age(http::lock_in(x.name, l.locks), l.as_of)); });
 }
 
 void serve::own_lock(exchange& x) {
@@ -177,15 +176,15 @@ void serve::free_lock(exchange& x) {
   if (!is_own && x.who.may < role::operate)
     refuse(other ? errc::not_owner : errc::lock_lost,
            fmt::format("this caller does not hold '{}' with fencing token {} on this node", x.name, fence));
-  if (!other) return x.ask<wire::done>(wire::break_lock{x.name, fence}, done);
+  if (!other) return x.ask(wire::break_lock{x.name, fence}, done);
   static_cast<hold*>(other->doing())->end(is_own);
-  x.ask<wire::done>(wire::release_lock{x.name, fence}, done);
+  x.ask(wire::release_lock{x.name, fence}, done);
 }
 
 void serve::show_leader(exchange& x) {
   if (x.query.flag("watch")) return void(x.start<leader_lines>());
-  x.ask<wire::lock_list>(wire::list_locks{x.name, x.staleness()},
-                         [&x](const auto& l) { x.reply(with_age(http::leader_in(x.name, l.locks), l.as_of)); });
+  x.ask(wire::list_locks{x.name, x.staleness()},
+        [&x](const auto& l) { x.reply(with_age(http::leader_in(x.name, l.locks), l.as_of)); });
 }
 
 }  // namespace coterie::gateway

@@ -59,7 +59,7 @@ class cache_lines final : public activity {
 }  // namespace
 
 void serve::publish(exchange& x) {
-  x.ask<wire::done>(wire::publish{x.name, std::move(x.asked.body)}, [&x](const wire::done&) { x.reply(); });
+  x.ask(wire::publish{x.name, std::move(x.asked.body)}, [&x](const wire::done&) { x.reply(); });
 }
 
 void serve::listen(exchange& x) { x.start<message_lines>(); }
@@ -87,7 +87,7 @@ void serve::follow_cache(exchange& x) { x.start<cache_lines>(); }
 void serve::invalidate(exchange& x) {
   if (x.query.has("mark") && x.query.text("mark").empty())
     refuse(errc::bad_name, "'mark' is empty: specify a cache tag");
-  x.ask<wire::done>(
+  x.ask(
       wire::invalidate_cache{
           .cache = x.name, .key = x.query.bytes("key"), .wait = x.query.flag("wait"), .mark = x.query.text("mark")},
       [&x](const wire::done&) { x.reply(); });

@@ -39,7 +39,7 @@ std::vector<machine::queue_item> batch_of(const exchange& x) {
 
 void give_order(exchange& x, machine::entry_order what) {
   x.query.need({"id"});
-  x.ask<wire::queue_changed>(wire::order_entry{x.name, x.query.number("id"), what}, [&x](const auto& changed) {
+  x.ask(wire::order_entry{x.name, x.query.number("id"), what}, [&x](const auto& changed) {
     x.reply({{"count", changed.is ? 1 : 0}});
   });
 }
@@ -47,7 +47,7 @@ void give_order(exchange& x, machine::entry_order what) {
 }  // namespace
 
 void serve::list_queues(exchange& x) {
-  x.ask<wire::queue_list>(wire::list_queues{}, [&x](const wire::queue_list& l) {
+  x.ask(wire::list_queues{}, [&x](const wire::queue_list& l) {
     json items;
     for (const auto& q : l.queues)
       if (reaches(x.who, q.name)) items.push_back(http::to_json(q));
@@ -56,7 +56,7 @@ void serve::list_queues(exchange& x) {
 }
 
 void serve::show_queue(exchange& x) {
-  x.ask<wire::queue_list>(wire::list_queues{x.name}, [&x](const wire::queue_list& l) {
+  x.ask(wire::list_queues{x.name}, [&x](const wire::queue_list& l) {
     if (l.queues.empty()) has_no_queue(x.name);
     x.reply(http::to_json(l.queues.front()));
   });
@@ -66,9 +66,7 @@ void serve::add_entries(exchange& x) {
   auto items = x.query.flag("batch")
                    ? batch_of(x)
                    : std::vector{item_of(x.query, std::move(x.asked.body), x.asked.idempotency_key.value_or(""))};
-  x.ask<wire::appended>(wire::add_entries{x.name, std::move(items)}, [&x](const wire::appended& a) {
-    x.reply({{"ids", a.ids}});
-  });
+  x.ask(wire::add_entries{x.name, std::move(items)}, [&x](const wire::appended& a) { x.reply({{"ids", a.ids}}); });
 }
 
 void serve::set_queue(exchange& x) {
@@ -84,18 +82,18 @@ void serve::set_queue(exchange& x) {
   o.most_entries = a.number("most_entries", o.most_entries);
   o.most_bytes = a.number("most_bytes", o.most_bytes);
   o.warn_length = a.number("warn_length", o.warn_length);
-  x.ask<wire::done>(wire::set_queue{x.name, o}, [&x, o](const wire::done&) { x.reply(http::to_json(o)); });
+  x.ask(wire::set_queue{x.name, o}, [&x, o](const wire::done&) { x.reply(http::to_json(o)); });
 }
 
 void serve::drop_queue(exchange& x) {
-  x.ask<wire::queue_changed>(wire::drop_queue{x.name}, [&x](const wire::queue_changed& changed) {
+  x.ask(wire::drop_queue{x.name}, [&x](const wire::queue_changed& changed) {
     if (!changed.is) has_no_queue(x.name);
     x.reply();
   });
 }
 
 void serve::list_aside(exchange& x) {
-  x.ask<wire::entry_list>(wire::list_aside{x.name, x.query.number("after"), x.limit()}, [&x](const auto& l) {
+  x.ask(wire::list_aside{x.name, x.query.number("after"), x.limit()}, [&x](const auto& l) {
     json items;
     for (const auto& e : l.entries) items.push_back(http::to_json(x.name, e));
     x.reply(page_of(std::move(items), l.more ? json(l.next) : json()));

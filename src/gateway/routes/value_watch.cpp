@@ -33,7 +33,7 @@ class value_watch final : public activity {
   // The node has few views, and most lists need none.
   void list() {
     after_.reset();
-    x.ask<wire::kv_list>(wire::get_kv{key_, is_prefix_, false, {}, {"", keys_at_once}}, [this](const wire::kv_list& l) {
+    x.ask(wire::get_kv{key_, is_prefix_, false, {}, {"", keys_at_once}}, [this](const wire::kv_list& l) {
       x.say({{"type", "reset"}});
       l.more ? list_from({}) : on_values(l);
     });

@@ -51,34 +51,31 @@ void reply_revision(exchange& x, std::uint64_t revision) {
 
 void change_value(exchange& x, std::optional<std::string> value) {
   const auto expected = expected_by(x.asked);
-  x.ask<wire::kv_set>(wire::set_kv{{x.name, std::move(value), false, expected, x.guard()}},
-                      [&x, expected](const wire::kv_set& s) {
-                        if (s.changed) return reply_revision(x, s.revision);
-                        if (expected && *expected != s.revision) has_other_revision(x.name, s.revision);
-                        has_no_value(x.name);
-                      });
+  x.ask(wire::set_kv{{x.name, std::move(value), false, expected, x.guard()}}, [&x, expected](const wire::kv_set& s) {
+    if (s.changed) return reply_revision(x, s.revision);
+    if (expected && *expected != s.revision) has_other_revision(x.name, s.revision);
+    has_no_value(x.name);
+  });
 }
 
 template <class F>
 void take_step(exchange& x, machine::step_kv step, F then) {
   auto conditions = step.conditions;
-  x.ask<wire::kv_stepped>(wire::step_kv{std::move(step)},
-                          [conditions = std::move(conditions), then](const wire::kv_stepped& s) {
-                            if (!s.done)
-                              has_other_revision(conditions.at(static_cast<std::size_t>(s.gives)).key, s.revision);
-                            then(s);
-                          });
+  x.ask(wire::step_kv{std::move(step)}, [conditions = std::move(conditions), then](const wire::kv_stepped& s) {
+    if (!s.done) has_other_revision(conditions.at(static_cast<std::size_t>(s.gives)).key, s.revision);
+    then(s);
+  });
 }
 
 /// Serves `If-Match: *`. The state machine compares only revisions, so this retries when another writer intervenes.
 void change_existing(exchange& x, const machine::kv_op& op, int attempts = 16) {
   if (attempts == 0) throw problem{"limit", "the key is changing too often for If-Match: *", nullptr, true};
-  x.ask<wire::kv_list>(wire::get_kv{x.name, false, true}, [&x, op, attempts](const wire::kv_list& l) {
+  x.ask(wire::get_kv{x.name, false, true}, [&x, op, attempts](const wire::kv_list& l) {
     if (l.values.empty()) has_other_revision(x.name, 0);
-    x.ask<wire::kv_stepped>(wire::step_kv{{{{x.name, l.values.front().revision}}, {op}, x.guard()}},
-                            [&x, op, attempts](const wire::kv_stepped& s) {
-                              s.done ? reply_revision(x, s.revision) : change_existing(x, op, attempts - 1);
-                            });
+    x.ask(wire::step_kv{{{{x.name, l.values.front().revision}}, {op}, x.guard()}},
+          [&x, op, attempts](const wire::kv_stepped& s) {
+            s.done ? reply_revision(x, s.revision) : change_existing(x, op, attempts - 1);
+          });
   });
 }
 
@@ -111,19 +108,19 @@ void serve::list_values(exchange& x) {
   x.check_reach(prefix);
   if (x.query.flag("watch")) return watch_values(x, prefix, true);
   const bool keys_only = x.query.flag("keys_only");
-  x.ask<wire::kv_list>(wire::get_kv{prefix, true, keys_only, x.staleness(), {x.query.text("after"), x.limit()}},
-                       [&x, keys_only](const wire::kv_list& l) {
-                         json items;
-                         for (const auto& v : l.values) items.push_back(http::to_json(v, !keys_only));
-                         auto page = page_of(std::move(items), l.more ? json(l.values.back().key) : json(), l.as_of);
-                         page["revision"] = l.revision;
-                         x.reply(page);
-                       });
+  x.ask(wire::get_kv{prefix, true, keys_only, x.staleness(), {x.query.text("after"), x.limit()}},
+        [&x, keys_only](const wire::kv_list& l) {
+          json items;
+          for (const auto& v : l.values) items.push_back(http::to_json(v, !keys_only));
+          auto page = page_of(std::move(items), l.more ? json(l.values.back().key) : json(), l.as_of);
+          page["revision"] = l.revision;
+          x.reply(page);
+        });
 }
 
 void serve::get_value(exchange& x) {
   if (x.query.flag("watch")) return watch_values(x, x.name, false);
-  x.ask<wire::kv_list>(wire::get_kv{x.name, false, false, x.staleness()}, [&x](const wire::kv_list& l) {
+  x.ask(wire::get_kv{x.name, false, false, x.staleness()}, [&x](const wire::kv_list& l) {
     if (l.values.empty()) has_no_value(x.name);
     const auto& v = l.values.front();
     if (x.asked.if_match && !matches_revision(*x.asked.if_match, v.revision)) has_other_revision(x.name, v.revision);

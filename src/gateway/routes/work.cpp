@@ -173,7 +173,7 @@ void serve::take_result(exchange& x) {
            "the ticket was issued to another caller: send the result with the token or user that opened the stream");
   auto& w = *static_cast<work*>(giver->doing());
   if (auto word = w.settle(number, a))
-    x.ask<wire::done>(std::move(*word), [&x](const wire::done&) { x.reply(); });
+    x.execute(std::move(*word), [&x] { x.reply(); });
   else
     x.reply();
   w.end_if_over();

@@ -14,7 +14,6 @@
 #include <asio/steady_timer.hpp>
 
 #include "base/oldest_first.hpp"
-#include "engine/requests/admission.hpp"
 #include "net/frame_stream.hpp"
 #include "net/sockets.hpp"
 #include "secure/tls.hpp"
@@ -39,7 +38,7 @@ std::size_t memory_for(const wire::request& r) {
   if ((get != nullptr && !get->prefix) || (journal != nullptr && journal->wait) ||
       std::holds_alternative<wire::begin_process>(r))
     return 0;
-  const auto size = wire::expected_response_size(r);
+  const auto size = wire::response_limit(r);
   return size > wire::small_payload ? size * wire::payload_copies : 0;
 }
 }  // namespace
@@ -241,7 +240,7 @@ void control_server::impl::on_request(std::uint64_t id, client& c, const bytes& 
         true));
     return;
   }
-  if (opt_.read_only && !engine::admission_of(r->what).only_looks) {
+  if (opt_.read_only && traits_of(r->what).access != wire::access_mode::read) {
     stats_.add("control.read_only");
     c.stream->send(wire::encode(
         call, failure{errc::bad_argument, "this socket is read-only: use the node's control socket"}, true));

@@ -1,6 +1,5 @@
 // What a caller is told: which requests a node takes in which state, what the answer to a command says, and what it
 // says when the leader's disk is nearly full.
-#include "engine/requests/admission.hpp"
 #include "engine/requests/answers.hpp"
 
 #include "catch.hpp"
@@ -110,7 +109,7 @@ TEST_CASE("a node without a log refuses exactly what needs one") {
     test::nodes w(1, o);
     INFO(r.index());
     const auto code = refusal(w.ask(0, r, 20ms));
-    if (admission_of(r).needs_log)
+    if (traits_of(r).needs != wire::prerequisite::none)
       REQUIRE(code == errc::unavailable);
     else
       REQUIRE(code != errc::unavailable);
@@ -123,7 +122,8 @@ TEST_CASE("before the cluster is formed what reads the log here is refused at on
     test::nodes w(3);
     REQUIRE(w[0].look().raft == nullptr);
     INFO(r.index());
-    REQUIRE((refusal(w.ask(0, r, 20ms)) == errc::unavailable) == admission_of(r).needs_formed);
+    REQUIRE((refusal(w.ask(0, r, 20ms)) == errc::unavailable) ==
+            (traits_of(r).needs == wire::prerequisite::formed_cluster));
   });
 }
 
@@ -137,7 +137,7 @@ TEST_CASE("a node that stops takes only what ends or looks") {
     w.call(0, wire::stop_node{});  // goes on while the lock is held
     INFO(r.index());
     const auto code = refusal(w.ask(0, r, 10ms));
-    if (admission_of(r).while_stopping)
+    if (traits_of(r).while_stopping)
       REQUIRE(code != errc::closed);
     else
       REQUIRE(code == errc::closed);

@@ -106,7 +106,7 @@ row load_host(subject& s, std::string what, unsigned in_flight, ms lasts, Call c
   });
 }
 
-wire::request append_of(std::size_t size) {
+wire::append_journal append_of(std::size_t size) {
   return wire::append_journal{bench_journal, "", {{"bench", std::string(size, 'x')}}};
 }
 
@@ -156,7 +156,7 @@ std::vector<row> catch_up(subject& s, std::size_t mib, const bench_options& o) {
   }).run([&] { return appended >= mib << 20; }, nullptr);
   std::vector<row> rows;
   rows.push_back(load(s, leader, "append before", in_flight, o.lasts, [&] { return append_of(o.size); }));
-  const auto applied = s.talk(leader).ask<wire::status_info>(wire::get_status{}, ms(5'000)).applied;
+  const auto applied = s.talk(leader).ask(wire::get_status{}, ms(5'000)).applied;
   auto& joiner = s.cluster().add();
   const auto begun = clock::now();
   s.cluster().start(joiner);
@@ -166,7 +166,7 @@ std::vector<row> catch_up(subject& s, std::size_t mib, const bench_options& o) {
     while (!over && us_since(begun) < 600e6) {
       std::this_thread::sleep_for(10ms);
       try {
-        const auto status = s.talk(joiner).template ask<wire::status_info>(wire::get_status{}, ms(1'000));
+        const auto status = s.talk(joiner).ask(wire::get_status{}, ms(1'000));
         if (!status.ready || status.applied < applied) continue;
         all.us.push_back(us_since(begun));
         over = true;
@@ -244,7 +244,7 @@ std::vector<row> grow(subject& s, std::size_t size) {
   writer w(s.talk(first), size);
   const auto voters = [&](std::size_t wanted) {
     for (const auto until = clock::now() + 120s; clock::now() < until; std::this_thread::sleep_for(50ms)) {
-      const auto list = s.talk(first).ask<wire::member_list>(wire::get_members{}, ms(5'000)).members;
+      const auto list = s.talk(first).ask(wire::get_members{}, ms(5'000)).members;
       const auto have = std::ranges::count_if(list, [](const auto& m) {
         return m.role == wire::member_role::voter && m.state != wire::member_standing::left;
       });
@@ -301,7 +301,7 @@ std::vector<row> read(subject& s, const bench_options& o) {
   measure(s.leader(), "read at leader");
   s.talk(s.leader()).ask(wire::set_read_lease{*o.read_lease}, ms(20'000));
   const auto in_force = [&] {
-    const auto status = s.talk(s.leader()).ask<wire::status_info>(wire::get_status{}, ms(1'000));
+    const auto status = s.talk(s.leader()).ask(wire::get_status{}, ms(1'000));
     return ms(status.read_lease_ms) == *o.read_lease;
   };
   for (const auto until = clock::now() + 20s; !in_force(); std::this_thread::sleep_for(50ms))
@@ -370,7 +370,7 @@ void take_turns(client c, clock::time_point end, bool with_release, std::vector<
   while (clock::now() < end) {
     const std::string lock = name();
     const auto begun = clock::now();
-    const auto g = c.ask<wire::lock_granted>(wire::acquire_lock{lock, "", std::nullopt}, ms(20'000));
+    const auto g = c.ask(wire::acquire_lock{lock, "", std::nullopt}, ms(20'000));
     if (!with_release) us.push_back(us_since(begun));
     c.ask(wire::release_lock{lock, g.fence}, ms(20'000));
     if (with_release) us.push_back(us_since(begun));

@@ -44,8 +44,8 @@ void subject::wait_ready() {
     for (;;) {
       try {
         auto c = talk(n);
-        c.ask<wire::member_list>(wire::wait_members{count}, ms(10'000));
-        if (c.ask<wire::status_info>(wire::get_status{}, ms(1'000)).ready) break;
+        c.ask(wire::wait_members{count}, ms(10'000));
+        if (c.ask(wire::get_status{}, ms(1'000)).ready) break;
       } catch (const command_error&) {  // not yet
       }
       if (clock::now() >= until)
@@ -60,7 +60,7 @@ local_node& subject::leader() {
   for (;;) {
     for (auto& n : cluster_.nodes()) {
       try {
-        const auto s = talk(n).ask<wire::status_info>(wire::get_status{}, ms(1'000));
+        const auto s = talk(n).ask(wire::get_status{}, ms(1'000));
         for (auto& l : cluster_.nodes())
           if (l.name == s.leader && s.quorum) return l;
       } catch (const command_error&) {  // the next one
@@ -79,7 +79,7 @@ local_node& subject::follower() {
 std::uint64_t subject::fsyncs() {
   std::uint64_t most = 0;
   for (const auto& n : cluster_.nodes()) {
-    auto s = talk(n).ask<wire::status_info>(wire::get_status{}, ms(5'000));
+    auto s = talk(n).ask(wire::get_status{}, ms(5'000));
     most = std::max(most, s.counters["disk.syncs"]);
   }
   return most;

@@ -32,7 +32,7 @@ wire::request done_with(const std::string& queue, const wire::entry_given& g) {
 template <class Condition>
 void wait_for_queue(client& node, const std::string& queue, Condition is_so) {
   for (const auto end = in(queue_patience); in(ms(0)) < end;)
-    if (std::ranges::any_of(node.ask<wire::queue_list>(wire::list_queues{queue}, queue_patience).queues, is_so)) return;
+    if (std::ranges::any_of(node.ask(wire::list_queues{queue}, queue_patience).queues, is_so)) return;
   throw command_error(failed, "the queue did not drain within 20 s");
 }
 

@@ -86,7 +86,7 @@ int cluster_snapshot(const common& c, const backup_options& o) {
   wire::read_snapshot next{0, {}, o.stale};
   std::size_t keys = 0;
   for (std::uint64_t number = 1;; ++number) {
-    const auto page = node.ask<wire::snapshot_page>(next, c.patience());
+    const auto page = node.ask(next, c.patience());
     file.write(wire::encode(number, page, !page.more));
     keys += page.items.size();
     if (!page.more) {

@@ -80,7 +80,7 @@ int wait_for_members(const common& c, std::uint32_t count) {
       if (status == no_node) {
         status = timed_out;
         why = fmt::format("the cluster does not have {} members yet: see coterie status", count);
-        const auto s = node.ask<wire::status_info>(wire::get_status{}, ms(1'000));
+        const auto s = node.ask(wire::get_status{}, ms(1'000));
         if (!s.warnings.empty()) why += fmt::format(" ({})", s.warnings.front());
       }
     } catch (const command_error& e) {
@@ -96,7 +96,7 @@ int wait_for_members(const common& c, std::uint32_t count) {
 int watch_members(const common& c) {
   auto node = c.connect();
   for (std::string shown;;) {
-    const auto l = node.ask<wire::member_list>(wire::get_members{}, c.patience());
+    const auto l = node.ask(wire::get_members{}, c.patience());
     if (c.as_json) {
       print_line(http::to_json(l));
     } else if (stdout_is_terminal()) {
@@ -133,13 +133,13 @@ int members(const common& c, bool watch, std::optional<std::uint32_t> wait) {
     if (!watch) return r;
   }
   if (watch) return watch_members(c);
-  show(c, c.connect().ask<wire::member_list>(wire::get_members{}, c.patience()));
+  show(c, c.connect().ask(wire::get_members{}, c.patience()));
   return ok;
 }
 
 int show_ready(const common& c) {
   try {
-    return c.connect().ask<wire::status_info>(wire::get_status{}, c.patience()).ready ? ok : failed;
+    return c.connect().ask(wire::get_status{}, c.patience()).ready ? ok : failed;
   } catch (const command_error& e) {
     if (e.exit_status() == timed_out) throw command_error(no_node, e.what());
     throw;
@@ -150,9 +150,8 @@ namespace {
 /// A released version does not know the question: by what that node hears.
 wire::replaceable_info replaceable(const common& c) {
   auto node = c.connect();
-  const auto s = node.ask<wire::status_info>(wire::get_status{}, c.patience());
-  if (s.level.supported >= level_with::moving_votes)
-    return node.ask<wire::replaceable_info>(wire::get_replaceable{}, c.patience());
+  const auto s = node.ask(wire::get_status{}, c.patience());
+  if (s.level.supported >= level_with::moving_votes) return node.ask(wire::get_replaceable{}, c.patience());
   if (!s.quorum)
     throw command_error(no_quorum, "no node can be stopped safely: there is no contact with a majority of the voters");
   const auto spare = s.quorum_alive - std::min(s.quorum_alive, s.quorum_size / 2 + 1);
@@ -163,9 +162,9 @@ wire::replaceable_info replaceable(const common& c) {
 /// after a disk was replaced.
 bool stays_needed(const common& c) {
   auto node = c.connect();
-  const auto voters = node.ask<wire::status_info>(wire::get_status{}, c.patience()).quorum_size;
+  const auto voters = node.ask(wire::get_status{}, c.patience()).quorum_size;
   if (voters != 2) return voters < 2;
-  const auto all = node.ask<wire::member_list>(wire::get_members{}, c.patience()).members;
+  const auto all = node.ask(wire::get_members{}, c.patience()).members;
   return std::ranges::count_if(all, [](const auto& m) { return m.state != wire::member_standing::left; }) < 3;
 }
 
@@ -198,7 +197,7 @@ int show_replaceable(const common& c, ms wait) {
 
 int show_status(const common& c) {
   auto node = c.connect();
-  const auto s = node.ask<wire::status_info>(wire::get_status{}, c.patience());
+  const auto s = node.ask(wire::get_status{}, c.patience());
   if (c.as_json) {
     print(http::to_json(s));
     return ok;
@@ -221,7 +220,7 @@ int show_status(const common& c) {
         fmt::format("role {}{}{}\n", to_string(s.place.role),
                     s.place.parent.empty() ? "" : fmt::format("  fed by {} at depth {}", s.place.parent, s.place.depth),
                     s.place.children == 0 ? "" : fmt::format("  feeds {}", s.place.children)));
-  for (const auto& m : node.ask<wire::member_list>(wire::get_members{}, c.patience()).members)
+  for (const auto& m : node.ask(wire::get_members{}, c.patience()).members)
     if (m.self && !m.keys.empty()) print_text(fmt::format("encrypts with {}\n", m.keys.substr(0, m.keys.find(' '))));
   if (!s.passive.empty()) print_text(fmt::format("passive until coterie activate: {}\n", fmt::join(s.passive, ", ")));
   if (s.level.now > 0 && s.level.now < s.level.supported) print_text(level_text(s.level));
@@ -248,7 +247,7 @@ int events(const common& c, std::uint64_t since) {
 }
 
 int why(const common& c, const std::string& node) {
-  const auto e = c.connect().ask<wire::explanation>(wire::explain_member{node}, c.patience());
+  const auto e = c.connect().ask(wire::explain_member{node}, c.patience());
   if (c.as_json) {
     print(to_json(e));
     return ok;
@@ -269,7 +268,7 @@ int why(const common& c, const std::string& node) {
 
 int rtt(const common& c, std::vector<std::string> nodes) {
   if (nodes.size() == 1) nodes.insert(nodes.begin(), "");
-  const auto r = c.connect().ask<wire::round_trip>(wire::get_round_trip{nodes[0], nodes[1]}, c.patience());
+  const auto r = c.connect().ask(wire::get_round_trip{nodes[0], nodes[1]}, c.patience());
   if (c.as_json) {
     print(json{{"from", r.from},
                {"to", r.to},
@@ -287,7 +286,7 @@ int rtt(const common& c, std::vector<std::string> nodes) {
 }
 
 int remove_member(const common& c, const std::string& node) {
-  c.connect().ask(wire::remove_node{node}, c.patience(), true);
+  c.connect().ask(wire::remove_node{node}, c.patience());
   if (c.as_json)
     print(json{{"node", node}, {"state", "removed"}});
   else
@@ -298,8 +297,8 @@ int remove_member(const common& c, const std::string& node) {
 
 int leave(const common& c) {
   auto node = c.connect();
-  const auto s = node.ask<wire::status_info>(wire::get_status{}, c.patience());
-  node.ask(wire::leave_cluster{}, std::max(c.timeout, ms(15'000)), true);
+  const auto s = node.ask(wire::get_status{}, c.patience());
+  node.ask(wire::leave_cluster{}, std::max(c.timeout, ms(15'000)));
   if (c.as_json)
     print(json{{"node", s.node}, {"state", "left"}});
   else
@@ -309,8 +308,8 @@ int leave(const common& c) {
 
 int activate(const common& c) {
   auto node = c.connect();
-  const auto s = node.ask<wire::status_info>(wire::get_status{}, c.patience());
-  node.ask(wire::activate_node{}, std::max(c.timeout, ms(10'000)), true);
+  const auto s = node.ask(wire::get_status{}, c.patience());
+  node.ask(wire::activate_node{}, std::max(c.timeout, ms(10'000)));
   if (c.as_json)
     print(json{{"node", s.node}, {"state", "active"}});
   else
@@ -320,9 +319,9 @@ int activate(const common& c) {
 
 int passivate(const common& c, ms drain) {
   auto node = c.connect();
-  const auto s = node.ask<wire::status_info>(wire::get_status{}, c.patience());
+  const auto s = node.ask(wire::get_status{}, c.patience());
   // The gate's delay comes before the drain; behind it runs and locks have at most a session's time to live to end.
-  node.ask(wire::passivate_node{drain}, drain + std::max(c.timeout, ms(190'000)), true);
+  node.ask(wire::passivate_node{drain}, drain + std::max(c.timeout, ms(190'000)));
   if (c.as_json)
     print(json{{"node", s.node}, {"state", "passive"}});
   else
@@ -333,7 +332,7 @@ int passivate(const common& c, ms drain) {
 
 /// Those with a vote first, then those that may get one, then those that observe, with who feeds them.
 int cluster_voters(const common& c) {
-  auto l = c.connect().ask<wire::member_list>(wire::get_members{}, c.patience());
+  auto l = c.connect().ask(wire::get_members{}, c.patience());
   using enum wire::member_role;
   std::erase_if(l.members, [](const auto& m) {
     return m.role == none || (m.role == observer && m.state == wire::member_standing::left);
@@ -355,7 +354,7 @@ int cluster_voters(const common& c) {
 }
 
 int cluster_transfer(const common& c, const std::string& node) {
-  c.connect().ask(wire::transfer_leadership{node}, c.patience(), true);
+  c.connect().ask(wire::transfer_leadership{node}, c.patience());
   if (c.as_json)
     print(json{{"leader", node}});
   else
@@ -365,8 +364,9 @@ int cluster_transfer(const common& c, const std::string& node) {
 
 int cluster_level(const common& c, std::optional<bool> hold) {
   auto node = c.connect();
-  if (hold) node.ask(wire::hold_level{*hold}, c.patience(), true);
-  const auto l = node.ask<wire::status_info>(wire::get_status{}, c.patience(), hold.has_value()).level;
+  if (hold) node.ask(wire::hold_level{*hold}, c.patience());
+  const auto l =
+      (hold ? node.read_back(wire::get_status{}, c.patience()) : node.ask(wire::get_status{}, c.patience())).level;
   if (c.as_json)
     print(http::to_json(l));
   else
@@ -378,9 +378,9 @@ int cluster_level(const common& c, std::optional<bool> hold) {
 int cluster_read_lease(const common& c, std::optional<ms> lease) {
   auto node = c.connect();
   if (lease)
-    node.ask(wire::set_read_lease{*lease}, c.patience(), true);
+    node.ask(wire::set_read_lease{*lease}, c.patience());
   else
-    lease = ms(node.ask<wire::status_info>(wire::get_status{}, c.patience()).read_lease_ms);
+    lease = ms(node.ask(wire::get_status{}, c.patience()).read_lease_ms);
   if (c.as_json)
     print(json{{"read_lease_ms", lease->count()}});
   else
@@ -392,9 +392,9 @@ int cluster_read_lease(const common& c, std::optional<ms> lease) {
 int cluster_lead_from(const common& c, std::optional<std::string> zone) {
   auto node = c.connect();
   if (zone)
-    node.ask(wire::set_lead_zone{*zone}, c.patience(), true);
+    node.ask(wire::set_lead_zone{*zone}, c.patience());
   else
-    zone = node.ask<wire::status_info>(wire::get_status{}, c.patience()).lead_zone;
+    zone = node.ask(wire::get_status{}, c.patience()).lead_zone;
   if (c.as_json)
     print(json{{"lead_zone", or_null(*zone)}});
   else
@@ -415,7 +415,7 @@ int cluster_init(const common& c, const cluster_init_options& o) {
       throw command_error(
           wrong_usage,
           fmt::format("--discard {}: expected a record id of 32 digits, as coterie status shows it", o.discard));
-    c.connect().ask(wire::discard_record{*record}, c.patience(), true);
+    c.connect().ask(wire::discard_record{*record}, c.patience());
     complain(
         fmt::format("the formation record {} is erased on this node. This is safe only if no node has formed a cluster "
                     "from it; otherwise there will be two clusters",
@@ -433,7 +433,7 @@ int cluster_init(const common& c, const cluster_init_options& o) {
     names += (names.empty() ? "" : ", ") + a->str();
     request.seeds.push_back(std::move(*a));
   }
-  c.connect().ask(request, c.patience(), true);
+  c.connect().ask(request, c.patience());
   complain(
       fmt::format("{} will not be waited for. This is safe only if no such node ever returns with its data and no "
                   "other seed has lost its data; otherwise there may be two clusters. The decision applies on this "
@@ -462,8 +462,10 @@ int tag(const common& c, const tag_options& o) {
       throw command_error(wrong_usage, fmt::format("tag {} is both set and removed: specify only one of the two", k));
   auto node = c.connect();
   const bool changes = !o.set.empty() || !o.remove.empty();
-  if (changes) node.ask(request, c.patience(), true);
-  for (const auto& m : node.ask<wire::member_list>(wire::get_members{}, c.patience(), changes).members) {
+  if (changes) node.ask(request, c.patience());
+  const auto all =
+      changes ? node.read_back(wire::get_members{}, c.patience()) : node.ask(wire::get_members{}, c.patience());
+  for (const auto& m : all.members) {
     if (!m.self) continue;
     if (c.as_json)
       print(json{{"node", m.name}, {"tags", http::to_json(m).at("tags")}});
@@ -483,7 +485,7 @@ int home(const common& c) {
                         "the node's --data option");
   std::optional<std::string> shared;
   try {
-    shared = c.connect().ask<wire::plugins_info>(wire::get_plugins{}, c.patience()).shared_home;
+    shared = c.connect().ask(wire::get_plugins{}, c.patience()).shared_home;
   } catch (const command_error& e) {
     if (e.exit_status() == no_node)
       shared.emplace();  // an earlier version has none

@@ -190,7 +190,7 @@ std::string after(ms late) { return late < ms(0) ? human(late) : "+" + human(lat
 /// UTC when the job is gone meanwhile.
 std::string zone_of_job(client& node, const std::string& id, const stale_options& o, ms patience) {
   try {
-    const auto l = node.ask<wire::job_list>(wire::list_jobs{id, "", o.wanted()}, patience);
+    const auto l = node.ask(wire::list_jobs{id, "", o.wanted()}, patience);
     if (!l.jobs.empty()) return calendar::zone_of(l.jobs.front().job.config.when);
   } catch (const command_error&) {  // its runs are what was asked for
   }
@@ -206,13 +206,13 @@ int job_add(const common& c, const job_add_options& o) {
   job.config = config;
   job.replace = o.replace;
   auto node = c.connect();
-  const auto added = node.ask<wire::job_added>(request{std::move(job), o.local}, c.patience(), true);
+  const auto added = node.ask(request{std::move(job), o.local}, c.patience());
   wire::job_info info;
   // The leader assigns an owner just after.
   for (int i = 0; i < 5 && info.owner.empty(); ++i) {
     if (i > 0) ::nanosleep(std::array{timespec{0, 50'000'000}}.data(), nullptr);
     try {
-      auto l = node.ask<wire::job_list>(wire::list_jobs{added.id, ""}, c.patience());
+      auto l = node.ask(wire::list_jobs{added.id, ""}, c.patience());
       if (!l.jobs.empty()) info = std::move(l.jobs.front());
     } catch (const command_error&) {  // it is added, which counts
       break;
@@ -251,7 +251,7 @@ int job_add(const common& c, const job_add_options& o) {
 }
 
 int job_list(const common& c, const std::string& id, const stale_options& o) {
-  const auto l = c.connect().ask_all<wire::job_list>(wire::list_jobs{id, "", o.wanted()}, c.patience());
+  const auto l = c.connect().ask_all(wire::list_jobs{id, "", o.wanted()}, c.patience());
   zone_times zones;
   if (c.as_json) {
     json r = json::array();
@@ -284,7 +284,7 @@ int job_list(const common& c, const std::string& id, const stale_options& o) {
 }
 
 int job_remove(const common& c, const std::string& id) {
-  c.connect().ask(wire::remove_job{id}, c.patience(), true);
+  c.connect().ask(wire::remove_job{id}, c.patience());
   if (c.as_json)
     print(json{{"id", id}, {"removed", true}});
   else
@@ -294,7 +294,7 @@ int job_remove(const common& c, const std::string& id) {
 
 int job_history(const common& c, const std::string& id, std::uint32_t max, const stale_options& o) {
   auto asked = c.connect();
-  const auto l = asked.ask<wire::run_list>(wire::job_history{id, max, o.wanted()}, c.patience());
+  const auto l = asked.ask(wire::job_history{id, max, o.wanted()}, c.patience());
   const auto zone = zone_of_job(asked, id, o, c.patience());
   const local_times times(zone);
   if (c.as_json) {

@@ -12,7 +12,7 @@ namespace coterie::command {
 namespace {
 
 std::uint64_t ask(const common& c, const std::string& id, machine::job_order what) {
-  return c.connect().ask<wire::job_ordered>(wire::order_job{id, what}, c.patience(), true).count;
+  return c.connect().ask(wire::order_job{id, what}, c.patience()).count;
 }
 
 int say(const common& c, const std::string& id, const char* key, const json& value, const std::string& text) {
@@ -48,7 +48,7 @@ int job_cancel(const common& c, const std::string& id) {
 
 int job_log(const common& c, const std::string& id, const std::string& time) {
   auto node = c.connect();
-  const auto runs = node.ask<wire::run_list>(wire::job_history{id, 1'000}, c.patience()).runs;
+  const auto runs = node.ask(wire::job_history{id, 1'000}, c.patience()).runs;
   const auto wanted = time.empty() ? std::nullopt : parse_rfc3339(time);
   if (!time.empty() && !wanted)
     throw command_error(
@@ -59,7 +59,7 @@ int job_log(const common& c, const std::string& id, const std::string& time) {
   });
   if (run == runs.end())
     throw command_error(failed, fmt::format("{} has no such run: see coterie job history {}", id, id), errc::not_found);
-  const auto text = node.ask<wire::job_output_text>(wire::job_output{id, run->run.number}, c.patience()).text;
+  const auto text = node.ask(wire::job_output{id, run->run.number}, c.patience()).text;
   if (c.as_json) {
     print(json{{"id", id}, {"scheduled", rfc3339(run->run.scheduled)}, {"node", or_null(run->node)}, {"output", text}});
     return ok;

@@ -26,7 +26,7 @@ std::vector<std::uint64_t> append(client& node, const common& c, wire::append_jo
   constexpr std::size_t usual = 2'047;
   if (std::ranges::any_of(a.items, [](const auto& i) { return i.message.size() > usual; }))
     node.ask(wire::wait_visible{}, c.patience());
-  return node.ask<wire::appended>(wire::request(std::move(a)), c.patience(), true).ids;
+  return node.ask(std::move(a), c.patience()).ids;
 }
 
 /// An older node would not see whose cursor is meant.
@@ -43,7 +43,7 @@ int journal_append(const common& c, const std::string& name, const std::string& 
   const auto guard = lock.empty() ? std::nullopt : std::optional(machine::lock_guard{lock, fence});
   auto node = c.connect();
   // An older node would not see the guard.
-  if (guard && node.ask<wire::status_info>(wire::get_status{}, c.patience()).level.now < level_with::lock_guards)
+  if (guard && node.ask(wire::get_status{}, c.patience()).level.now < level_with::lock_guards)
     raise(failure{errc::unavailable, "--lock needs feature level 3: see coterie cluster level"});
   if (message != "-") {
     const auto ids = append(node, c, {name, key, {{type, message}}, guard});
@@ -70,7 +70,7 @@ int journal_append(const common& c, const std::string& name, const std::string& 
 int journal_peek(const common& c, const std::string& name, std::uint32_t max, const stale_options& o,
                  const std::string& consumer) {
   const wire::peek_journal what{name, max, {o.max_age}, consumer};
-  auto l = connect_for(c, consumer).ask<wire::entries>(what, c.patience());
+  auto l = connect_for(c, consumer).ask(what, c.patience());
   if (!o.wanted()) l.as_of.reset();
   if (c.as_json) {
     json r = json::array();
@@ -86,7 +86,7 @@ int journal_peek(const common& c, const std::string& name, std::uint32_t max, co
 
 int journal_count(const common& c, const std::string& name, const stale_options& o, const std::string& consumer) {
   const wire::count_journal what{name, {o.max_age}, consumer};
-  auto n = connect_for(c, consumer).ask<wire::journal_counts>(what, c.patience());
+  auto n = connect_for(c, consumer).ask(what, c.patience());
   if (!o.wanted()) n.as_of.reset();
   if (c.as_json) {
     json j{{"count", n.count}, {"retained", n.retained}, {"cursor", n.cursor}};
@@ -99,7 +99,7 @@ int journal_count(const common& c, const std::string& name, const stale_options&
 }
 
 int journal_reset(const common& c, const std::string& name, const std::string& consumer) {
-  connect_for(c, consumer).ask(wire::reset_journal{name, consumer}, c.patience(), true);
+  connect_for(c, consumer).ask(wire::reset_journal{name, consumer}, c.patience());
   if (c.as_json) print(json{{"journal", name}, {"reset", true}});
   return ok;
 }
@@ -107,11 +107,11 @@ int journal_reset(const common& c, const std::string& name, const std::string& c
 int journal_consumers(const common& c, const std::string& name, const std::string& remove) {
   auto node = connect_for(c, "consumers");
   if (!remove.empty()) {
-    node.ask(wire::remove_consumer{name, remove}, c.patience(), true);
+    node.ask(wire::remove_consumer{name, remove}, c.patience());
     if (c.as_json) print(json{{"journal", name}, {"consumer", remove}, {"removed", true}});
     return ok;
   }
-  const auto l = node.ask<wire::consumer_list>(wire::list_consumers{name}, c.patience());
+  const auto l = node.ask(wire::list_consumers{name}, c.patience());
   if (c.as_json) {
     json r = json::array();
     for (const auto& x : l.consumers) r.push_back({{"name", x.name}, {"cursor", x.cursor}, {"count", x.count}});
@@ -125,7 +125,7 @@ int journal_consumers(const common& c, const std::string& name, const std::strin
 }
 
 int journal_allow(const common& c, const std::string& name, std::uint32_t characters) {
-  connect_for(c, "allow").ask(wire::limit_messages{name, characters}, c.patience(), true);
+  connect_for(c, "allow").ask(wire::limit_messages{name, characters}, c.patience());
   if (c.as_json) print(json{{"journal", name}, {"characters", characters}});
   return ok;
 }
@@ -260,7 +260,7 @@ class processing {
     if (got->list.empty()) return std::nullopt;
     const auto v = hand_over(got->list);
     const auto [cursor, error] = judge(v, got->list);
-    node_.ask(wire::end_process{opt_.name, got->token, cursor, opt_.consumer}, common_.patience(), true);
+    node_.ask(wire::end_process{opt_.name, got->token, cursor, opt_.consumer}, common_.patience());
     if (!error.empty()) throw command_error(failed, error);
     return v.failed && v.status == 0 ? static_cast<int>(failed) : v.status;
   }
@@ -376,8 +376,7 @@ class processing {
 /// Waits until the node has the entries that other nodes have acknowledged. Without a quorum its own entries must do.
 void catch_up_if_possible(const common& c, client& node) {
   try {
-    if (node.ask<wire::status_info>(wire::get_status{}, c.patience()).quorum)
-      node.ask(wire::wait_visible{}, c.patience());
+    if (node.ask(wire::get_status{}, c.patience()).quorum) node.ask(wire::wait_visible{}, c.patience());
   } catch (const command_error& e) {
     if (!will_pass(e)) throw;
   }

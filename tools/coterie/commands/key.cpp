@@ -55,7 +55,7 @@ secret_text read_keys_given(const std::string& file) {
 /// `so`: what is told of a member where there was nothing to do.
 int change_all(const common& c, const wire::change_keys& what, const char* so) {
   constexpr std::array words{"done", "already", "refused"};  // of key_outcome
-  const auto r = c.connect().ask<wire::keys_changed>(what, c.patience(), true);
+  const auto r = c.connect().ask(what, c.patience());
   json all = json::array();
   table t({"NODE", "OUTCOME"});
   bool good = true;
@@ -103,7 +103,7 @@ int key_generate(const common&, const std::string& file) {
 
 /// Before the next step of a change all members have to have it. Of those that are away it is what they said last.
 int keys_of_members(const common& c) {
-  const auto list = c.connect().ask<wire::member_list>(wire::get_members{}, c.patience());
+  const auto list = c.connect().ask(wire::get_members{}, c.patience());
   json all = json::array();
   table t({"NODE", "STATE", "ENCRYPTS WITH", "UNDERSTANDS ALSO"});
   for (const auto& m : list.members) {

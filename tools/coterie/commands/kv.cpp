@@ -62,13 +62,13 @@ ms ttl_of(const kv_change& o) {
 
 wire::kv_set change(const common& c, const std::string& key, std::optional<std::string> value, const kv_change& o) {
   machine::change_kv x{key, std::move(value), o.ends_with_node, o.revision, guard_of(o)};
-  const auto done = c.connect().ask<wire::kv_set>(wire::set_kv{std::move(x)}, c.patience(), true);
+  const auto done = c.connect().ask(wire::set_kv{std::move(x)}, c.patience());
   if (!done.changed && o.revision) has_other_revision(key, done.revision, *o.revision);
   return done;
 }
 
 wire::kv_stepped take_step(const common& c, const machine::step_kv& step) {
-  const auto s = c.connect().ask<wire::kv_stepped>(wire::step_kv{step}, c.patience(), true);
+  const auto s = c.connect().ask(wire::step_kv{step}, c.patience());
   if (s.done) return s;
   const auto& condition = step.conditions.at(static_cast<std::size_t>(s.gives));
   has_other_revision(condition.key, s.revision, condition.revision);
@@ -83,7 +83,7 @@ wire::kv_stepped take_step(const common& c, const machine::kv_op& op, const kv_c
 }  // namespace
 
 int kv_get(const common& c, const std::string& key, const stale_options& o) {
-  const auto l = c.connect().ask<wire::kv_list>(wire::get_kv{key, false, false, o.wanted()}, c.patience());
+  const auto l = c.connect().ask(wire::get_kv{key, false, false, o.wanted()}, c.patience());
   if (l.values.empty()) has_no_key(key);
   auto& v = l.values.front();
   if (c.as_json) {
@@ -174,8 +174,7 @@ int kv_remove(const common& c, const std::string& key, const kv_change& o) {
 int kv_list(const common& c, const std::string& prefix, bool values, const wire::page& part, const stale_options& o) {
   auto node = c.connect();
   wire::get_kv g{prefix, true, !values, o.wanted(), part};
-  const auto l = part.max != 0 ? node.ask<wire::kv_list>(std::move(g), c.patience())
-                               : node.ask_all<wire::kv_list>(std::move(g), c.patience());
+  const auto l = part.max != 0 ? node.ask(std::move(g), c.patience()) : node.ask_all(std::move(g), c.patience());
   const bool more = part.max != 0 && l.more;
   if (c.as_json) {
     json r = json::array();

@@ -27,7 +27,7 @@ using namespace std::chrono_literals;
 // ---- list and show -------------------------------------------------------------------------------------------------
 
 int lock_list(const common& c, const std::string& name, const stale_options& o) {
-  const auto l = c.connect().ask_all<wire::lock_list>(wire::list_locks{name, o.wanted()}, c.patience());
+  const auto l = c.connect().ask_all(wire::list_locks{name, o.wanted()}, c.patience());
   const bool is_free = !name.empty() && l.locks.empty();
   if (c.as_json) {
     json r = json::array();
@@ -63,7 +63,7 @@ int lock_list(const common& c, const std::string& name, const stale_options& o) 
 }
 
 int lock_break(const common& c, const std::string& name, std::uint64_t fence) {
-  c.connect().ask<wire::done>(wire::break_lock{name, fence}, c.patience(), true);
+  c.connect().ask(wire::break_lock{name, fence}, c.patience());
   if (c.as_json)
     print({{"name", name}, {"fence", fmt::format("{}", fence)}});
   else
@@ -137,7 +137,7 @@ class exec {
       const auto until = std::chrono::steady_clock::now() + 1s;
       for (auto a = node_.next(until); a && a->call != barrier; a = node_.next(until))
         if (const auto* g = std::get_if<wire::lock_granted>(&a->what); g != nullptr && a->call == call_) granted = *g;
-      if (granted) node_.ask(wire::release_lock{opt_.name, granted->fence}, 1s, true);
+      if (granted) node_.ask(wire::release_lock{opt_.name, granted->fence}, 1s);
     } catch (const command_error&) {  // the grant expires with its lease
     }
   }
@@ -158,7 +158,7 @@ class exec {
     if (f.code != errc::held) raise(f);
     std::string text = f.message;
     try {
-      for (const auto& l : node_.ask<wire::lock_list>(wire::list_locks{opt_.name}, 2s).locks)
+      for (const auto& l : node_.ask(wire::list_locks{opt_.name}, 2s).locks)
         text = fmt::format("{} is held by {} (fence {}) for {}, {} waiting: {}", l.name, l.owner, l.fence,
                            human(wall_now() - l.acquired), l.waiters,
                            opt_.wait->count() == 0 ? "omit --wait 0 to wait for the lock"
@@ -278,7 +278,7 @@ class exec {
   void release() {
     if (!connected_) return;
     try {
-      node_.ask(wire::release_lock{opt_.name, fence_}, common_.patience(), true);
+      node_.ask(wire::release_lock{opt_.name, fence_}, common_.patience());
     } catch (const command_error& e) {
       if (lost_.empty()) complain(fmt::format("{} was not released: {}", opt_.name, e.what()));
     }
@@ -377,7 +377,7 @@ int lead(const common& c, const std::string& name, const std::string& label, con
 }
 
 int show_leader(const common& c, const std::string& name) {
-  const auto all = c.connect().ask<wire::lock_list>(wire::list_locks{name}, c.patience()).locks;
+  const auto all = c.connect().ask(wire::list_locks{name}, c.patience()).locks;
   const bool is_led = !all.empty() && !all.front().idle;
   if (c.as_json) print(http::leader_in(name, all));
   if (!is_led && !c.as_json) print_text(fmt::format("nobody leads {}\n", name));

@@ -23,7 +23,7 @@ struct plugin_finding {
 wire::plugins_info plugins_of(const common& c) {
   auto node = c.connect();
   try {
-    return node.ask<wire::plugins_info>(wire::get_plugins{}, c.patience());
+    return node.ask(wire::get_plugins{}, c.patience());
   } catch (const command_error& e) {
     if (e.exit_status() != no_node) throw;
     throw command_error(failed, "the node did not report its plugins: it runs an earlier version, or it has stopped");

@@ -20,7 +20,7 @@ namespace {
 }
 
 std::optional<wire::queue_info> find_queue(const common& c, client& node, const std::string& name) {
-  auto all = node.ask<wire::queue_list>(wire::list_queues{name}, c.patience()).queues;
+  auto all = node.ask(wire::list_queues{name}, c.patience()).queues;
   return all.empty() ? std::nullopt : std::optional(std::move(all.front()));
 }
 
@@ -36,7 +36,7 @@ void each_aside(const common& c, client& node, const std::string& name, std::uin
   constexpr std::uint64_t a_page = 1'000;
   for (wire::list_aside next{name}; max > 0;) {
     next.max = static_cast<std::uint32_t>(std::min(max, a_page));
-    const auto page = node.ask<wire::entry_list>(next, c.patience());
+    const auto page = node.ask(next, c.patience());
     for (const auto& e : page.entries) take(e);
     if (!page.more) return;
     max -= page.entries.size();
@@ -103,7 +103,7 @@ int queue_add(const common& c, const std::string& name, const machine::queue_ite
     empty_lines += std::count(messages.begin(), messages.end(), "");
     wire::add_entries batch{name, std::vector(messages.size(), item)};
     for (std::size_t i = 0; i < messages.size(); ++i) batch.items[i].message = messages[i];
-    return node.ask<wire::appended>(wire::request(std::move(batch)), c.patience(), true).ids;
+    return node.ask(std::move(batch), c.patience()).ids;
   };
   if (!by_lines) {
     const auto id = add({item.message}).front();
@@ -117,7 +117,7 @@ int queue_add(const common& c, const std::string& name, const machine::queue_ite
 }
 
 int queue_list(const common& c) {
-  const auto all = connect_for_queues(c).ask<wire::queue_list>(wire::list_queues{}, c.patience()).queues;
+  const auto all = connect_for_queues(c).ask(wire::list_queues{}, c.patience()).queues;
   if (c.as_json) {
     auto r = json::array();
     for (const auto& q : all) r.push_back(to_json(q));
@@ -166,7 +166,7 @@ int queue_order(const common& c, const std::string& name, machine::entry_order w
   std::vector<std::uint64_t> done, missing, taken;
   const auto order = [&](std::uint64_t id) {
     try {
-      const bool was_there = node.ask<wire::queue_changed>(wire::order_entry{name, id, what}, c.patience(), true).is;
+      const bool was_there = node.ask(wire::order_entry{name, id, what}, c.patience()).is;
       (was_there ? done : missing).push_back(id);
     } catch (const command_error& e) {
       if (e.code() != errc::held) throw;
@@ -200,8 +200,7 @@ int queue_order(const common& c, const std::string& name, machine::entry_order w
 }
 
 int queue_drop(const common& c, const std::string& name) {
-  if (!connect_for_queues(c).ask<wire::queue_changed>(wire::drop_queue{name}, c.patience(), true).is)
-    no_such_queue(name);
+  if (!connect_for_queues(c).ask(wire::drop_queue{name}, c.patience()).is) no_such_queue(name);
   if (c.as_json)
     print(json{{"queue", name}, {"dropped", true}});
   else
@@ -220,7 +219,7 @@ int queue_set(const common& c, const std::string& name, const queue_changes& to)
   o.most_entries = to.most_entries.value_or(o.most_entries);
   o.most_bytes = to.most_bytes.value_or(o.most_bytes);
   o.warn_length = to.warn_length.value_or(o.warn_length);
-  node.ask(wire::set_queue{name, o}, c.patience(), true);
+  node.ask(wire::set_queue{name, o}, c.patience());
   if (c.as_json)
     print(json{{"queue", name}, {"options", to_json(o)}});
   else

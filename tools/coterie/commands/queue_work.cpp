@@ -62,7 +62,7 @@ class shift {
     wire::status_info s;
     while (!ahead) {
       const auto asked = clock_pair::now();
-      s = node.ask<wire::status_info>(wire::get_status{}, common_.patience());
+      s = node.ask(wire::get_status{}, common_.patience());
       ahead = clocks_ahead(asked, s);
     }
     ahead_ = *ahead;

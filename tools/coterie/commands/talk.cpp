@@ -20,7 +20,7 @@ json to_json(const wire::cache_info& x) {
 }
 
 int cache_list(const common& c) {
-  const auto l = c.connect().ask<wire::cache_list>(wire::list_caches{}, c.patience());
+  const auto l = c.connect().ask(wire::list_caches{}, c.patience());
   if (c.as_json) {
     json r = json::array();
     for (const auto& x : l.caches) r.push_back(to_json(x));
@@ -37,7 +37,7 @@ int cache_list(const common& c) {
 
 int cache_invalidate(const common& c, const std::string& name, const std::optional<std::string>& key,
                      const std::string& mark) {
-  c.connect().ask(wire::invalidate_cache{name, key, true, 0, {}, {}, mark}, c.patience(), true);
+  c.connect().ask(wire::invalidate_cache{name, key, true, 0, {}, {}, mark}, c.patience());
   if (c.as_json)
     print(
         json{{"cache", name}, {"key", key ? json(*key) : json(nullptr)}, {"mark", or_null(mark)}, {"confirmed", true}});
@@ -50,7 +50,7 @@ int cache_invalidate(const common& c, const std::string& name, const std::option
 }
 
 int send_message(const common& c, const std::string& channel, const std::string& body) {
-  c.connect().ask(wire::publish{channel, body}, c.patience(), true);
+  c.connect().ask(wire::publish{channel, body}, c.patience());
   if (c.as_json) print(json{{"channel", channel}, {"sent", true}});
   return ok;
 }

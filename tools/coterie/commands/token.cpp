@@ -44,7 +44,7 @@ int token_add(const common& c, const token_options& o) {
   const auto role = std::ranges::find(http::role_names, o.role) - http::role_names.begin();
   const machine::token_record record{o.id, secure::hash_of_token(token), static_cast<machine::role>(role), o.names,
                                      o.lasts ? wall_now() + *o.lasts : wall_time()};
-  node_that_knows_tokens(c).ask(wire::add_token{record}, c.patience(), true);
+  node_that_knows_tokens(c).ask(wire::add_token{record}, c.patience());
   auto j = to_json(record);
   if (o.from.empty()) j["token"] = token;
   if (c.as_json)
@@ -55,7 +55,7 @@ int token_add(const common& c, const token_options& o) {
 }
 
 int token_list(const common& c) {
-  const auto all = node_that_knows_tokens(c).ask<wire::token_list>(wire::list_tokens{}, c.patience()).tokens;
+  const auto all = node_that_knows_tokens(c).ask(wire::list_tokens{}, c.patience()).tokens;
   auto list = json::array();
   table t({"TOKEN", "ROLE", "NAMES", "ENDS"});
   for (const auto& one : all) {
@@ -68,7 +68,7 @@ int token_list(const common& c) {
 }
 
 int token_remove(const common& c, const std::string& id) {
-  node_that_knows_tokens(c).ask(wire::remove_token{id}, c.patience(), true);
+  node_that_knows_tokens(c).ask(wire::remove_token{id}, c.patience());
   c.as_json ? print({{"id", id}, {"removed", true}}) : print_text(fmt::format("{} is removed\n", id));
   return ok;
 }

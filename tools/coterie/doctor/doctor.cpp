@@ -58,7 +58,7 @@ finding about(const wire::status_info& s, const wire::other_cluster& o) {
 
 finding check_node(const looked_at& l, ms patience, findings& all) {
   try {
-    const auto s = client(l.socket).ask<wire::status_info>(wire::get_status{}, patience);
+    const auto s = client(l.socket).ask(wire::get_status{}, patience);
     for (const auto& o : s.other_clusters) all.push_back(about(s, o));
     const auto value =
         fmt::format("{} is {}{}", s.node, wire::to_string(s.state), s.ready ? " and ready" : ", not ready");

@@ -78,19 +78,19 @@ class questions {
  public:
   questions(client& c, folder& f, ms patience) : node_(c), to_(f), patience_(patience) {}
 
-  template <class Answer, class F>
-  void ask(const std::string& what, const wire::request& r, F&& use) {
+  template <class Request, class F>
+  void ask(const std::string& what, const Request& r, F&& use) {
     if (hangs_) return to_.missing(what, "the node does not answer");
     try {
-      use(node_.ask<Answer>(r, patience_));
+      use(node_.ask(r, patience_));
     } catch (const command_error& e) {
       hangs_ = e.exit_status() == timed_out || e.exit_status() == no_node;
       to_.missing(what, e.what());
     }
   }
-  template <class List, class Rows>
-  void list(const std::string& what, const wire::request& r, Rows rows) {
-    ask<List>(what, r, [&](const List& l) {
+  template <class Request, class Rows>
+  void list(const std::string& what, const Request& r, Rows rows) {
+    ask(what, r, [&](const auto& l) {
       json all = json::array();
       for (const auto& x : l.*rows) all.push_back(to_json(x));
       to_.add(what + ".json", all);
@@ -129,22 +129,21 @@ void ask_node(const fs::path& socket, folder& f, ms patience) {
   try {
     client node(socket);
     questions q(node, f, patience);
-    q.ask<wire::status_info>("status", wire::get_status{},
-                             [&](const auto& s) { f.add("status.json", http::to_json(s)); });
+    q.ask("status", wire::get_status{}, [&](const auto& s) { f.add("status.json", http::to_json(s)); });
     std::vector<std::string> unwell;
-    q.ask<wire::member_list>("members", wire::get_members{}, [&](const wire::member_list& l) {
+    q.ask("members", wire::get_members{}, [&](const wire::member_list& l) {
       f.add("members.json", http::to_json(l));
       for (const auto& m : l.members)
         if (m.state != wire::member_standing::alive && unwell.size() < most_explained) unwell.push_back(m.id.str());
     });
     json why = json::array();
     for (const auto& m : unwell)
-      q.ask<wire::explanation>("why " + m, wire::explain_member{m}, [&](const auto& e) { why.push_back(to_json(e)); });
+      q.ask("why " + m, wire::explain_member{m}, [&](const auto& e) { why.push_back(to_json(e)); });
     f.add("why.json", why);
     const wire::staleness own{};  // a majority may be missing
-    q.list<wire::lock_list>("locks", wire::list_locks{"", own, {"", most_rows}}, &wire::lock_list::locks);
-    q.list<wire::job_list>("jobs", wire::list_jobs{"", "", own, {"", most_rows}}, &wire::job_list::jobs);
-    q.list<wire::cache_list>("caches", wire::list_caches{}, &wire::cache_list::caches);
+    q.list("locks", wire::list_locks{"", own, {"", most_rows}}, &wire::lock_list::locks);
+    q.list("jobs", wire::list_jobs{"", "", own, {"", most_rows}}, &wire::job_list::jobs);
+    q.list("caches", wire::list_caches{}, &wire::cache_list::caches);
     q.events();
   } catch (const command_error& e) {
     f.missing("the node's reports", e.what());

@@ -67,7 +67,7 @@ std::optional<fs::path> by_address(const std::vector<found_node>& nodes, const s
   for (const auto& n : nodes) {
     try {
       client c(n.socket);
-      for (const auto& m : c.ask<wire::member_list>(wire::get_members{}, patience).members)
+      for (const auto& m : c.ask(wire::get_members{}, patience).members)
         if (m.self && m.at == *at) return n.socket;
     } catch (const command_error&) {  // another one may be it
     }
@@ -251,7 +251,7 @@ std::optional<client::answer> client::next(deadline until) {
   }
 }
 
-wire::response client::ask(const wire::request& r, ms patience, bool changes) {
+wire::response client::exchange(const wire::request& r, ms patience, bool changes) {
   // The node keeps the time-out and knows what is certain; the margin is for a node that does not answer at all.
   const auto until = in(patience + ms(1'000));
   const auto call = send(r, patience);

@@ -88,29 +88,38 @@ class client {
   }
   /// What has come already; never waits.
   std::optional<answer> poll() { return next(deadline::min()); }
-  /// The one answer to a request. Throws its failure; when none comes in time: timed_out, or unknown_outcome when the
-  /// request changes something.
-  wire::response ask(const wire::request&, ms patience, bool changes = false);
-  template <class T>
-  T ask(const wire::request& r, ms patience, bool changes = false) {
-    auto a = ask(r, patience, changes);
-    if (auto* x = std::get_if<T>(&a)) return std::move(*x);
-    throw command_error(
-        failed, "the node sent an unexpected type of response: check that the CLI and the node have the same version");
+  /// Sends a request and returns its response, or throws its failure. If no response arrives in time, it throws
+  /// unknown_outcome for a request that writes, and timed_out otherwise.
+  template <wire::declared_request Request>
+  wire::response_to<Request> ask(Request r, ms timeout) {
+    const bool writes = r.traits().writes();
+    return expect<wire::response_to<Request>>(exchange(std::move(r), timeout, writes));
+  }
+  /// Reads what a preceding write has changed. A timeout then must not suggest that nothing was done.
+  template <wire::declared_request Request>
+  wire::response_to<Request> read_back(Request r, ms timeout) {
+    return expect<wire::response_to<Request>>(exchange(std::move(r), timeout, true));
   }
   /// A whole list, in parts.
-  template <class List, class Request>
-  List ask_all(Request r, ms patience) {
+  template <wire::declared_request Request>
+  wire::response_to<Request> ask_all(Request r, ms patience) {
     const auto until = in(patience);
     const auto left = [&] { return std::max(std::chrono::ceil<ms>(until - std::chrono::steady_clock::now()), ms(0)); };
-    wire::list_in_parts<Request, List> parts(std::move(r));
-    while (parts.add(ask<List>(parts.next(), left()))) continue;
+    wire::list_in_parts<Request> parts(std::move(r));
+    while (parts.add(ask(parts.next(), left()))) continue;
     return parts.take();
   }
   int fd() const { return fd_; }
   const std::filesystem::path& socket() const { return socket_; }
 
  private:
+  wire::response exchange(const wire::request&, ms patience, bool changes);
+  template <class Response>
+  static Response expect(wire::response r) {
+    if (auto* wanted = std::get_if<Response>(&r)) return std::move(*wanted);
+    throw command_error(
+        failed, "the node sent an unexpected type of response: check that the CLI and the node have the same version");
+  }
   void write(byte_view, deadline);
   bool read_more(deadline);
   std::optional<answer> take_frame();

@@ -252,7 +252,7 @@ class foreground {
     try {
       auto self = connect_to_self(node_);
       if (!self) return;
-      const auto s = self->ask<wire::status_info>(wire::get_status{}, 2s);
+      const auto s = self->ask(wire::get_status{}, 2s);
       const auto http = node_.http_address();
       log_.say(log_level::info,
                fmt::format("node {} {} epoch {}, {} at {}{}", s.node, s.self.short_str(), s.boot.value,

@@ -111,11 +111,11 @@ bool add_notes(looked_at& l, bool options_too) {
 /// Hosts, nodes without a directory, and earlier versions note nothing: this is what the node tells.
 void ask_node(looked_at& l, ms patience) {
   client node(l.socket);
-  const auto s = node.ask<wire::status_info>(wire::get_status{}, patience);
+  const auto s = node.ask(wire::get_status{}, patience);
   l.node = l.options.name = s.node;
   l.options.cluster = s.cluster;
   l.options.gossip_only = l.home.empty();
-  for (const auto& m : node.ask<wire::member_list>(wire::get_members{}, patience).members)
+  for (const auto& m : node.ask(wire::get_members{}, patience).members)
     if (m.self) l.options.bind = l.options.advertise = m.at.str();
 }
 

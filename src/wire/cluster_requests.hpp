@@ -1,0 +1,450 @@
+// Requests and responses for the node and its cluster. They are plain data, declared as wire/operation.hpp describes.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/address.hpp"
+#include "base/disk.hpp"
+#include "base/secret_text.hpp"
+#include "swim/types.hpp"
+#include "wire/job_requests.hpp"
+#include "wire/lock_requests.hpp"
+#include "wire/message_requests.hpp"
+#include "wire/operation.hpp"
+#include "wire/queue_requests.hpp"
+#include "wire/states.hpp"
+
+namespace coterie::wire {
+
+enum class key_change : std::uint8_t { install, use, remove };
+
+/// What a node does to its key file, and then goes by.
+struct key_step {
+  key_change what{};
+  secret_text keys;  ///< to install: lines of a key file
+  std::string name;  ///< which key to use or remove
+};
+
+/// Where a node stands in the configuration and in the relay tree (docs/internals/consensus.md 1.2, 1.3).
+struct place_info {
+  member_role role = member_role::none;
+  std::string parent;                     ///< who feeds it; empty = the leader, or nobody
+  std::uint32_t depth = 0, children = 0;  ///< relays from the voters; nodes that it feeds
+};
+
+struct level_info {
+  std::uint32_t now = 0, supported = 0;  ///< the cluster's level, 0 = not formed yet; this version's highest level
+  std::vector<std::string> waits_for;    ///< members for whom the next one waits, by name
+};
+
+/// As a node read them when it answered. In another time namespace they are ahead or behind.
+struct clocks_info {
+  std::int64_t raw_ns = 0, boot_ns = 0;
+};
+
+/// One of the same name that is not this node's.
+struct other_cluster {
+  cluster_id id;
+  std::string node;  ///< who showed it
+  address at;
+  wall_time since;
+  friend bool operator==(const other_cluster&, const other_cluster&) = default;
+};
+
+struct status_info {
+  std::string cluster, node, leader, version;
+  node_phase state = node_phase::unknown;
+  cluster_id id;
+  node_id self;
+  boot_epoch boot;
+  bool ready = false, quorum = false;
+  std::uint64_t view = 0, term = 0, commit = 0, applied = 0;
+  std::uint32_t quorum_alive = 0, quorum_size = 0;  ///< voters in contact, voters in all
+  std::uint32_t read_lease_ms = 0;                  ///< 0 = none
+  place_info place;
+  std::vector<std::string> warnings;
+  std::map<std::string, std::uint64_t> counters;
+  level_info level;
+  std::optional<std::uint32_t> may_fail{};  ///< voters that may go now; nullopt = without a leader nobody knows
+  clocks_info clocks;                  ///< those that deadlines of locks are for; 0 = an earlier version does not tell
+  std::vector<std::string> passive{};  ///< members that are there and take no work, by name
+  std::vector<other_cluster> other_clusters{};
+  std::string leader_reason{};  ///< why who leads leads, for people; empty = the leader does not say
+  std::string lead_zone{};      ///< as of set_lead_zone
+};
+
+struct replaceable_info {
+  bool is = false;
+  std::uint32_t may_fail = 0;
+  std::string why;  ///< it is not: for people
+};
+
+struct member_info {
+  std::string name, version;
+  member_standing state = member_standing::unknown;
+  member_role role = member_role::none;
+  node_id id;
+  address at;
+  wall_time since;
+  std::optional<double> rtt_ms;
+  swim::tag_map tags;
+  std::uint64_t log = 0;  ///< applied or matched index where known, else 0
+  bool leader = false, self = false;
+  std::string parent;       ///< who feeds this observer; for others than self: who should, by what self sees
+  std::uint32_t depth = 0;  ///< relays between an observer and the voters, in the same way
+  std::string keys;         ///< short names with blanks between, the one that it encrypts with first; empty = none
+  member_activity activity = member_activity::unknown;
+};
+
+struct member_list {
+  std::vector<member_info> members;
+};
+
+struct transition {
+  wall_time when;
+  std::string what, evidence;  ///< joined, suspect, alive, unreachable, stopping, left, updated; and by the log: added,
+                               ///< moved, failed, back, left, removed
+};
+
+struct explanation {
+  member_info who;
+  std::uint64_t epoch = 0, counter = 0;  ///< its incarnation
+  std::uint32_t local_health = 0;        ///< how the node that was asked is (Lifeguard): 0 is good
+  std::vector<transition> transitions;   ///< the last ones that this node saw, oldest first
+};
+
+struct round_trip {
+  std::string from, to;
+  std::optional<double> estimated_ms;  ///< by their coordinates
+  std::optional<double> measured_ms;   ///< by this node's probes, when it is one of the two
+  double error = 0;                    ///< the estimate's relative error: the worse of the two
+};
+
+/// Something that happened, as this node learnt of it. docs/reference/events.md has the kinds and their fields.
+struct event_out {
+  std::uint64_t index = 0;
+  wall_time time;
+  std::string kind;
+  std::map<std::string, std::string> fields;
+};
+
+/// How far a node has processed a journal, and how many entries follow.
+struct node_cursor {
+  std::string node;
+  std::uint64_t id = 0, behind = 0;
+};
+
+struct journal_info {
+  std::string name;
+  std::uint64_t retained = 0, last = 0;
+  std::vector<node_cursor> cursors;
+};
+
+struct node_cache {
+  std::string node;
+  cache_info cache;
+};
+
+/// The numbers say how many there are; the lists are parts of them, and show no parameters and no messages.
+struct services_info {
+  wall_time now;
+  std::uint64_t jobs = 0, locks = 0, journals = 0, caches = 0;
+  std::vector<job_info> next_jobs;   ///< those that run, then those that are due soonest
+  std::vector<run_out> last_runs;    ///< that this node saw end, the newest first
+  std::vector<lock_info> top_locks;  ///< those with most waiters first
+  std::vector<journal_info> first_journals;
+  std::vector<node_cache> first_caches;        ///< in the order of their names
+  std::map<std::string, std::uint64_t> heard;  ///< ms since a node said what its cursors and caches are
+  std::vector<event_out> events;               ///< the last ones, oldest first
+  std::vector<queue_info> queues{};            ///< all of them, without what runs here
+};
+
+/// Versions by name.
+using plugin_map = std::map<std::string, std::string>;
+
+struct plugin_set {
+  plugin_map plugins;
+  std::vector<std::string> nodes;  ///< that have exactly these
+  bool known = true;               ///< false: they have other ones than this node, and have not said which yet
+};
+
+struct plugins_info {
+  std::string shared_home;          ///< where this node has it; empty = none
+  std::vector<plugin_set> sets;     ///< this node's first
+  std::vector<std::string> silent;  ///< nodes that say nothing of theirs: older versions, and while nobody has any
+};
+
+enum class key_outcome : std::uint8_t { done, already, refused };
+
+struct node_keys {
+  std::string node;
+  key_outcome outcome{};
+  std::string why;  ///< refused: what to do
+};
+
+/// What each member did, by name.
+struct keys_changed {
+  std::vector<node_keys> nodes;
+};
+
+/// The same in all pages of a snapshot but view, items and more.
+struct snapshot_page {
+  std::uint64_t view = 0;
+  std::string cluster;
+  cluster_id id;
+  log_index index;   ///< the last entry whose effect is in it
+  term_number term;  ///< that entry's
+  wall_time taken;
+  std::vector<disk::item> items;
+  bool more = false;
+};
+
+using cluster_responses = type_list<status_info, replaceable_info, member_list, explanation, round_trip, event_out,
+                                    services_info, plugins_info, keys_changed, snapshot_page>;
+
+// ---- requests ------------------------------------------------------------------------------------------------------
+
+/// Returns the node's state, warnings and counters.
+struct get_status {
+  using response_type = status_info;
+  static constexpr operation traits() {
+    return {.access = access_mode::read, .needs = prerequisite::none, .while_stopping = true};
+  }
+};
+
+/// Lists the members as this node sees them.
+struct get_members {
+  bool places = true;  ///< in the relay tree, which take long to find in a large cluster
+
+  using response_type = member_list;
+  static constexpr operation traits() {
+    return {.access = access_mode::read, .needs = prerequisite::none, .while_stopping = true};
+  }
+};
+
+/// Waits until the cluster has formed and has a leader, and every member sees `count` members alive.
+struct wait_members {
+  std::uint32_t count = 0;
+
+  using response_type = member_list;
+  static constexpr operation traits() {
+    return {.access = access_mode::read, .needs = prerequisite::none, .no_route = "clients can poll the members"};
+  }
+};
+
+/// Streams events. If `follow` is false, the stream ends after the past events.
+struct follow_events {
+  std::uint64_t since = 0;
+  bool follow = true;
+  /// If not empty, the stream has no past events. It begins with one `lock.watched`, and then has only the events that
+  /// may have changed this lock's holders.
+  std::string lock{};
+
+  using response_type = event_out;
+  static constexpr operation traits() { return {.access = access_mode::read, .needs = prerequisite::none}; }
+  std::size_t response_limit() const { return follow ? 0 : 4 * largest_item; }
+};
+
+/// Returns what this node knows of a member, given by name or id prefix, and the evidence for its recent changes.
+struct explain_member {
+  std::string node;
+
+  using response_type = explanation;
+  static constexpr operation traits() {
+    return {.access = access_mode::read,
+            .needs = prerequisite::none,
+            .while_stopping = true,
+            .no_route = "it is a diagnostic of the CLI"};
+  }
+};
+
+/// Returns the round-trip time between two named nodes. An empty `from` means this node.
+struct get_round_trip {
+  std::string from, to;
+
+  using response_type = round_trip;
+  static constexpr operation traits() {
+    return {.access = access_mode::read,
+            .needs = prerequisite::none,
+            .while_stopping = true,
+            .no_route = "it is a diagnostic of the CLI"};
+  }
+};
+
+/// Lets a forming node proceed without these seeds. They replace the seeds of an earlier such request
+/// (docs/internals/membership.md 2).
+struct init_without {
+  std::vector<address> seeds;
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {.access = access_mode::write, .no_route = "no token exists before the cluster has formed"};
+  }
+};
+
+/// Makes a forming node erase the accepted genesis record with this hash.
+struct discard_record {
+  cluster_id record;
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {.access = access_mode::write, .no_route = "no token exists before the cluster has formed"};
+  }
+};
+
+/// Changes this node's tags until its process exits. Tags to remove need not exist. Fails with errc::limit if all tags
+/// together are too large.
+struct set_tags {
+  swim::tag_map set;
+  std::vector<std::string> remove;
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::none}; }
+};
+
+/// Removes this node from the cluster and stops it.
+struct leave_cluster {
+  using response_type = done;
+  static constexpr operation traits() {
+    return {
+        .access = access_mode::write, .releases = true, .no_route = "only the owner of the node's process may end it"};
+  }
+};
+
+/// Removes a member that is gone, given by name or id prefix. Its identity can never return.
+struct remove_node {
+  std::string node;
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::formed_cluster}; }
+};
+
+/// Makes the named voter the leader, and responds when it leads.
+struct transfer_leadership {
+  std::string node;
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::formed_cluster}; }
+};
+
+/// Returns whether any one node can be stopped now. Fails with errc::no_quorum without a leader.
+struct get_replaceable {
+  using response_type = replaceable_info;
+  static constexpr operation traits() { return {.access = access_mode::read, .while_stopping = true}; }
+};
+
+/// Sets the duration of read leases (docs/internals/consensus.md 1.8) to between 50 ms and 1 s, or to 0 for none.
+struct set_read_lease {
+  std::chrono::milliseconds lease{0};
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {.access = access_mode::write, .no_route = "operators tune consensus with the CLI"};
+  }
+};
+
+/// Sets the zone whose nodes lead while one of them is healthy (docs/how-to/multi-region.md). Empty means any zone.
+struct set_lead_zone {
+  std::string zone;
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {.access = access_mode::write,
+            .level = level_with::lead_by_distance,
+            .no_route = "operators tune consensus with the CLI"};
+  }
+};
+
+/// Sets whether this node keeps the cluster at its feature level (docs/how-to/upgrade.md).
+struct hold_level {
+  bool hold = false;
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::formed_cluster}; }
+};
+
+/// Returns an overview of all services in the cluster. It needs no quorum.
+struct get_services {
+  using response_type = services_info;
+  static constexpr operation traits() {
+    return {.access = access_mode::read, .needs = prerequisite::none, .while_stopping = true};
+  }
+};
+
+/// Returns which nodes have which plugins. It needs no quorum.
+struct get_plugins {
+  using response_type = plugins_info;
+  static constexpr operation traits() {
+    return {.access = access_mode::read,
+            .needs = prerequisite::none,
+            .while_stopping = true,
+            .no_route = "it is a diagnostic of the CLI"};
+  }
+};
+
+/// Makes this node active, and responds when it can acquire locks and run jobs.
+struct activate_node {
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write}; }
+};
+
+/// Makes this node passive, and responds when it has no work left. Running jobs have `drain` to complete.
+struct passivate_node {
+  milliseconds drain{0};
+  bool until_restart = false;  ///< else until somebody activates it, also after restarts
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write}; }
+};
+
+/// Reads one page of the replicated state, starting at the key `from`. The first page (view 0) freezes a view, which is
+/// closed after the last page or after 30 s without a request.
+struct read_snapshot {
+  std::uint64_t view = 0;
+  bytes from;
+  bool stale = false;  ///< the first page freezes this node's own state, without asking the leader
+
+  using response_type = snapshot_page;
+  static constexpr operation traits() {
+    return {.access = access_mode::privileged_read,
+            .needs = prerequisite::formed_cluster,
+            .no_route = "a snapshot contains all data and the tokens' hashes"};
+  }
+};
+
+/// Stops the engine gracefully: it announces the stop, closes the session and transfers leadership.
+struct stop_node {
+  using response_type = done;
+  static constexpr operation traits() {
+    return {.access = access_mode::write,
+            .needs = prerequisite::none,
+            .releases = true,
+            .no_route = "only the owner of the node's process may end it"};
+  }
+};
+
+/// Applies a change to the key file of every live member.
+struct change_keys {
+  key_step step;
+  bool force = false;  ///< to use a key: also when a member lacks it
+
+  using response_type = keys_changed;
+  static constexpr operation traits() {
+    return {.access = access_mode::write,
+            .needs = prerequisite::none,
+            .no_route = "cluster keys must not pass through the API"};
+  }
+};
+
+using cluster_requests =
+    type_list<get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without,
+              discard_record, set_tags, leave_cluster, remove_node, transfer_leadership, get_replaceable,
+              set_read_lease, set_lead_zone, hold_level, get_services, get_plugins, activate_node, passivate_node,
+              read_snapshot, stop_node, change_keys>;
+
+}  // namespace coterie::wire

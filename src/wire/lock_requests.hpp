@@ -1,0 +1,138 @@
+// Requests and responses for locks. They are plain data, declared as wire/operation.hpp describes.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/ids.hpp"
+#include "base/time.hpp"
+#include "wire/operation.hpp"
+#include "wire/reading.hpp"
+
+namespace coterie::wire {
+
+/// Who uses a grant now, where it is kept.
+struct lock_use {
+  std::string name;
+  std::uint64_t fence = 0;    ///< that the present owner has, or the last one had
+  bool used = false;          ///< false: idle, kept for the next owner
+  wall_time since;            ///< when the owner got it, or the last one gave it back
+  std::string label;          ///< what the owner calls itself
+  std::uint32_t waiters = 0;  ///< callers of that node that wait for it; a client that keeps a grant knows of none
+};
+
+/// deadline_*: end of local validity on this machine's CLOCK_MONOTONIC_RAW and CLOCK_BOOTTIME; renewed ones are
+/// streamed as lock_renewed.
+struct lock_granted {
+  std::uint64_t fence = 0;
+  session_epoch epoch;
+  std::int64_t deadline_raw_ns = 0, deadline_boot_ns = 0;
+  bool keep = false;  ///< the client may keep it until lock_wanted, or the end of validity, and count up the fence
+};
+
+struct lock_renewed {
+  std::int64_t deadline_raw_ns = 0, deadline_boot_ns = 0;
+};
+
+/// To a client that keeps a grant: say by tell_lock who uses it.
+struct lock_asked {};
+
+/// To a client that keeps a grant: release it, at once or when its owner is done.
+struct lock_wanted {};
+
+struct lock_owner {
+  std::string node;
+  std::uint64_t fence = 0;
+  wall_time acquired;
+  std::string label;
+};
+
+struct lock_info {
+  std::string name, owner;
+  std::uint64_t fence = 0;
+  wall_time acquired;
+  std::uint32_t waiters = 0;  ///< callers of the owner's node, and other nodes, each with however many callers
+  std::string label;
+  bool idle = false;  ///< granted to `owner`, where nobody uses it: the next who asks gets it
+  bool shared = false;
+  std::uint32_t permits = 0;         ///< a semaphore's permits; 0 = a lock
+  std::uint32_t owners = 1;          ///< how many share it
+  std::vector<lock_owner> others{};  ///< the first of them behind `owner`
+  bool delayed = false;              ///< the owner is gone, and its delay not over
+};
+
+struct lock_list {
+  std::vector<lock_info> locks;
+  std::optional<wire::as_of> as_of{};  ///< only a stale read has it; here and below
+  bool more = false;                   ///< a part, and there are names behind its last one
+};
+
+using lock_responses = type_list<lock_granted, lock_renewed, lock_asked, lock_wanted, lock_list>;
+
+// ---- requests ------------------------------------------------------------------------------------------------------
+
+/// Acquires a lock, and then streams lock_renewed. Without `wait` it waits indefinitely; with 0 it only tries.
+struct acquire_lock {
+  std::string name, label;
+  std::optional<milliseconds> wait;
+  bool keeps = false;  ///< the client can keep the grant when its owner is done, and give it to its next owner itself
+  bool shared = false;
+  std::uint32_t permits = 0;  ///< the permits of a semaphore, which is shared; 0 = a lock
+  milliseconds delay{0};      ///< as of machine::lock_acquire
+
+  using response_type = lock_granted;
+  operation traits() const {
+    return {.access = access_mode::write,
+            .level = shared || delay != milliseconds::zero() ? level_with::shared_locks : first_level};
+  }
+};
+
+/// Releases a lock that this node holds.
+struct release_lock {
+  std::string name;
+  std::uint64_t fence = 0;  ///< that the last owner under the grant had
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {.access = access_mode::write, .while_stopping = true, .releases = true};
+  }
+};
+
+/// Ends a hold, regardless of who has it.
+struct break_lock {
+  std::string name;
+  std::uint64_t fence = 0;
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::shared_locks}; }
+};
+
+/// Replies to lock_asked, for a client that caches a grant.
+struct tell_lock {
+  lock_use use;
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {.access = access_mode::write,
+            .while_stopping = true,
+            .releases = true,
+            .no_route = "HTTP clients do not cache grants"};
+  }
+};
+
+/// Lists one lock, or all if `name` is empty. The read is linearizable unless `stale` is set.
+struct list_locks {
+  std::string name;
+  std::optional<staleness> stale{};  ///< then nobody is asked who uses a grant: all count as used
+  page part{};
+
+  using response_type = lock_list;
+  static constexpr operation traits() { return {.access = access_mode::read}; }
+  std::size_t response_limit() const { return page_size_of(name.empty() ? part.max : 1, described_item); }
+};
+
+using lock_requests = type_list<acquire_lock, release_lock, break_lock, tell_lock, list_locks>;
+
+}  // namespace coterie::wire

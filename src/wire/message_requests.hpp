@@ -1,0 +1,176 @@
+// Requests and responses for caches, publish/subscribe and request/reply. They are plain data, declared as
+// wire/operation.hpp describes.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/ids.hpp"
+#include "machine/kv_types.hpp"
+#include "wire/operation.hpp"
+#include "wire/reading.hpp"
+
+namespace coterie::wire {
+
+/// A cache whose values travel tells what a key has now. The copy with the later time stays, then that of the larger
+/// node id.
+struct cache_copy {
+  std::uint64_t time = 0;              ///< hybrid (local::copy_clock)
+  std::uint32_t schema = 0;            ///< version of how the value is written
+  std::optional<std::string> value{};  ///< nullopt = none
+};
+
+struct invalidation_out {
+  std::string cache;
+  std::optional<std::string> key;
+  std::string origin;
+  bool remote = true;
+  node_id node{};  ///< the same as origin
+  std::optional<cache_copy> copy{};
+  std::string mark{};  ///< as of invalidate_cache
+};
+
+/// Whether what a cache has may be old, and nobody here would know.
+struct cache_verified {
+  bool is = true;
+};
+
+struct cache_info {
+  std::string name;
+  std::uint64_t invalidations_in = 0, invalidations_out = 0, gaps_repaired = 0;
+  bool unverified = false;
+};
+
+struct cache_list {
+  std::vector<cache_info> caches;
+};
+
+struct message_out {
+  std::string channel, body, sender;
+  std::uint64_t boot = 0, seq = 0;
+};
+
+/// What came of a question to one node.
+enum class answer_kind : std::uint8_t {
+  answered,
+  failed,    ///< the function did
+  nobody,    ///< there is no function for the channel
+  late,      ///< not in time
+  gone,      ///< the node is
+  outdated,  ///< it knows no questions
+  busy,      ///< it has too many already
+};
+
+struct node_answer {
+  std::string node;
+  answer_kind what{};
+  std::string body;   ///< or why there is none
+  bool sent = false;  ///< the question was: without an answer the function may have been called all the same
+};
+
+struct question_out {
+  std::uint64_t question = 0;
+  std::string channel, body, sender;
+  milliseconds patience{0};  ///< so long the asking node waits
+};
+
+using message_responses =
+    type_list<invalidation_out, cache_verified, cache_list, message_out, node_answer, question_out>;
+
+// ---- requests ------------------------------------------------------------------------------------------------------
+
+/// Registers a cache on this node, and then streams invalidation_out and cache_verified.
+struct register_cache {
+  std::string cache;
+  bool remove = false;
+  std::chrono::milliseconds max_staleness{0};  ///< 0 = the caller is not told whether it is up to date
+  std::uint64_t settings = 0;                  ///< a digest, to be compared with other nodes'; 0 = none
+  bool unbounded = false;                      ///< neither expiry nor limit
+  bool local = false;                          ///< no other node is told: answered once
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::none}; }
+};
+
+/// Invalidates a key, a tag or a whole cache on all nodes.
+struct invalidate_cache {
+  std::string cache;
+  std::optional<std::string> key;  ///< nullopt = the whole cache
+  bool wait = false;               ///< until every live node has applied it
+  std::uint64_t except = 0;        ///< the register_cache call that need not be told
+  std::optional<cache_copy> copy{};
+  std::optional<machine::lock_guard> guard{};
+  std::string mark{};  ///< without a key: only entries with this mark. Earlier versions forget the whole cache
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::none}; }
+  std::size_t payload_size() const { return (key ? key->size() : 0) + (copy && copy->value ? copy->value->size() : 0); }
+};
+
+/// Lists the caches that are registered on this node.
+struct list_caches {
+  using response_type = cache_list;
+  static constexpr operation traits() {
+    return {.access = access_mode::read,
+            .needs = prerequisite::none,
+            .no_route = "the cluster overview includes the caches"};
+  }
+};
+
+/// Sends a message to the channel's subscribers.
+struct publish {
+  std::string channel, body;
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::none}; }
+  std::size_t payload_size() const { return channel.size() + body.size(); }
+};
+
+/// Subscribes to a channel, and then streams message_out.
+struct listen {
+  std::string channel;
+  bool own = false;  ///< also to what this node publishes
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::privileged_read, .needs = prerequisite::none}; }
+};
+
+/// Calls the channel's handler on the named node, or on all live nodes including this one. Streams a node_answer for
+/// each, and then `done`.
+struct ask_nodes {
+  std::string node;  ///< empty = all
+  std::string channel, body;
+
+  using response_type = node_answer;
+  static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::none}; }
+  std::size_t payload_size() const { return channel.size() + body.size(); }
+};
+
+/// Registers the caller as the channel's handler, and then streams question_out.
+struct take_questions {
+  std::string channel;
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::none}; }
+};
+
+/// Replies to a question_out.
+struct answer_question {
+  std::uint64_t question = 0;
+  bool failed = false;
+  std::string body;  ///< or why there is none
+
+  using response_type = done;
+  static constexpr operation traits() {
+    return {.access = access_mode::write, .needs = prerequisite::none, .while_stopping = true, .releases = true};
+  }
+  std::size_t payload_size() const { return body.size(); }
+};
+
+using message_requests = type_list<register_cache, invalidate_cache, list_caches, publish, listen, ask_nodes,
+                                   take_questions, answer_question>;
+
+}  // namespace coterie::wire
