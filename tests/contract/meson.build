@@ -33,6 +33,7 @@ foreach group, contract : contracts
     dependencies: [contract['uses'], catch_dep],
   )
   foreach name : contract['cases'] + contract.get('apart', [])
-    test('contract_' + name, program, args: ['--filenames-as-tags', '[#@0@]~[.]'.format(name)], suite: 'contract', timeout: 300)
+    test('contract_' + name, program, args: ['--filenames-as-tags', '[#@0@]~[.]'.format(name)],
+      suite: group == 'engines' ? ['contract', 'single_threaded'] : 'contract', timeout: 600)
   endforeach
 endforeach

@@ -46,6 +46,8 @@ std::vector<CompressionType> GetSupportedCompressions() {
   return {};
 }
 }  // namespace rocksdb
+// Isolation from another OpenSSL needs RTLD_DEEPBIND, which the sanitizers do not support.
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
 extern "C" int OPENSSL_init_crypto(std::uint64_t, const void*);
 extern "C" int OPENSSL_init_crypto(std::uint64_t, const void*) {
   ++strange_calls;
@@ -56,6 +58,7 @@ extern "C" void* EVP_MD_CTX_new() {
   ++strange_calls;
   return nullptr;
 }
+#endif
 #endif
 
 namespace {

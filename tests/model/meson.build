@@ -2,7 +2,7 @@
 foreach name : ['ahead', 'founding', 'genesis', 'grace', 'jobs', 'locks', 'sessions', 'shares', 'voters']
   model = executable('model_' + name, name + '.cpp', cpp_args: '-w', override_options: ['werror=false', 'optimization=2'])
   test('model_' + name, find_program('python3'), args: [files('verdicts.py'), model, files(name + '.txt')],
-    suite: 'unit',
+    suite: ['unit', 'single_threaded'],
     timeout: 300,
   )
 endforeach

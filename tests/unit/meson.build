@@ -4,6 +4,8 @@
 #   uses     what the tests need beside the layer of that name
 #   common   a header that all of them include, where it takes long to read
 computing = ['api', 'linearizability', 'local', 'net', 'raft', 'runtime', 'store', 'swim']
+# TSan can find nothing in these.
+single_threaded = ['calendar', 'raft', 'swim', 'machine', 'wire', 'engine', 'linearizability']
 foreach folder : layers + ['command', 'linearizability']
   sources = []
   apart = []
@@ -23,8 +25,8 @@ foreach folder : layers + ['command', 'linearizability']
       dependencies: [get_variable(folder + '_dep', []), catch_dep] + uses,
       override_options: folder in computing ? quickly_compiled : hardly_run,
     ),
-    suite: 'unit',
-    timeout: 180,
+    suite: folder in single_threaded ? ['unit', 'single_threaded'] : 'unit',
+    timeout: 300,
   )
 endforeach
 
