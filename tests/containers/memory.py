@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""How much memory a node takes by what it holds: the table of docs/how-to/kubernetes.md. It is no test, and takes up to 20 minutes.
+"""How much memory a node takes by what it holds: the table of docs/reference/benchmarks.md. It is no test, and takes up to 20 minutes.
 
 For each row three new nodes are filled by the command. Then a fourth, empty one joins and gets the state. Figures are the largest
 among the nodes, from /proc/PID/status: VmRSS when all is written, and VmHWM at the end.

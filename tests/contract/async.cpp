@@ -139,7 +139,7 @@ TEST_CASE("locks without a thread that waits") {
   CHECK_FALSE(got(theirs.async_try_lock_shared(50ms)));
   auto late = begun(theirs.async_lock().within(50ms)).result();
   CHECK(late.code() == errc::timeout);
-  CHECK(late.what() == "l is held by others: this call had 50 ms");
+  CHECK(late.what() == "l is held by another owner (the timeout was 50 ms)");
 
   begun given_up(theirs.async_lock()), next(theirs.async_lock());
   given_up.call.cancel();
@@ -277,7 +277,7 @@ TEST_CASE("a call ends once: when it is cancelled, when its node ends, and after
   REQUIRE(eventually([&] { return w[0].state() == node_state::joining; }));  // its session is over
   auto late = begun(w[0].kv().async_get("k").within(100ms)).result();
   CHECK(late.code() == errc::no_quorum);
-  CHECK_THAT(late.what(), Catch::Matchers::EndsWith("(this call had 100 ms)"));
+  CHECK_THAT(late.what(), Catch::Matchers::EndsWith("(the timeout was 100 ms)"));
   CHECK_FALSE(got(w[0].open_journal("j").async_wait_visible(100ms)));
   const auto three = [&] {
     return std::tuple(begun(w[0].kv().async_put("k", "v").within(1min)),

@@ -187,11 +187,11 @@ TEST_CASE("a follower that frees its subscription gets nothing more of its page"
 TEST_CASE("what is wrong is a code and a text in C") {
   const c_options o(coterie_options_new());
   CHECK((coterie_options_text(o.get(), "seed", "x") == COTERIE_BAD_ARGUMENT && is_told("'seed' is not known")));
-  CHECK((coterie_options_text(o.get(), "log", "debug") == COTERIE_BAD_ARGUMENT && is_told("of the command alone")));
-  CHECK((coterie_options_text(o.get(), "session-ttl", "5") == COTERIE_BAD_ARGUMENT && is_told("is no text")));
+  CHECK((coterie_options_text(o.get(), "log", "debug") == COTERIE_BAD_ARGUMENT && is_told("applies only to the CLI")));
+  CHECK((coterie_options_text(o.get(), "session-ttl", "5") == COTERIE_BAD_ARGUMENT && is_told("is not a string")));
   CHECK((coterie_options_text(o.get(), "tag", "zone") == COTERIE_BAD_ARGUMENT && is_told("KEY=VALUE")));
-  CHECK((coterie_options_number(o.get(), "data", 5) == COTERIE_BAD_ARGUMENT && is_told("is no number")));
-  CHECK((coterie_options_number(o.get(), "bootstrap", 2) == COTERIE_BAD_ARGUMENT && is_told("can't be 2")));
+  CHECK((coterie_options_number(o.get(), "data", 5) == COTERIE_BAD_ARGUMENT && is_told("is not a number")));
+  CHECK((coterie_options_number(o.get(), "bootstrap", 2) == COTERIE_BAD_ARGUMENT && is_told("cannot be 2")));
   coterie_node* none = nullptr;
   CHECK((coterie_node_start(o.get(), &none) == COTERIE_BAD_ARGUMENT && is_told("--data")));
   CHECK((end_of(coterie_kv_get(none, "k")) == COTERIE_BAD_ARGUMENT && is_told("the node is NULL")));

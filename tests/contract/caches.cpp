@@ -271,14 +271,14 @@ TEST_CASE("nodes that give a cache other settings say so") {
   cluster w(1);
   mailbox<std::string> lines;
   w.add({.log = [&](const std::string& line) {
-    if (line.find("other settings") != std::string::npos) lines.put(line);
+    if (line.find("different settings") != std::string::npos) lines.put(line);
   }});
   const auto load = [](int k) { return k; };
   w.nodes[0].caches().get<int, int>("same", load, {.max_entries = 10});
   w.nodes[1].caches().get<int, int>("same", load, {.max_entries = 10});
   w.nodes[0].caches().get<int, int>("other", load, {.max_entries = 10});
   w.nodes[1].caches().get<int, int>("other", load, {.max_entries = 11});
-  CHECK(lines.take().find("cache other has other settings on a") != std::string::npos);
+  CHECK(lines.take().find("cache other has different settings on a") != std::string::npos);
 }
 
 TEST_CASE("entries with a mark go on all nodes, and one with its own expiry goes by itself") {
@@ -305,5 +305,5 @@ TEST_CASE("entries with a mark go on all nodes, and one with its own expiry goes
     CHECK(c.keys().size() == 19);
     CHECK_FALSE(c.contains(15));
   }
-  CHECK_THROWS_WITH(pages[0].remove_marked(""), Catch::Matchers::Contains("the mark name is empty"));
+  CHECK_THROWS_WITH(pages[0].remove_marked(""), Catch::Matchers::Contains("the tag name is empty"));
 }

@@ -44,7 +44,7 @@ TEST_CASE("calls that wait for their turn end in time, and leave the turn to oth
       const call_within limit(150ms);
       const thrown lock([&] { mine.lock(); });
       CHECK(lock.code == errc::timeout);
-      CHECK(lock.says("this call had 150 ms"));
+      CHECK(lock.says("the timeout was 150 ms"));
       CHECK_FALSE(mine.held());
       const thrown turn([&] { j.process(1, [](auto) { return processed{}; }); });
       CHECK(turn.code == errc::timeout);
@@ -70,12 +70,12 @@ TEST_CASE("without a majority calls of a thread fail as soon as it wants, and sa
   CHECK(time_of([&] {
           const thrown e([&] { j.enqueue("t", "m"); });
           CHECK((e.code == errc::no_quorum || e.code == errc::indeterminate || e.code == errc::timeout));
-          CHECK(e.says("this call had 200 ms"));
+          CHECK(e.says("the timeout was 200 ms"));
         }) < much_less_than_usual);
   CHECK(time_of([&] {
           const thrown e([&] { n.locks().list(); });
           CHECK((e.code == errc::no_quorum || e.code == errc::timeout));
-          CHECK(e.says("this call had 200 ms"));
+          CHECK(e.says("the timeout was 200 ms"));
         }) < much_less_than_usual);
   CHECK(time_of([&] {
           const thrown e([&] { m.lock(); });
@@ -83,7 +83,7 @@ TEST_CASE("without a majority calls of a thread fail as soon as it wants, and sa
           // Its request may have gone to a leader that was not known to be gone, or the session may have ended.
           CHECK((e.code == errc::no_quorum || e.code == errc::indeterminate || e.code == errc::timeout));
           CHECK_FALSE(m.held());
-          CHECK(e.says("this call had 200 ms"));
+          CHECK(e.says("the timeout was 200 ms"));
         }) < much_less_than_usual);
 }
 

@@ -149,7 +149,7 @@ TEST_CASE("a run that fails is repeated, each time after a longer pause") {
   CHECK(w.history(w.last()) == lines{"failed", "failed", "failed"});
   const auto status = expect<wire::status_info>(w.ask(w.last(), wire::get_status{}));
   CHECK(std::ranges::count(status.warnings,
-                           "the last run of a job did not end well: j (failed); see coterie job history") == 1);
+                           "the last run of a job did not succeed: j (failed); see coterie job history") == 1);
   CHECK(status.counters.at("job_runs.failed") == 3);
 }
 

@@ -150,7 +150,8 @@ TEST_CASE("zones that nobody has, and nodes with other versions") {
   const auto added = w.add("k", "0 0 12 * * ?", "Test/Zone");
   if (last == leader)
     CHECK(reason(added) ==
-          "time zone 'Test/Zone' is not known, for there is no time zone database here: install tzdata, or use UTC");
+          "time zone 'Test/Zone' is not known because this machine has no time zone database: install tzdata, or use "
+          "UTC");
   else
     CHECK(is<wire::job_added>(added));  // the leader knows it
   w.run(8s);

@@ -1,4 +1,4 @@
-// Jobs and runners, the same on clusters of 1, 3 and 5 nodes (docs/services/jobs.md, "What is promised").
+// Jobs and runners, the same on clusters of 1, 3 and 5 nodes (docs/services/jobs.md, "Guarantees").
 #include <algorithm>
 #include <map>
 #include <set>

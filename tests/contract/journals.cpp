@@ -146,7 +146,7 @@ TEST_CASE("an append is refused when it is too much for one entry of the log, no
   const std::vector<machine::journal_item> items(10'000, {"t", wide});
   const auto r = w.ask(0, wire::append_journal{"orders", "", items});
   CHECK(refusal(r) == errc::limit);
-  CHECK_THAT(reason(r), Contains("bytes at once"));
+  CHECK_THAT(reason(r), Contains("split it into smaller requests"));
   const std::vector<machine::journal_item> usual(10'000, {"t", std::string(2'047, 'x')});
   CHECK(expect<wire::appended>(w.ask(w.size() - 1, wire::append_journal{"orders", "", usual})).ids.size() == 10'000);
   CHECK(w.same_state());
@@ -226,7 +226,7 @@ TEST_CASE("each consumer is told of the entries that were removed before it came
   for (const auto* c : {"", "index"}) {
     const auto r = w.ask(0, wire::begin_process{"orders", 100, c});
     CHECK(refusal(r) == errc::retention_gap);
-    CHECK_THAT(reason(r), Contains("3 entries of orders were removed by age"));
+    CHECK_THAT(reason(r), Contains("3 entries of orders passed the retention period"));
     CHECK(failure_in(r)->second == next);
   }
   for (const auto* c : {"", "index", "mail", "new"}) CHECK(w.begin(0, c).list.at(0).id == next);

@@ -107,7 +107,7 @@ TEST_CASE("a slow function holds up its own channel alone, and is not called for
   const auto quick = m.answer("quick", [](const message&) { return std::string("here"); });
   const thrown late([&] { m.ask("a", "slow", "1", 50ms); });
   CHECK(late.code == errc::indeterminate);
-  CHECK(late.says("no answer within 50 ms"));
+  CHECK(late.says("no response within 50 ms"));
   CHECK(code_of([&] { m.ask("a", "slow", "2", 50ms); }) == errc::indeterminate);
   CHECK(m.ask("a", "quick", "") == "here");
   mailbox<std::string> third;
@@ -154,7 +154,7 @@ TEST_CASE("the profile jira has short channels and messages, and leaves caches a
   CHECK(heard.take() == longest);
   const thrown too_long([&] { m.publish("c", longest + "x"); });
   CHECK(too_long.code == errc::limit);
-  CHECK(too_long.says("200 characters here (node_options::message_profile jira), not 201"));
+  CHECK(too_long.says("200 characters on this node (node_options::message_profile jira), not 201"));
   CHECK(code_of([&] { m.publish("ABCdef7890123456789xy", ""); }) == errc::limit);
   CHECK(code_of([&] { m.publish("shop.hints", ""); }) == errc::limit);
   CHECK(code_of([&] { std::ignore = m.listen("shop.hints", [](const message&) {}); }) == errc::limit);

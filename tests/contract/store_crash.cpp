@@ -208,7 +208,7 @@ TEST_CASE(
   CHECK(prefix_in(*s) == 1);
 }
 
-// Rows are all that others have, too (docs/decisions/0013).
+// Rows are all that others have, too (docs/internals/decisions/0013).
 TEST_CASE("lost rows of logs are told, and no damage of the rest", "[store]") {
   temporary_directory t;
   const bool flushed = GENERATE(false, true);
@@ -360,7 +360,7 @@ TEST_CASE("a damaged database is refused with what to do", "[store]") {
     const auto& m = s.error().message;
     INFO(m);
     CHECK(m.find("the data in " + t.path().string() + " is damaged (") == 0);
-    CHECK(m.find("): move it away and start again, the node then joins under a new id") != std::string::npos);
+    CHECK(m.find("): move it away and start the node again, so that it joins under a new id") != std::string::npos);
   };
   SECTION("CURRENT is garbage") {
     std::ofstream(t.path() / "db/CURRENT") << "nonsense";

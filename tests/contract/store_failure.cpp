@@ -59,8 +59,7 @@ void expect_latched(store& s, const std::string& because) {
   INFO(why.message);
   CHECK(why.code == errc::closed);
   CHECK(why.message.find(because) != std::string::npos);
-  CHECK(why.message.find("): make sure that it is sound and has space, then start the node again") !=
-        std::string::npos);
+  CHECK(why.message.find("): check it for errors and free space, then start the node again") != std::string::npos);
   const auto same = [&](const auto& r) {
     REQUIRE_FALSE(r);
     CHECK(r.error() == why);

@@ -318,7 +318,7 @@ void exits_in_a_callback() {
 coterie::node strict_node() {
   auto o = single();
   o.session_ttl = 60s;
-  o.log = [](const std::string& line) { check(line.find("left to") == line.npos, line); };
+  o.log = [](const std::string& line) { check(line.find("left running") == line.npos, line); };
   return ready(o);
 }
 

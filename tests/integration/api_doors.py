@@ -40,7 +40,7 @@ def starts(folder):
                               capture_output=True, text=True, timeout=60).stderr
     check("no tokens in the clear beyond loopback", "--api-certificate" in says("--api", "0.0.0.0:0"))
     check("a certificate that is missing is named", "none.pem" in says("--api", "127.0.0.1:0", "--api-certificate", folder / "none.pem"))
-    check("a file is not replaced by the socket", "is there already" in says("--api-socket", folder / "api.pem"))
+    check("a file is not replaced by the socket", "already exists" in says("--api-socket", folder / "api.pem"))
 
 
 def sockets(nodes):
@@ -103,7 +103,7 @@ def bad_requests(at):
     same("what is wrong is named",
          [[x.code, word in x.body["detail"]] for word, x in [
              ("wait_ms", at("POST", "locks/x", wait=0)), ("query", at("POST", "locks/x", "wait_ms=0")), ("whole number", at("POST", "locks/x", wait_ms="5s")),
-             ("every_ms", at("PUT", "jobs/x", {"runner": "r", "every": 5})), ("no JSON", at("POST", "transactions", "{")),
+             ("every_ms", at("PUT", "jobs/x", {"runner": "r", "every": 5})), ("UTF-8 JSON", at("POST", "transactions", "{")),
              ("If-Match", at("PUT", "jobs/x", "{}", {"If-Match": "1"})), ("UTF-8", at("POST", "journals/x", b"\xff"))]], [["bad_argument", True]] * 7)
     same("other routes and methods", [at("GET", "nothing").code, at("PUT", "locks/x").headers["Allow"], at("GET", "values/").code],
          ["not_found", "GET, POST, DELETE", "bad_name"])
@@ -150,18 +150,18 @@ def page(nodes, plain):
             b.run(f"window.confirm = () => true; {find}.click()")
         b.look(1400)
         b.open(f"http://127.0.0.1:{plain}/")
-        check("the page asks for a token", shows("wants a token"))
+        check("the page asks for a token", shows("requires an API token"))
         enter("cot_look_" + "0" * 64)
-        check("a wrong one is refused", shows("not known"))
+        check("a wrong one is refused", shows("token is unknown"))
         enter(token(nodes, "watcher", "--role", "read"))
         offered = "[...document.querySelectorAll('[data-act]')].map(b => b.dataset.act)"
         check("a read token sees no actions", shows("night & <day>") and b.run(offered) == [], b.run(offered))
         nodes.run("a", "token", "remove", "watcher")
-        check("a token that is removed closes the page", shows("wants a token") and "mail" not in b.run("document.body.innerText"))
+        check("a token that is removed closes the page", shows("requires an API token") and "mail" not in b.run("document.body.innerText"))
         enter(token(nodes, "editor", "--role", "write"))
-        check("a write token sees only its actions", shows("Pause") and b.run(offered) == ["Run now", "Pause", "Retry aside"], b.run(offered))
+        check("a write token sees only its actions", shows("Pause") and b.run(offered) == ["Run now", "Pause", "Retry dead letters"], b.run(offered))
         nodes.run("a", "token", "remove", "editor")
-        shows("wants a token")
+        shows("requires an API token")
         enter(token(nodes, "admin", "--role", "operate"))
         press("Run now")
         same("it runs a job", runner.line()["run"]["job"], "night & <day>")
@@ -170,13 +170,13 @@ def page(nodes, plain):
         check("pauses it", shows("is paused") and at("GET", "jobs/night & <day>").body["paused"])
         if len(sys.argv) > 1:
             shows("Resume") and b.picture(sys.argv[1])
-        press("Retry aside")
+        press("Retry dead letters")
         same("retries what was put aside", worker.line()["entry"]["message"], "x")
         worker.close()
         press("Passivate")
         check("passivates the node", eventually(lambda: at("GET", "status").body["state"] == "passive", 30))
         press("Activate")
-        check("and activates it", shows("takes work again"))
+        check("and activates it", shows("is active again"))
         same("the token is kept nowhere", b.run("document.cookie + localStorage.length + sessionStorage.length + location.search + location.hash"), "00")
         same("no other script runs",
              b.run("{ const s = document.createElement('script'); s.text = 'window.ran = 1'; document.body.append(s); !window.ran }"), True)

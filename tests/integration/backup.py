@@ -48,7 +48,7 @@ def main():
             check("a snapshot is a file", taken and file.exists() and taken["bytes"] == file.stat().st_size, taken)
             check("for its user alone", file.stat().st_mode & 0o777 == 0o600, oct(file.stat().st_mode))
             status, _, err = old.run("b", "cluster", "snapshot", str(file))
-            check("a file that is there stays as it is", status == 1 and "there already" in err, (status, err))
+            check("a file that is there stays as it is", status == 1 and "already exists" in err, (status, err))
             old.run("a", "journal", "append", "orders", "t", "after the snapshot")
 
             new_home = pathlib.Path(folder) / "new"

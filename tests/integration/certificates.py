@@ -76,7 +76,7 @@ def main():
 
             before = c.json("a", "status")
             ours.give("b", days=20)
-            check("a new certificate counts at once", eventually(lambda: "the certificate of this node ends on" in warnings(c, "b"), 30), warnings(c, "b"))
+            check("a new certificate counts at once", eventually(lambda: "the certificate of this node expires on" in warnings(c, "b"), 30), warnings(c, "b"))
             c.nodes["b"].send_signal(signal.SIGHUP)
             ours.give("b")
             check("and status warns no longer", eventually(lambda: "ends on" not in warnings(c, "b"), 30), warnings(c, "b"))
@@ -88,9 +88,9 @@ def main():
             others.seeds = c.seeds
             others.start("d", *key)
             others.start("e", *key, *ours.give("c", to="stolen"))
-            check("the key alone does not let in", eventually(lambda: "it goes by certificates, and this node has none" in warnings(others, "d"), 20),
+            check("the key alone does not let in", eventually(lambda: "it uses certificates, and this node has none" in warnings(others, "d"), 20),
                   warnings(others, "d"))
-            said = "shows the certificate of c: it needs one for its name"
+            said = "presented a certificate for c: it needs a certificate for its own name"
             check("nor does the certificate of another node", eventually(lambda: any(said in (c.folder / f"{n}.log").read_text() for n in "abc"), 20))
             check("neither takes part", not any(others.json(n, "status")["ready"] for n in "de"))
             voters = [m["name"] for m in c.json("a", "members") if m["role"] == "voter"]

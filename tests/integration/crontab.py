@@ -32,7 +32,7 @@ def without_a_node(folder):
     runner = tomllib.loads(out[out.index("[runner"):])
     check("the runner that it needs", runner == {"runner": {"cron": {
         "command": ["sh", "-c", 'eval "$COTERIE_PARAM_command"'], "directory": "~"}}}, runner)
-    check("and what that means", "Whoever may add jobs" in out, out)
+    check("and what that means", "Anyone who can add jobs" in out, out)
     seen = json.loads(imported(file, "--dry-run", "--json", "--zone", "europe/berlin", "--runner", "old.tab")[1])
     check("--zone wins", [j["zone"] for j in seen["jobs"]] == ["Europe/Berlin", "UTC"] and seen["zone"] == "Europe/Berlin", seen)
     check("JSON has it all", [j["line"] for j in seen["jobs"]] == [2, 4] and seen["jobs"][0]["command"] == "/usr/local/bin/backup --full"

@@ -52,7 +52,7 @@ def ends_of_commands(c):
     check("a command that ends is run again", eventually(lambda: again.out().count("term") >= 2, 30), again.errors())
     again.end()
     check("one that is not there is not", c.run("a", "lead", "none", "--", "/no/such/command")[0] == 127)
-    check("the dashes are explained", "stands behind --" in c.run("a", "lead", "e", "date")[2])
+    check("the dashes are explained", "to run after --" in c.run("a", "lead", "e", "date")[2])
 
 
 OPTIONS = ["--session-ttl", "3s", "--gate-delay", "0s"]

@@ -33,7 +33,7 @@ def silent_seed(folder):
             u.bind(("127.0.0.1", c.ports["c"]))
             c.start("a")
             c.start("b")
-            waits = lambda n: f"seeds 2 of 3 answer, waiting for {missing}" in c.run(n, "status")[1]
+            waits = lambda n: f"2 of 3 seeds are responding, waiting for {missing}" in c.run(n, "status")[1]
             check("status names the seed that is waited for", eventually(lambda: waits("a") and waits("b")), c.run("a", "status"))
             check("members --wait says that there is no cluster", c.run("a", "members", "--wait", "2", "--timeout", "1s")[0] == 5, c.run("a", "members", "--wait", "2", "--timeout", "1s"))
             status, _, err = c.run("a", "lock", "exec", "deploy", "--timeout", "1s", "--", "true")
@@ -54,14 +54,14 @@ def missing_seed(folder):
     try:
         c.start("a")
         c.start("b")
-        waits = lambda n: f"seeds 2 of 3 answer, waiting for {addresses['c']}" in c.run(n, "status")[1]
+        waits = lambda n: f"2 of 3 seeds are responding, waiting for {addresses['c']}" in c.run(n, "status")[1]
         check("both wait for the third seed", eventually(lambda: waits("a") and waits("b")), c.run("b", "status"))
         done = init()
         check("cluster init alone is no command", done[0] == 2 and "--without" in done[2], done)
         done = init("--without", "127.0.0.1:1")
         check("an address that is no seed is refused with the list", done[0] == 1 and all(a in done[2] for a in addresses.values()), done)
         done = init("--without", addresses["a"])
-        check("a seed that answers is not left out", done[0] == 1 and "answers" in done[2], done)
+        check("a seed that answers is not left out", done[0] == 1 and "is responding" in done[2], done)
         done = init("--without", f"{addresses['a']},{addresses['c']}")
         check("nor two of three", done[0] == 1, done)
         done = init("--discard", "0" * 32)
@@ -517,7 +517,7 @@ def bad_input(c):
     refused("an address that is not loopback", 1, "--insecure", "run", "--name", "x", "--bind", "192.0.2.1:7400", "--seeds", c.seeds, "--data", home)
     (c.folder / "file").write_text("x")
     refused("a data directory that is a file", 1, "file", "run", "--name", "x", "--bind", "127.0.0.1:0", "--seeds", c.seeds, "--data", str(c.folder / "file"))
-    refused("a zone for an interval", 2, "--zone belongs to --cron", "job", "add", "x", "--every", "1s", "--runner", "r", "--zone", "Europe/Berlin")
+    refused("a zone for an interval", 2, "--zone requires --cron", "job", "add", "x", "--every", "1s", "--runner", "r", "--zone", "Europe/Berlin")
     u = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     for size in (0, 1, 16, 64, 1400, 9000):
         u.sendto(os.urandom(size), ("127.0.0.1", c.ports["a"]))

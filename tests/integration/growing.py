@@ -88,7 +88,7 @@ def two_in_use(folder):
         page, metrics = (urllib.request.urlopen(f"http://127.0.0.1:{http}/{p}", timeout=10).read().decode() for p in ("cluster", "metrics"))
         check("and the page, and a metric", "several clusters" in page and re.search(r"^coterie_other_clusters\S* 1$", metrics, re.M), page)
 
-        c.restart("b", "a", "--rejoin=" + re.search(r"the id to give up \((\S+) or", " ".join(c.json("b", "status")["warnings"]))[1])
+        c.restart("b", "a", "--rejoin=" + re.search(r"the cluster to abandon \((\S+) or", " ".join(c.json("b", "status")["warnings"]))[1])
         check("--rejoin brings it over", c.ready("b") and c.id("b") == ids["a"], c.run("b", "status"))
         check("where it sees the other's values", eventually(lambda: c.run("b", "kv", "get", "where")[1].strip() == "a"))
         check("nobody warns any more", eventually(lambda: not c.json("a", "status")["other_clusters"]), c.run("a", "status"))

@@ -73,7 +73,7 @@ def manifests(folder):
         "g.toml": (b'name = "g"\nversion = "1"\ncluster_compatible = "yes"\n', "g.toml: line 3: cluster_compatible must be true or false"),
         "h.toml": (b"\0" * 100, "h.toml"),
         "i.toml": (b"#" * 70_000, "i.toml: it has more than 64 KiB"),
-        "j.toml": (b'name = "search"\nversion = "2"\n', "j.toml: Search.TOML is the plugin search as well, version 1.10, which counts"),
+        "j.toml": (b'name = "search"\nversion = "2"\n', "j.toml: Search.TOML also declares the plugin search, with version 1.10, which takes precedence"),
     }
     for name, (text, _) in wrong.items():
         (plugins / name).write_bytes(text)
@@ -117,7 +117,7 @@ def differences(folder):
         status, out, _ = c.run("a", "home")
         check("coterie home has both", status == 0 and out.splitlines() == [str(folder / "a"), str(home)], out)
         check("also as JSON", c.json("a", "home") == {"local": str(folder / "a"), "shared": str(home)})
-        check("another shared home is named", eventually(lambda: f"the shared home {home} is another one on c" in warnings(c, "a"), 5), warnings(c, "a"))
+        check("another home is named", eventually(lambda: f"the shared home {home} is a different directory on c" in warnings(c, "a"), 5), warnings(c, "a"))
         listed = c.json("b", "plugin", "list")
         check("options and manifests are in force everywhere", listed == [{"name": "mail", "version": "3", "nodes": ["a", "b", "c"]},
                                                                          {"name": "search", "version": "1.0", "nodes": ["a", "b", "c"]}], listed)
@@ -132,7 +132,7 @@ def differences(folder):
         back = follow.seen("member.alive", "c") + follow.seen("member.joined", "c")
         late = when(differs[0]) - max(when(e) for e in back) if differs and back else None
         check("other plugins are an event within 2 s", late is not None and late <= 2 and differs[0]["differences"] == "search 2.0 (here 1.0)", (late, differs, back))
-        check("and a warning that names node and plugin", "other plugins are on c: search 2.0 (here 1.0)" in warnings(c, "a"), warnings(c, "a"))
+        check("and a warning that names node and plugin", "plugins differ on c: search 2.0 (here 1.0)" in warnings(c, "a"), warnings(c, "a"))
         check("that node stays passive and says why", eventually(lambda: "is active with search 1.0 (here 2.0)" in warnings(c, "c"), 10)
               and "stays passive" in warnings(c, "c") and c.json("c", "status")["state"] == "passive", warnings(c, "c"))
         status, _, errors = c.run("c", "activate")
@@ -170,10 +170,10 @@ def useless(folder):
         for name, home in homes.items():
             c.start(name, "--shared-home", str(home))
         check("the cluster forms", c.wait(3) == [0, 0, 0], warnings(c, "a"))
-        check("one can't be made", "can't be made" in warnings(c, "c"), warnings(c, "c"))
-        check("one does not answer", eventually(lambda: "does not answer" in warnings(c, "a"), 10), warnings(c, "a"))
+        check("one can't be made", "cannot be created" in warnings(c, "c"), warnings(c, "c"))
+        check("one does not answer", eventually(lambda: "is not responding" in warnings(c, "a"), 10), warnings(c, "a"))
         shutil.rmtree(homes["b"])
-        check("one vanishes", eventually(lambda: "its mark .coterie-home is gone" in warnings(c, "b"), 15) and not homes["b"].exists(), warnings(c, "b"))
+        check("one vanishes", eventually(lambda: "file .coterie-home is missing" in warnings(c, "b"), 15) and not homes["b"].exists(), warnings(c, "b"))
         for name in "abc":
             held = c.run(name, "lock", "exec", "x", "--", "true")[0]
             added = c.run(name, "journal", "append", "j", "t", "m")[0]

@@ -89,11 +89,11 @@ def one_is_away(c, files):
     third = new_key(c.folder / "third.key")
     c.stop("c")
     status, told, _ = changed(c, "a", "install", str(c.folder / "third.key"))
-    check("who is away is named", status == 1 and told["a"] == told["b"] == "done" and "it is away" in told["c"], told)
+    check("who is away is named", status == 1 and told["a"] == told["b"] == "done" and "it is offline" in told["c"], told)
     c.start("c", "--key", str(files["c"]))
     check("it comes back", c.wait(3, "a") == [0])
     status, _, err = changed(c, "b", "use", third)
-    check("a key that it lacks is not used", status != 0 and "c would not understand" in err, err)
+    check("a key that it lacks is not used", status != 0 and "c cannot decrypt" in err, err)
     done = changed(c, "a", "install", str(c.folder / "third.key"))
     check("the same again completes it", done == (0, {"a": "already there", "b": "already there", "c": "done"}, ""), done)
     done = changed(c, "b", "use", third)
@@ -103,7 +103,7 @@ def one_is_away(c, files):
 def refusals(c, files):
     secret = key_of(c.folder / "third.key")
     status, _, err = changed(c, "a", "install", secret)
-    check("a key on the command line is refused, and not repeated", status != 0 and "make another one" in err and secret not in err, err)
+    check("a key on the command line is refused, and not repeated", status != 0 and "generate a new key" in err and secret not in err, err)
     status, _, err = changed(c, "a", "install", "-", text="no key\n")
     check("so is what is no key", status != 0 and "standard input: line 1 is no key" in err, err)
     status, _, err = changed(c, "a", "use", "012345")
@@ -115,7 +115,7 @@ def refusals(c, files):
     check("a node has at most 8 keys", status == 1 and all("more than 8 keys" in t for t in told.values()), told)
     files["b"].write_text("no key at all\n")
     status, told, _ = changed(c, "a", "install", str(c.folder / "more0.key"))
-    check("a broken file is named and stays", status == 1 and "is no key" in told["b"] and told["a"] == told["c"] == "done", told)
+    check("a broken file is named and stays", status == 1 and "not a valid key" in told["b"] and told["a"] == told["c"] == "done", told)
     check("as it was", files["b"].read_text() == "no key at all\n")
 
 
@@ -136,7 +136,7 @@ def doors(folder):
         status, _, err = changed(c, "a", "install", str(folder / "key"))
         check("a node without a key says so", status != 0 and "start it with --key" in err, err)
         done = subprocess.run([nodes.COTERIE, "--node", str(reads), "key", "install", str(folder / "key")], capture_output=True, text=True, timeout=30)
-        check("the read-only socket refuses", done.returncode != 0 and "only shows things" in done.stderr, done)
+        check("the read-only socket refuses", done.returncode != 0 and "is read-only" in done.stderr, done)
     finally:
         c.end()
 

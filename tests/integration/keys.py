@@ -104,7 +104,7 @@ def strangers(c, folder):
         named = eventually(lambda: theirs in warnings() and "without encryption" in warnings(), 20)
         check("status names the key that a stranger uses, and that another has none", named, warnings())
         check("neither is a member", len(c.json("a", "members")) == 3, c.json("a", "members"))
-        for n, why in (("x", "does not take our key " + theirs), ("y", "it encrypts: start this node with --key")):
+        for n, why in (("x", "does not accept our key " + theirs), ("y", "it uses encryption: start this node with --key")):
             check(f"{n} can say why it is a stranger", eventually(lambda: why in " ".join(s.json(n, "status")["warnings"])), s.json(n, "status"))
     finally:
         s.end()
@@ -124,8 +124,8 @@ def rotation(c, work, paths, first):
     before, seen = c.json("a", "status"), troubles(c)
     second = new_key(c.folder / "second.key")
     old, new = paths["a"].read_text(), (c.folder / "second.key").read_text()
-    for text, said in ((old + new, f"encrypts with the key {first}; knows also {second}"),
-                       (new + old, f"encrypts with the key {second}; knows also {first}"),
+    for text, said in ((old + new, f"encrypts with the key {first}; also accepts {second}"),
+                       (new + old, f"encrypts with the key {second}; also accepts {first}"),
                        (new, f"encrypts with the key {second}\n")):
         for p in paths.values():
             done = len(work.appended)
@@ -140,9 +140,9 @@ def rotation(c, work, paths, first):
     check("the leader stays", all(after[k] == before[k] for k in ("leader", "term", "view_id")), after)
     paths["b"].write_text("no key at all\n")
     check("a broken file changes nothing, and is told",
-          eventually(lambda: "goes on with its former keys" in " ".join(c.json("b", "status")["warnings"])))
+          eventually(lambda: "keeps using its previous keys" in " ".join(c.json("b", "status")["warnings"])))
     paths["b"].write_text(new)
-    check("as long as it lasts", eventually(lambda: "former keys" not in " ".join(c.json("b", "status")["warnings"])))
+    check("as long as it lasts", eventually(lambda: "previous keys" not in " ".join(c.json("b", "status")["warnings"])))
 
 
 def where_keys_are(c, paths):
@@ -199,7 +199,7 @@ def doors(folder):
             (home / "key").write_text((home / "key2").read_text())
         eventually(lambda: ask(control, "status", key="key")[0] == 0)
         status, _, err = ask(control, "status", key="other")
-        check("not with another one", status == 3 and f"does not take our key {theirs}" in err, err)
+        check("not with another one", status == 3 and f"does not accept our key {theirs}" in err, err)
         status, _, err = ask(f"127.0.0.1:{c.ports['a']}", "status", key="key")
         check("nor by the port of the nodes", status == 3, err)
         with socket.create_connection(("127.0.0.1", int(control.split(":")[1])), 5) as s:
@@ -213,7 +213,7 @@ def doors(folder):
         check("the read-only socket shows", ask(reads, "status")[0] == 0 and ask(reads, "job", "list")[0] == 0)
         for words in (["journal", "append", "j", "t", "m"], ["lock", "exec", "l", "--", "true"], ["leave"], ["cluster", "snapshot", str(home / "s")]):
             status, _, err = ask(reads, *words)
-            check("and refuses " + " ".join(words[:2]), status != 0 and "only shows things" in err, (status, err))
+            check("and refuses " + " ".join(words[:2]), status != 0 and "is read-only" in err, (status, err))
         check("it is for the group", (home / "reads.sock").stat().st_mode & 0o777 == 0o660)
     finally:
         c.end()
@@ -254,7 +254,7 @@ def main():
                     work.away = None
                     eventually(lambda: len(work.appended) > done + 5)
                     if more and n == "b":
-                        named = [w for w in c.json("a", "status")["warnings"] if "talks without encryption" in w]
+                        named = [w for w in c.json("a", "status")["warnings"] if "communicates without encryption" in w]
                         check("status names who has no key yet", len(named) == 1, named)
                 if more:
                     check("status reminds of the second step", any("--accept-unencrypted" in w for w in c.json("a", "status")["warnings"]))

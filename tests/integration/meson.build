@@ -38,6 +38,7 @@ scripts = [
   'restart_memory.py',
   'runners.py',
   'slow_consumer.py',
+  'standard_names.py',
   'stored.py',
   'strangers.py',
   'streams.py',

@@ -67,12 +67,12 @@ def config(folder):
     check("--rejoin is a switch, or names a cluster", switches == [True] * 3 + [False] * 3, switches)
     check("by enough digits", "first 4 digits" in settings("--config", file, "--rejoin=5e"))
     check("the option wins", settings("--config", file, "--bind", "127.0.0.1:7412")["bind"]["from"] == "option")
-    for text, said in {'seds = ["a"]': "line 1: seds is not known: did you mean seeds?", 'log-format = "xml"': "log-format is text or json",
-                       'data = "x"\nmax-voters = 4': "--max-voters is 1, 3, 5 or 7, not 4", 'bind = "127.0.0.1:x"\ndata = "x"': "the port is not",
+    for text, said in {'seds = ["a"]': "line 1: seds is not a known setting: did you mean seeds?", 'log-format = "xml"': "log-format must be text or json",
+                       'data = "x"\nmax-voters = 4': "--max-voters must be 1, 3, 5 or 7, not 4", 'bind = "127.0.0.1:x"\ndata = "x"': "the port is not",
                        'bootstrap = "single"\ndata = "x"\nbind = "0.0.0.0"': "without encryption", 'data = "x"': "no seeds",
                        '[runner.x]\ncommand = ["true"]\ndirectory = "srv"': "line 3: runner.x.directory must begin with / or ~/",
-                       'job-places = 0': "--job-places is 1 to 1000, not 0", 'bootstrap = "single"\ndata = "x"\nkey = "/no/key"': "/no/key",
-                       'bootstrap = "single"': "needs a directory"}.items():
+                       'job-places = 0': "--job-concurrency must be 1 to 1000, not 0", 'bootstrap = "single"\ndata = "x"\nkey = "/no/key"': "/no/key",
+                       'bootstrap = "single"': "needs a data directory"}.items():
         file.write_text(text + "\n")
         shown, ran = command("config", "--config", file), command("run", "--config", file, "--log", "error", cwd=folder)
         check(f"{text.splitlines()[-1]}: config says what run says", shown == ran and shown[0] != 0 and said in shown[2], (shown, ran))
@@ -113,7 +113,7 @@ def doctor_alone(folder):
     check("wrong settings are a finding", status == 1 and "port is not" in found["settings"]["value"], found)
     (folder / "bad.toml").write_text("a = 1\n")
     status, found, _ = doctor("--config", folder / "bad.toml")
-    check("as is a file that can't be used; the rest is looked at", status == 1 and "a is not known" in found["settings"]["value"]
+    check("as is a file that can't be used; the rest is looked at", status == 1 and "a is not a known setting" in found["settings"]["value"]
           and "clock" in found, found)
     secret = folder / "secret.toml"
     secret.write_text('data = "%s"\n[runner.x]\ncommand = ["true"]\nenv = {TOKEN = "hunter2"}\n' % data)
@@ -169,7 +169,7 @@ def seeds(folder):
     of = {f["value"].split()[0]: f for f in found if f["check"] == "seed"}
     check("a seed that is not there", of[f"127.0.0.1:{free}"]["result"] == "warning" and "refused" in of[f"127.0.0.1:{free}"]["value"], of)
     check("one that is something else", of[f"127.0.0.1:{stranger}"]["result"] == "wrong" and "no node" in of[f"127.0.0.1:{stranger}"]["value"], of)
-    check("one that says nothing", of[f"127.0.0.1:{silent}"]["result"] == "wrong" and "says nothing" in of[f"127.0.0.1:{silent}"]["value"], of)
+    check("one that says nothing", of[f"127.0.0.1:{silent}"]["result"] == "wrong" and "does not respond" in of[f"127.0.0.1:{silent}"]["value"], of)
     check("a name without an address", of["no-such-host.invalid:7400"]["result"] in ("wrong",), of)
     check("a list without this node", next(f for f in found if f["check"] == "seed list")["result"] == "warning", found)
     check("and all that in time", took < 8, took)
@@ -250,7 +250,7 @@ def archive(c, folder):
     told = [(name, s) for name, text in inside.items() for s in ("param", "env", "arg", "journal", "key") if f"{s}-secret" in text]
     check("no secret is", not told, told)
     status, _, errors = c.run("a", "debug", str(file))
-    check("it replaces no file", status == 1 and "is there already" in errors, errors)
+    check("it replaces no file", status == 1 and "already exists" in errors, errors)
 
     c.kill("b")
     left = eventually(lambda: any(m["name"] == "b" and m["state"] != "alive" for m in c.json("a", "members")), 20)

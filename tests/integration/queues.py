@@ -66,10 +66,10 @@ def adding(c: cluster) -> None:
 
 def slips(c: cluster) -> None:
     for words, status, said in [
-        ("add mail t - --key k", 2, "--key names one entry"), ("add mail t m --priority 10", 2, "--priority"),
+        ("add mail t - --key k", 2, "identifies a single entry"), ("add mail t m --priority 10", 2, "--priority"),
         ("add mail t m --delay soon", 2, "not a duration"), ("add mail t m --delay 2s --expires 1s", 1, "expire before"),
         ("work mail cat", 2, "coterie queue work NAME -- COMMAND"), ("work mail", 2, "needs a command"),
-        ("work mail --at-a-time 0 -- cat", 2, "--at-a-time"), ("wok mail", 2, "did you mean work"),
+        ("work mail --at-a-time 0 -- cat", 2, "--concurrency"), ("wok mail", 2, "did you mean work"),
         ("show none", 1, "there is no queue"), ("retry none --all", 1, "there is no queue"), ("remove none --whole-queue", 1, "there is no queue"),
         ("retry mail", 2, "--all"), ("retry mail 1 --all", 2, "excludes"), ("retry mail 1x", 2, "not a whole number"),
         ("retry mail 0999", 1, "no entry 999 aside"), ("remove mail", 2, "--whole-queue"),
@@ -137,7 +137,7 @@ def large(c: cluster) -> None:
     ids = add(c, "large", "-", text=("x" * size + "\n") * count)
     status, out, errors = queue(c, "work", "large", "--drain", "--at-a-time", "100", "--", "wc", "-c")
     check("many entries of 1 MiB at a time", len(ids) == count and status == 0 and sum(int(n) > size for n in out.split()) >= count
-          and "has gone" not in errors, (status, out, errors))
+          and "was lost" not in errors, (status, out, errors))
     add(c, "wide", "-", text="".join(letter * 200_000 + "\n" for letter in "abcd"))
     check("lines of commands are not mixed", sorted(e["message"] for e in drained(c, "wide", "--at-a-time", "4")) == [x * 200_000 for x in "abcd"])
 

@@ -82,7 +82,7 @@ def results(c, folder):
             "own-home": ("success", "/srv"),
             "loud": ("success", "loud"),
             "signal": ("success", str(int(signal.SIGKILL))),  # which comes when the node is gone, even without its watcher
-            "late": ("failed", "stopped after its time-out of 200 ms")}.items():
+            "late": ("failed", "stopped after its timeout of 200 ms")}.items():
         seen = result_of(c, runner)
         check(f"{runner}: {wanted[1]}", seen == wanted, seen)
     for runner, why in {"gone": "No such file or directory", "closed": "Permission denied"}.items():

@@ -44,7 +44,7 @@ def restarts(c):
         all_hear(c, streams, f"after-{how}")
         check("nothing of a journal is missed", all(f"during-{how}" in streams[n].out() for n in ("process", "follow")))
         check("nor a value, unless that is said", any(w in streams["watch"].out() for w in (f"during-{how}", "missed")), streams["watch"].out())
-    for name, said in {"listen": "is missed", "answer": "got no answer", "events": "may be missed", "process": "may come again"}.items():
+    for name, said in {"listen": "were missed", "answer": "got no reply", "events": "may have been missed", "process": "may be delivered again"}.items():
         check(f"{name} says it at each restart", streams[name].errors().count(said) == 2, streams[name].errors())
 
     c.stop("a")

@@ -103,7 +103,7 @@ def with_nodes(folder):
         status, _, errors = nodes.run("a", "job", "add", "x", "--cron", "0 0 12 * * ?", "--runner", "r", "--zone", "Europe/Atlantis")
         check("an unknown zone", status != 0 and "time zone 'Europe/Atlantis' is not known" in errors, (status, errors))
         status, _, errors = nodes.run("a", "job", "add", "x", "--every", "10m", "--runner", "r", "--zone", "Test/Here")
-        check("intervals have none", status == 2 and "belongs to --cron" in errors, (status, errors))
+        check("intervals have none", status == 2 and "requires --cron" in errors, (status, errors))
 
         empty = {**os.environ, "TZDIR": str(folder / "none")}
         out = subprocess.run(nodes.command("c", "job", "list"), capture_output=True, text=True, env=empty, timeout=60).stdout

@@ -16,7 +16,7 @@ from nodes import check, cluster, finish  # noqa: E402
 from ports import free_ports  # noqa: E402
 from released import released  # noqa: E402
 
-PROSE = {"description", "summary", "title", "version"}
+PROSE = {"description", "remedy", "summary", "title", "version"}
 
 
 def lost(then, now, path=""):

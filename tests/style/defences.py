@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Whether each defence of docs/how-to/tls-and-authentication.md has a test that misses it: takes out one at a time, builds, and wants the test to fail.
+"""Whether each defence of docs/reference/threat-model.md has a test that misses it: takes out one at a time, builds, and wants the test to fail.
 
     tests/style/defences.py BUILD [PART OF A NAME...]   changes the sources while it runs, and puts them back
     tests/style/defences.py --look                      only whether each defence is still where this table says

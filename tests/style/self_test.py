@@ -84,7 +84,7 @@ CLEAN = {
     "README.md": "# Another one\n\n```cpp\nint f() { return 1; }\n```\n",
     "src/http/counter_names.hpp": HEADER + 'const char* names[] = {"bad", "worse"};\n',
     "src/net/b.cpp": HEAD + 'void f(bool x) { stats_.add(x ? "bad" : "worse"); }\n',
-    "docs/how-to/scripting.md": "| Kind | |\n|---|---|\n| `a.came`, `.went` | `b.no` |\n",
+    "docs/reference/events.md": "| Kind | |\n|---|---|\n| `a.came`, `.went` | `b.no` |\n",
     "src/engine/b.cpp": HEAD + 'void f(bool x) { say(x ? "a.came" : "a.went"); }\n',
     "src/raft/b.cpp": "// A file (docs/page.md 1.2, README.md).\nconst char* s = \"gone.md\";  // TO" + "DO(#12): better\n",
 }

@@ -92,7 +92,7 @@ TEST_CASE("a leader that becomes passive hands over, and one that stops chooses 
   w.time_until([&] { return w.leader() && w.leader() != a; });
   REQUIRE(w.leader() == b);
   w.run(3s);
-  CHECK_THAT(w.status(e).leader_reason, Contains("the leader before was passive, short of disk or stopping"));
+  CHECK_THAT(w.status(e).leader_reason, Contains("the previous leader was passive, low on disk space or stopping"));
 }
 
 TEST_CASE("leadership is not handed to a voter that reaches no majority") {
@@ -129,16 +129,16 @@ TEST_CASE("the zone that an operator names leads while a voter there is fit") {
   w.give_zones();
   w.settle();
   const auto refused = w.try_to(c, wire::set_lead_zone{"Far"});
-  CHECK_THAT(std::get<failure>(refused).message, Contains("they are in: between, far, near"));
+  CHECK_THAT(std::get<failure>(refused).message, Contains("the known zones are: between, far, near"));
   w.ask(c, wire::set_lead_zone{"far"});
   REQUIRE(w.time_until([&] { return w.leader() == e; }) <= 3s);
   w.stays_for(2min);
   CHECK(w.status(a).lead_zone == "far");
-  CHECK_THAT(w.status(a).leader_reason, Contains("in the zone that is to lead"));
+  CHECK_THAT(w.status(a).leader_reason, Contains("in the preferred leader zone"));
 
   w.ask(e, wire::passivate_node{});
   w.settle();
-  CHECK_THAT(w.status(e).leader_reason, Contains("no voter of the zone"));
+  CHECK_THAT(w.status(e).leader_reason, Contains("no voter in the preferred leader zone"));
   w.ask(e, wire::activate_node{});
   w.time_until([&] { return w.leader() == e; }, 3min);
   w.ask(a, wire::set_lead_zone{});

@@ -137,8 +137,8 @@ TEST_CASE("what crons take in different ways is told") {
     REQUIRE(tab.notes.size() == 1);
     return tab.notes[0].text;
   };
-  CHECK(has(note("CRON_TZ=Asia/Tokyo\n0 9 * * * x"), "Debian's cron takes them for the machine's"));
-  CHECK(has(note("RANDOM_DELAY=30\n0 9 * * * x"), "Debian's cron starts them on time"));
+  CHECK(has(note("CRON_TZ=Asia/Tokyo\n0 9 * * * x"), "Debian's cron would use the machine's"));
+  CHECK(has(note("RANDOM_DELAY=30\n0 9 * * * x"), "Debian's cron would start them on time"));
   CHECK(has(note("0 9 * * * -n x"), "options before a command"));
   CHECK(parse_crontab("@daily a\nRANDOM_DELAY=30\n@daily b\nRANDOM_DELAY=0\n@daily c\n", false).jobs[1].delay ==
         std::chrono::minutes(30));
@@ -147,7 +147,7 @@ TEST_CASE("what crons take in different ways is told") {
   CHECK(only_job("0 1 * * * root -n x", true).command == "x");
   CHECK(has(only_problem("0 1 * * * -x y"), "'-x' is neither a command nor an option"));
   CHECK(has(only_problem("0 1 * * * -n"), "no command"));
-  CHECK(has(only_problem("RANDOM_DELAY=soon"), "is in minutes"));
+  CHECK(has(only_problem("RANDOM_DELAY=soon"), "must be a number of minutes"));
   CHECK(has(only_problem("RANDOM_DELAY=100000"), "1440 at most"));
 }
 
@@ -159,7 +159,7 @@ TEST_CASE("another shell") {
       parse_crontab("@daily a\nSHELL=/usr/bin/fish\n@daily b\n@daily c\n1 x\nSHELL=/bin/sh\n@daily d\n", false);
   CHECK(tab.jobs.size() == 2);
   CHECK(lines_of(tab.problems) == std::vector<std::size_t>{2, 5});
-  CHECK(has(tab.problems[0].text, "no Bourne shell, so jobs below it, 2 in all, are left out"));
+  CHECK(has(tab.problems[0].text, "not a Bourne shell, so the jobs below it, 2 in all, are skipped"));
 }
 
 TEST_CASE("ids stay, and say what runs") {

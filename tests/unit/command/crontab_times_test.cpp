@@ -92,12 +92,12 @@ TEST_CASE("what cron refuses is refused, with what to write") {
   says(refusal("99999999999999999999 * * * *"), "is not 0-59");
   says(refusal("5/15 * * * *"), "write 5-59/15");
   says(refusal("* 22-6 * * *"), "write 22-23,0-6");
-  says(refusal("*/0 * * * *"), "no number from 1 on");
-  says(refusal("*/x * * * *"), "no number from 1 on");
+  says(refusal("*/0 * * * *"), "not a positive number");
+  says(refusal("*/x * * * *"), "not a positive number");
   says(refusal("0~30 * * * *"), "by lot");
   std::string many = "0";
   for (int i = 0; i < 1'000; ++i) many += ",0";
-  says(refusal(many + " * * * *"), "write ranges");
+  says(refusal(many + " * * * *"), "use ranges");
 }
 
 /// A field's text, made together with what cron takes it for.
@@ -147,7 +147,7 @@ TEST_CASE("random times are those of cron") {
     try {
       text = job_times_of({minute.text, hour.text, date.text, month.text, weekday.text});
     } catch (const std::invalid_argument& e) {
-      CHECK(std::string(e.what()).starts_with("cron runs it on days"));
+      CHECK(std::string(e.what()).starts_with("cron runs this line on days"));
       continue;
     }
     ++taken;

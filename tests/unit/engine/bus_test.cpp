@@ -491,8 +491,8 @@ TEST_CASE("settings that differ between nodes are an event, once, and again when
   REQUIRE(w.counted(0, "cache.other_settings") == 0);
   w.cancel(0, one);
   const auto two = w.call(0, wire::register_cache{.cache = "c", .settings = 2});
-  REQUIRE(w.run_until([&] { return w.logged(0, "cache c has other settings on b") == 1; }, 3s));
-  REQUIRE(w.run_until([&] { return w.logged(1, "cache c has other settings on a") == 1; }, 3s));
+  REQUIRE(w.run_until([&] { return w.logged(0, "cache c has different settings on b") == 1; }, 3s));
+  REQUIRE(w.run_until([&] { return w.logged(1, "cache c has different settings on a") == 1; }, 3s));
   const auto events = w.call(0, wire::follow_events{});
   const auto tells = [](const wire::response& r) {
     const auto* e = std::get_if<wire::event_out>(&r);

@@ -142,10 +142,10 @@ TEST_CASE("a node is whom its certificate names, by name, as a host, or by its i
     w.hear(s, {w.cluster(), wire::keepalives{}});
     return why ? why->reason : "";
   };
-  REQUIRE(
-      refused({"db2", "db2.example.com"}) ==
-      "db1 at 10.8.8.8:7400 shows the certificate of db2, db2.example.com: it needs one for its name, or for its id " +
-          h.id.str());
+  REQUIRE(refused({"db2", "db2.example.com"}) ==
+          "db1 at 10.8.8.8:7400 presented a certificate for db2, db2.example.com: it needs a certificate for its own "
+          "name or for its id " +
+              h.id.str());
   REQUIRE(w[0].look().members->find(h.id) == nullptr);
   REQUIRE(refused({"db"}) != "");
   REQUIRE(refused({"*.example.com"}) != "");
@@ -289,7 +289,7 @@ TEST_CASE("a second node with a living one's identity waits, and is not heard me
   w.hear(s, {w.cluster(), h});
   const auto a = w.heard<wire::join_answer>(s);
   REQUIRE(a->verdict == wire::join_verdict::elsewhere);
-  REQUIRE_THAT(a->reason, Contains("is its data directory a copy?"));
+  REQUIRE_THAT(a->reason, Contains("whether its data directory is a copy"));
   // Not even a frame that would end the stream of a stranger.
   w.hear(s, {w.cluster(), wire::keepalives{}});
   REQUIRE(!w.at(s).closed);
@@ -320,7 +320,7 @@ TEST_CASE("an earlier start of a member, or another one of the same boot, is a c
   SECTION("another one") { ++h.start; }
   const auto a = w.greet(0, h);
   REQUIRE(a->verdict == wire::join_verdict::outdated);
-  REQUIRE_THAT(a->reason, Contains("a later start of it is known"));
+  REQUIRE_THAT(a->reason, Contains("has seen a later start of this node"));
   REQUIRE(w.counted(0, "hello.outdated") == 1);
 }
 
@@ -337,7 +337,7 @@ TEST_CASE("an earlier start is known by gossip, or by its session, where its hel
   SECTION("by its session") {
     const auto a = w.greet(0, old);
     REQUIRE(a->verdict == wire::join_verdict::outdated);
-    REQUIRE_THAT(a->reason, Contains("a later start of it had a session"));
+    REQUIRE_THAT(a->reason, Contains("a later start of this node opened a session"));
   }
   SECTION("by gossip") {
     swim::datagram d;
@@ -541,7 +541,7 @@ TEST_CASE("a node that is refused ends, a member does not") {
 TEST_CASE("a node that has to wait says why, once") {
   cluster_world w(2);
   for (int i = 0; i < 3; ++i) w.say(1, 0, wire::join_answer{wire::join_verdict::later, "not just now"});
-  REQUIRE(w.logged(0, "joining waits: not just now") == 1);
+  REQUIRE(w.logged(0, "waiting to join: not just now") == 1);
 }
 
 TEST_CASE("a node on an empty disk takes the place of the one that was there, when that is certainly gone") {
@@ -556,7 +556,7 @@ TEST_CASE("a node on an empty disk takes the place of the one that was there, wh
   const wire::join_request r{id, name, place, boot_epoch(1)};
   auto a = w.ask_in(s, r);
   REQUIRE(a.verdict == wire::join_verdict::later);
-  REQUIRE_THAT(a.reason, Contains("is not yet known to be gone"));
+  REQUIRE_THAT(a.reason, Contains("has not been declared unreachable yet"));
   const auto* members = w[*w.leader()].look().members;
   REQUIRE(w.run_until([&] { return !swim::is_living(members->find(old)->state); }));
   a = w.ask_in(s, r);

@@ -37,10 +37,10 @@ TEST_CASE("a cluster is formed without a seed that never starts, at the word giv
     for (const std::size_t i : {0u, 1u}) REQUIRE(w.forming(i, "waiting for 10.0.0.3:7400"));
     auto refused = w.ask(asked, wire::init_without{{{"10.0.0.9", 7400}}});
     REQUIRE(refusal(refused) == errc::not_found);
-    REQUIRE_THAT(reason(refused), Contains("the list is 10.0.0.1:7400, 10.0.0.2:7400, 10.0.0.3:7400"));
+    REQUIRE_THAT(reason(refused), Contains("the seed list is 10.0.0.1:7400, 10.0.0.2:7400, 10.0.0.3:7400"));
     refused = w.ask(asked, wire::init_without{{w.at(1 - asked)}});
     REQUIRE(refusal(refused) == errc::bad_argument);
-    REQUIRE_THAT(reason(refused), Contains("answers"));
+    REQUIRE_THAT(reason(refused), Contains("is responding"));
     w.run(20s);
     REQUIRE(w.forming(asked, "waiting for 10.0.0.3:7400"));
 
@@ -132,7 +132,7 @@ TEST_CASE("no cluster is formed without a majority of its seeds") {
   REQUIRE_THAT(reason(refused), Contains("at most 2 of 5 seeds"));
   REQUIRE(is<wire::done>(w.ask(0, wire::init_without{{w.at(2), w.at(3)}})));
   w.run(30s);
-  REQUIRE(w.forming(0, "seeds 2 of 3 answer, waiting for 10.0.0.5:7400"));
+  REQUIRE(w.forming(0, "2 of 3 seeds are responding, waiting for 10.0.0.5:7400"));
 }
 
 TEST_CASE("an accepted record whose nodes are gone is told, and erased at the operator's word") {

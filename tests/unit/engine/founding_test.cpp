@@ -117,8 +117,8 @@ TEST_CASE("a founder with a new disk comes back to the cluster that it began") {
     w.restart(i);
   }
   REQUIRE(w.run_until([&] { return w.together(); }, 60s));
-  CHECK(w.warns(0, "this node may still found a cluster alone"));
-  CHECK_FALSE(w.warns(1, "this node may still found a cluster alone"));
+  CHECK(w.warns(0, "this node still has --bootstrap single"));
+  CHECK_FALSE(w.warns(1, "this node still has --bootstrap single"));
   const auto before = w.cluster(1);
   REQUIRE(w.run_until([&] { return w[0].look().raft->conf().voters.size() == 3; }, 120s));
   w.run(1s);
@@ -154,7 +154,7 @@ TEST_CASE("--rejoin gives a lone node's cluster up for that of its seeds") {
     w.restart(1, true);
     REQUIRE(w.run_until([&] { return w.active(1); }));
     CHECK(w.cluster(1) == kept);
-    CHECK(w.logged(1, "--rejoin gives up no cluster that has other members") == 1);
+    CHECK(w.logged(1, "--rejoin needs the cluster id to abandon a cluster that has other members") == 1);
     // By its name it does.
     w.configure(1, {w.address_of(2)}, false);
     w.restart(1, true, kept.str().substr(0, 8));
@@ -197,7 +197,7 @@ TEST_CASE("a node that waits for a place in a cluster that is gone begins anew")
   w.restart(0);
   w.lose = nullptr;
   REQUIRE(w.run_until([&] { return w.end_of(1).has_value(); }, 10s));
-  CHECK_THAT(w.end_of(1)->reason, Contains("is gone") && Contains("start the node again"));
+  CHECK_THAT(w.end_of(1)->reason, Contains("no longer exists") && Contains("restart this node"));
   w.configure(1, {w.address_of(0), w.address_of(1)}, false);
   w.restart(1);
   CHECK(w.run_until([&] { return w.active(0) && w.active(1); }, 60s));

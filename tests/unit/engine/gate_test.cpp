@@ -30,7 +30,7 @@ TEST_CASE("the gate is open while any one voter may fail, and closed as soon as 
   const auto g = w.gate(other);
   REQUIRE(!g.is);
   REQUIRE(g.may_fail == 0);
-  REQUIRE_THAT(g.why, Contains(w.name(dead) + " does not answer"));
+  REQUIRE_THAT(g.why, Contains(w.name(dead) + " is not responding"));
   REQUIRE(w.run_until([&] { return expect<wire::status_info>(w.ask(other, wire::get_status{})).may_fail == 0; }));
   w.restart(dead);
   REQUIRE(w.run_until([&] { return w.gate(other).is; }));
@@ -53,7 +53,7 @@ TEST_CASE("a leader that comes after a long election is asked, though gossip has
   w.run(1'500ms);
   anybody_wins = true;
   REQUIRE(w.run_until([&] { return w.answers(gate).over; }));
-  CHECK_THAT(expect<wire::replaceable_info>(w.take_answer(gate)).why, Contains(w.name(silent) + " does not answer"));
+  CHECK_THAT(expect<wire::replaceable_info>(w.take_answer(gate)).why, Contains(w.name(silent) + " is not responding"));
 }
 
 TEST_CASE("one or two machines can't do without each of them") {

@@ -82,7 +82,7 @@ TEST_CASE("a damaged entry is healed by a peer's state, and the end of the log s
     w.disk(w.hurt).write({disk::erase(disk::space::log, before[before.size() / 2].first)}, true);
   }
   w.restart(w.hurt);
-  REQUIRE(w.logged(w.hurt, "the data here is damaged (log entry") >= 1);
+  REQUIRE(w.logged(w.hurt, "this node's data is damaged (log entry") >= 1);
   REQUIRE(w.run_until([&] { return w.healed() && w.same(); }));
   CHECK(!w.spoke);
   CHECK(w.hard().current >= vote.current);
@@ -98,7 +98,7 @@ TEST_CASE("a damaged state comes anew from a peer") {
   w.kill(w.hurt);
   w.rot_state();
   w.restart(w.hurt);
-  REQUIRE(w.logged(w.hurt, "the data here is damaged (a block of the state") == 1);
+  REQUIRE(w.logged(w.hurt, "this node's data is damaged (a block of the state") == 1);
   REQUIRE(w.run_until([&] { return w.healed() && w.same(); }));
   CHECK(!w.spoke);
   w.append(w.hurt, 1);
@@ -117,7 +117,7 @@ TEST_CASE("without the others it stays silent, says so, and clients are told") {
   w.run(40s);
   CHECK(!w.spoke);
   CHECK(w[w.hurt].look().raft == nullptr);
-  CHECK(w.logged(w.hurt, "--rejoin comes back without it") >= 2);
+  CHECK(w.logged(w.hurt, "--rejoin to discard it") >= 2);
   const auto s = expect<wire::status_info>(w.ask(w.hurt, wire::get_status{}));
   CHECK(s.state == wire::node_phase::joining);
   CHECK_FALSE(s.ready);

@@ -59,7 +59,7 @@ TEST_CASE("while a node does not know of zones there are none") {
   active_nodes w(3, of_level(1));
   for (std::size_t i = 0; i < 3; ++i) w.tell(i, berlin_alone());
   w.settle();
-  CHECK(reason(w.ask(0, in_berlin())) == "this version does not know that");
+  CHECK(reason(w.ask(0, in_berlin())) == "this version does not support the operation");
   w.exchange(0, 2);
   w.exchange(1, 2);
   REQUIRE(w.run_until_active());
@@ -68,7 +68,8 @@ TEST_CASE("while a node does not know of zones there are none") {
   const auto refused = w.ask(0, in_berlin());
   CHECK(refusal(refused) == errc::unavailable);
   CHECK(reason(refused) ==
-        "this waits until all nodes have a version that knows it: upgrade c, or see coterie cluster level");
+        "this operation is unavailable until all nodes run a version that supports it: upgrade c, or see coterie "
+        "cluster level");
   w.exchange(2, 2);
   w.tell(2, berlin_alone());
   REQUIRE(w.run_until_active());

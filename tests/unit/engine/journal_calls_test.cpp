@@ -225,7 +225,7 @@ TEST_CASE("an entry that does not decode ends the call that wanted it, not the n
   w.release_disk(0);
   REQUIRE(refusal(w.answers(one).list.front()) == errc::closed);
   REQUIRE(refusal(w.answers(two).list.front()) == errc::closed);
-  REQUIRE(w.logged(0, "an entry of orders does not decode"));
+  REQUIRE(w.logged(0, "an entry of orders cannot be decoded"));
   REQUIRE(!w.end_of(0));
 }
 
@@ -242,7 +242,7 @@ TEST_CASE("what was removed by age before it was processed is told once, as a ga
     const auto last = w.append();
     const auto r = w.ask(0, wire::begin_process{"orders"});
     REQUIRE(refusal(r) == errc::retention_gap);
-    REQUIRE_THAT(reason(r), Contains("3 entries of orders were removed by age"));
+    REQUIRE_THAT(reason(r), Contains("3 entries of orders passed the retention period"));
     REQUIRE(failure_in(r)->first == seen + 1);
     REQUIRE(failure_in(r)->second == last);
     REQUIRE(w.process().list.front().id == last);

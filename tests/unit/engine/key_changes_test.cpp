@@ -89,11 +89,12 @@ TEST_CASE("who is away is named, and done when it is back") {
   const auto c = w.id(2);
   w.kill(2);
   REQUIRE(w.run_until([&] { return is_gone(w[0].look().members->find(c)->state); }));
-  CHECK(w.all(0, key_change::install, "new") == "done, done, refused: it is away: run this again when it is back");
+  CHECK(w.all(0, key_change::install, "new") ==
+        "done, done, refused: it is offline: run this command again when it is back");
   w.restart(2);
   w.say_keys(2);
   REQUIRE(w.run_until([&] { return w[0].look().members->alive_count() == 3; }));
-  CHECK_THAT(w.all(0, key_change::use, "new"), Contains("nothing: c would not understand the key new"));
+  CHECK_THAT(w.all(0, key_change::use, "new"), Contains("nothing: c cannot decrypt with the key new"));
   CHECK(w.files[0].front() == "old");
   CHECK(w.all(0, key_change::install, "new") == "already, already, done");
   CHECK(w.all(0, key_change::use, "new") == "done, done, done");
@@ -104,7 +105,7 @@ TEST_CASE("a key that some lack is used when that is wanted, and one in use is n
   w.files[0].push_back("new");
   w.files[1].push_back("new");
   for (std::size_t i = 0; i < 3; ++i) w.say_keys(i);
-  CHECK_THAT(w.all(2, key_change::use, "new"), Contains("nothing: c would not"));
+  CHECK_THAT(w.all(2, key_change::use, "new"), Contains("nothing: c cannot decrypt"));
   CHECK(w.all(2, key_change::use, "new", true) == "done, done, refused: it has no such key");
   CHECK_THAT(w.all(0, key_change::remove, "old"), Contains("nothing: the key old is in use on c"));
 }
@@ -112,7 +113,7 @@ TEST_CASE("a key that some lack is used when that is wanted, and one in use is n
 TEST_CASE("keys go only where they are encrypted, and to versions that know what to do") {
   SECTION("without encryption") {
     keyed w(with_encryption(engine::encryption::none));
-    CHECK_THAT(w.all(0, key_change::install, "new"), Contains("done, refused: what this node says to it is not"));
+    CHECK_THAT(w.all(0, key_change::install, "new"), Contains("done, refused: the connection to it is not"));
     CHECK(w.files[1].size() == 1);
     w.say(0, 1, wire::key_order{7, {key_change::install, secret_text("new"), ""}});
     CHECK(w.files[1].size() == 1);
@@ -126,6 +127,7 @@ TEST_CASE("keys go only where they are encrypted, and to versions that know what
     }
     w.run(2s);
     CHECK(w.all(0, key_change::install, "new") ==
-          "done, done, refused: its version or the cluster's level does not allow that: change its key file by hand");
+          "done, done, refused: its version or the cluster's feature level does not support remote key changes: edit "
+          "its key file by hand");
   }
 }

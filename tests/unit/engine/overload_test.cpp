@@ -153,7 +153,7 @@ TEST_CASE("a queue warns of its key quota and of its group limit before its leng
   w.call(0, wire::work_queue{"grouped", 2});
   w.ask(0, wire::add_entries{"grouped", {{.group = "a"}, {.group = "b"}, {.group = "c"}}});
   w.run(2s);
-  CHECK(info("grouped").warning.find("as many groups as it may") != std::string::npos);
+  CHECK(info("grouped").warning.find("its limit of active groups") != std::string::npos);
   CHECK(info("grouped").oldest >= 2s);
 }
 

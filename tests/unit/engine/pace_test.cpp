@@ -36,8 +36,8 @@ TEST_CASE("election time-outs follow the round trips to a quorum of the voters")
   CHECK(longest(2) <= 4s);
   CHECK(longest(0) == 600ms);
   CHECK(longest(1) == 600ms);
-  CHECK(w.logged(2, "an election time-out is up to") >= 1);
-  CHECK(w.logged(0, "an election time-out is up to") == 0);
+  CHECK(w.logged(2, "the election timeout is now up to") >= 1);
+  CHECK(w.logged(0, "the election timeout is now up to") == 0);
   // With one of the near ones gone the far one is needed.
   const auto gone = *w.leader() == 0 ? 1U : 0U;
   w.kill(gone);
@@ -45,7 +45,7 @@ TEST_CASE("election time-outs follow the round trips to a quorum of the voters")
   w.restart(gone);
   w.way = nullptr;
   REQUIRE(w.run_until([&] { return longest(0) == 600ms && longest(1) == 600ms && longest(2) == 600ms; }, 10min));
-  CHECK(w.logged(2, "an election time-out is up to 600 ms") == 1);
+  CHECK(w.logged(2, "the election timeout is now up to 600 ms") == 1);
 }
 
 TEST_CASE("election time-outs follow the disk that everything has to wait for") {

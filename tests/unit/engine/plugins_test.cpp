@@ -99,7 +99,7 @@ TEST_CASE("a node that comes back with other plugins is one event, and a warning
     CHECK(told[0].kind == "components.differ");
     CHECK(told[0].fields.at("node") == "c");
     CHECK(told[0].fields.at("differences") == "index 3 (here none), search 2.0 (here 1.0), no mail (here 1.0)");
-    CHECK_THAT(w.warnings(i), Contains("other plugins are on c: index 3 (here none)"));
+    CHECK_THAT(w.warnings(i), Contains("plugins differ on c: index 3 (here none)"));
     CHECK(w.status(i).counters.at("setup.other_components") == 1);
   }
   CHECK_THAT(w.warnings(2), Contains("on a, b: mail 1.0 (here none)"));
@@ -136,7 +136,7 @@ TEST_CASE("a difference is told even when nobody says which it is") {
   };
   w.equip(1, new_ones);
   REQUIRE(w.run_until([&] { return w.events(0, "components.differ").size() == 1; }, 5s));
-  CHECK_THAT(w.warnings(0), Contains("on b: 2 of them (here 2), not known yet which"));
+  CHECK_THAT(w.warnings(0), Contains("on b: 2 plugins (here 2), names not received yet"));
   w.lose = nullptr;
   w.run(1s);
   CHECK_THAT(w.warnings(0), Contains("on b: index 3"));
@@ -187,7 +187,7 @@ TEST_CASE("a node with other plugins stays passive, says why, and goes on when n
   CHECK(w.logged(2, "stays passive") == 1);
   const auto refused = w.ask(2, wire::activate_node{});
   CHECK(refusal(refused) == errc::unavailable);
-  CHECK_THAT(reason(refused), Contains("other plugins are in use"));
+  CHECK_THAT(reason(refused), Contains("its plugins differ from those of an active node"));
 
   SECTION("the others are upgraded, too") {
     w.equip(1, new_ones);
@@ -217,13 +217,13 @@ TEST_CASE("a refusal to activate waits for the names of the plugins, but not for
     return to == 2 && std::holds_alternative<wire::plugins_report>(m);
   };
   w.equip(2, new_ones);
-  REQUIRE(w.run_until([&] { return w.warnings(2).find("not known yet which") != std::string::npos; }));
+  REQUIRE(w.run_until([&] { return w.warnings(2).find("names not received yet") != std::string::npos; }));
   REQUIRE(w.run_until([&] { return w[2].look().session != session_epoch(); }));
   const auto call = w.call(2, wire::activate_node{});
   const bool told = GENERATE(true, false);
   if (told) w.lose = nullptr;
   REQUIRE(w.run_until([&] { return w.answers(call).over; }, 2s));
-  CHECK_THAT(reason(w.take_answer(call)), Contains(told ? "mail 1.0 (here none)" : "not known yet which"));
+  CHECK_THAT(reason(w.take_answer(call)), Contains(told ? "mail 1.0 (here none)" : "names not received yet"));
 }
 
 TEST_CASE("of two halves that differ one is active, and the other one when that is gone") {
@@ -316,8 +316,8 @@ TEST_CASE("nodes that see different shared homes are named, until they see the s
   look();
   w.run(2s);
   CHECK(w.events(0, "home").size() == 1);
-  CHECK_THAT(w.warnings(0), Contains("the shared home /mnt/shop is another one on c"));
-  CHECK_THAT(w.warnings(2), Contains("is another one on a, b"));
+  CHECK_THAT(w.warnings(0), Contains("the shared home /mnt/shop is a different directory on c"));
+  CHECK_THAT(w.warnings(2), Contains("is a different directory on a, b"));
   CHECK(w.status(2).counters.at("setup.other_shared_home") == 2);
   see(2, one);
   w.run(2s);
@@ -329,10 +329,10 @@ TEST_CASE("nodes that see different shared homes are named, until they see the s
   CHECK_THAT(w.warnings(1), Contains("the shared home /mnt/shop: it can't be read"));
   CHECK(w.warnings(0).empty());
   w.run(30s);
-  CHECK_THAT(w.warnings(0), Contains("it does not answer"));
+  CHECK_THAT(w.warnings(0), Contains("it is not responding"));
   CHECK(w.is_active(0));
-  CHECK(w.logged(0, "it does not answer") == 1);
+  CHECK(w.logged(0, "it is not responding") == 1);
   look();
   w.run(1s);
-  CHECK(w.logged(0, "it answers again") == 1);
+  CHECK(w.logged(0, "it is available again") == 1);
 }

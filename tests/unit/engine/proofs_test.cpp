@@ -61,7 +61,7 @@ TEST_CASE("nobody says hello in the name of a member") {
   h.advertise = far;
   const toy_notary mine(77);
   CHECK(w.greet(h, mine) ==
-        "b at 10.8.8.8:7400 says that it is node " + h.id.str() + ", and does not have the key of that node");
+        "b at 10.8.8.8:7400 claims to be node " + h.id.str() + ", but does not have the key of that node");
   CHECK(w.counted(0, "hello.not_itself") == 1);
 
   // A newcomer brings its key.
@@ -97,7 +97,7 @@ TEST_CASE("a member that another one slanders stays, and status tells of it") {
   const auto status = expect<wire::status_info>(w.ask(0, wire::get_status{}));
   CHECK(std::ranges::any_of(status.warnings, [](const auto& text) {
     return text ==
-           "c told in the name of b what that has not signed: it was dropped; who has the cluster's key and "
-           "should not?";
+           "c sent gossip in the name of b without a valid signature: the message was dropped; "
+           "check whether the cluster key has leaked";
   }));
 }

@@ -155,7 +155,7 @@ TEST_CASE("a stale read needs no quorum and says how old it may be") {
     CHECK(*old.as_of->age <= 13s);
     const auto no = stale(cut, {500ms});
     CHECK(refusal(no) == errc::unavailable);
-    CHECK_THAT(reason(no), Contains("500 ms were asked for"));
+    CHECK_THAT(reason(no), Contains("maximum age is 500 ms"));
     CHECK(is<wire::lock_list>(stale(cut, {1h})));
     CHECK(refusal(w.ask(cut, wire::count_journal{"orders", {500ms}})) == errc::unavailable);
     w.cut(cut, false);
@@ -178,7 +178,7 @@ TEST_CASE("a stale read needs no quorum and says how old it may be") {
     const auto unknown = expect<wire::lock_list>(stale(cut));
     CHECK(unknown.locks.size() == 1);
     CHECK_FALSE(unknown.as_of->age);
-    CHECK_THAT(reason(stale(cut, {1h})), Contains("has heard of no quorum"));
+    CHECK_THAT(reason(stale(cut, {1h})), Contains("has not reached a quorum"));
   }
 }
 

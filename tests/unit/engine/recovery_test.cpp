@@ -90,10 +90,10 @@ TEST_CASE("a node finds everything again that it had") {
 
 TEST_CASE("each value of meta that does not decode is refused by its name") {
   const std::vector<std::pair<std::string, std::string>> all = {
-      {"identity", "the node's identity does not"},  {"boot_epoch", "the node's identity does not"},
-      {"acceptor", "the genesis record does not"},   {"0/hard_state", "term and vote do not"},
-      {"0/log_base", "the log's start does not"},    {"0/applied", "the applied index does not"},
-      {"ended", "the end of the identity does not"},
+      {"identity", "the node's identity does not"}, {"boot_epoch", "the node's identity does not"},
+      {"acceptor", "the genesis record does not"},  {"0/hard_state", "term and vote do not"},
+      {"0/log_base", "the log's start does not"},   {"0/applied", "the applied index does not"},
+      {"ended", "left its cluster does not"},
   };
   for (const auto& [key, what] : all) {
     auto image = used();
@@ -280,7 +280,7 @@ TEST_CASE("an identity that has ended says so, and --rejoin takes a new one and 
   const std::vector<std::pair<end_of_identity, std::string>> all = {
       {end_of_identity::left, "this node has left its cluster"},
       {end_of_identity::removed, "this node was removed from its cluster"},
-      {end_of_identity::outdated, "this data directory is an older copy of what this node had"},
+      {end_of_identity::outdated, "this data directory is an older copy of the node's data"},
   };
   for (const auto& [why, text] : all) {
     auto image = used();

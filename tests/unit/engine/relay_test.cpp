@@ -258,7 +258,7 @@ TEST_CASE("a session of an observer is renewed through its parents") {
     };
     w.run(20s);
     for (const auto i : w.observers()) REQUIRE(w.active(i));
-    for (const auto i : w.observers()) CHECK(w.logged(i, "the session lapsed") == 0);
+    for (const auto i : w.observers()) CHECK(w.logged(i, "the session expired") == 0);
   }
 }
 
@@ -545,7 +545,7 @@ TEST_CASE("what a parent answers") {
     f.chain.lo ^= 1;
     REQUIRE(ask(f).size() == 1);
     CHECK(heard[0].verdict == fork);
-    CHECK(w.logged(leader, "has another history") == 1);
+    CHECK(w.logged(leader, "has diverged from this node's") == 1);
     CHECK(!w.end_of(observer));
   }
 }
@@ -586,7 +586,7 @@ TEST_CASE("a node whose log is not the cluster's stops, an accused one that is r
       if (i != observer) liars.insert(i);
     REQUIRE(w.run_until(lied));
     CHECK(w.end_of(observer)->how == engine::node_end::failed);
-    CHECK(w.end_of(observer)->reason.find("is not the cluster's") != std::string::npos);
+    CHECK(w.end_of(observer)->reason.find("has diverged from the log of a majority") != std::string::npos);
     CHECK(told > 1);
   }
 }

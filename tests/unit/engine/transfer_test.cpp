@@ -79,7 +79,7 @@ TEST_CASE("a node that was away too long gets the state in chunks, and the journ
   REQUIRE(w.chunks.size() > 3);
   REQUIRE(w.chunks.back().last);
   REQUIRE(expect<wire::entries>(w.ask(w.behind, wire::peek_journal{"orders"})).list.size() == 60);
-  REQUIRE(w.logged(w.behind, "state received: log at"));
+  REQUIRE(w.logged(w.behind, "snapshot received: log at"));
   // What it got is on its disk.
   w.restart(w.behind);
   REQUIRE(w.run_until([&] { return w.same(); }));
@@ -320,7 +320,7 @@ TEST_CASE("a record that does not decode drops what was received so far") {
   auto bad = c;
   bad.items.emplace_back(machine::key_of(machine::global_record{}), to_bytes("rot"));
   REQUIRE(!w.answer_to(bad).ok);
-  REQUIRE(w.logged(w.behind, "does not decode"));
+  REQUIRE(w.logged(w.behind, "cannot be decoded"));
   c.number = 1;
   REQUIRE(!w.answer_to(c).ok);
   w.lose_chunk = nullptr;

@@ -51,9 +51,9 @@ TEST_CASE("the key alone is not enough, nor is a certificate of somebody else, o
   };
   INFO(reasons(a) << "-- keyed:\n" << reasons(keyed) << "-- foreign:\n" << reasons(foreign));
   CHECK(reasons(a).find("certificate has expired") != std::string::npos);
-  CHECK(reasons(a).find("it does not take our certificate (tlsv1 alert unknown ca)") != std::string::npos);
-  CHECK(reasons(a).find("it shows no certificate") != std::string::npos);
-  CHECK(reasons(keyed).find("it goes by certificates, and this node has none") != std::string::npos);
+  CHECK(reasons(a).find("it does not accept our certificate (tlsv1 alert unknown ca)") != std::string::npos);
+  CHECK(reasons(a).find("it presented no certificate") != std::string::npos);
+  CHECK(reasons(keyed).find("it uses certificates, and this node has none") != std::string::npos);
 }
 
 TEST_CASE("a certificate alone is not enough either: the authority may vouch for other clusters") {
@@ -74,7 +74,7 @@ TEST_CASE("a certificate alone is not enough either: the authority may vouch for
     return std::ranges::any_of(named, [&](const auto& s) { return s.find(what) != s.npos; });
   };
   CHECK(has("it uses the key " + of_others.keys->id(0).str() + ", which is not in our key file"));
-  CHECK(has("and another cluster's name"));
+  CHECK(has("but a different cluster name"));
 }
 
 TEST_CASE("on the way to certificates who has one talks to both") {

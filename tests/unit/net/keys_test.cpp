@@ -48,7 +48,7 @@ TEST_CASE("who has another key or none is refused, and both sides can say why") 
   asio::io_context io;
   endpoint a(io, with(one)), stranger(io, with(two)), plain(io);
   CHECK_FALSE(talk(io, stranger, a));
-  CHECK(stranger.downs[0].reason.starts_with("it does not take our key "));
+  CHECK(stranger.downs[0].reason.starts_with("it does not accept our key "));
   CHECK_FALSE(stranger.downs[0].refused);
   stranger.net->send_datagram(a.at(), as_bytes("let me in"));
   REQUIRE(turn_until(io, [&] { return a.net->stats().get("secure.unknown_key") == 1; }));
@@ -81,7 +81,7 @@ TEST_CASE("for a while plain nodes are talked to plainly, and others are not") {
   CHECK_FALSE(talk(io, old, strict, 6));
   const auto named = both.net->strangers();
   REQUIRE(named.size() == 1);
-  CHECK(named[0].starts_with("127.0.0.1 talks without encryption: give it the cluster's key ("));
+  CHECK(named[0].starts_with("127.0.0.1 communicates without encryption: give it the cluster's key ("));
 }
 
 TEST_CASE("a node without a key that says who it is at once is known for what it is") {
@@ -107,12 +107,12 @@ TEST_CASE("a node without a key that says who it is at once is known for what it
   strict.net->dial(dialled | 1, at);
   REQUIRE(greets_next());
   REQUIRE(turn_until(io, [&] { return strict.downs.size() == 1; }));
-  CHECK(strict.downs[0].reason.starts_with("it talks without encryption"));
+  CHECK(strict.downs[0].reason.starts_with("it communicates without encryption"));
   plain.net->dial(dialled | 1, strict.at());
   REQUIRE(turn_until(io, [&] { return plain.ups.size() == 1; }));
   plain.net->send(dialled | 1, frame("hello"));
   REQUIRE(turn_until(io, [&] { return plain.downs.size() == 1; }));
-  CHECK(plain.downs[0].reason.starts_with("it encrypts: start this node with --key"));
+  CHECK(plain.downs[0].reason.starts_with("it uses encryption: start this node with --key"));
 }
 
 TEST_CASE("other keys leave streams alone until theirs is gone") {
@@ -124,7 +124,7 @@ TEST_CASE("other keys leave streams alone until theirs is gone") {
   REQUIRE(turn_until(io, [&] { return b.frames.size() == 2; }));
   b.net->use(with(two).keys);
   REQUIRE(turn_until(io, [&] { return !a.downs.empty() && !b.downs.empty(); }));
-  CHECK(b.downs[0].reason == "its key or authority is out of use");
+  CHECK(b.downs[0].reason == "its key or CA is no longer trusted");
   CHECK(talk(io, a, b, 2));
 }
 

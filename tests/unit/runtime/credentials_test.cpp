@@ -29,7 +29,7 @@ TEST_CASE("a node keeps a certificate that is valid until the next one is") {
   const auto present = valid(-hours(9), hours(99)), next = valid(hours(1), hours(999)),
              old = valid(-hours(9), -hours(1));
   CHECK_THAT(kept(present, next), Contains("/etc/a.pem is not valid before 20"));
-  CHECK_THAT(kept(present, old), Contains("/etc/a.pem ended on 20"));
+  CHECK_THAT(kept(present, old), Contains("/etc/a.pem expired on 20"));
   CHECK(kept(present, valid(-hours(1), hours(999))) == "");
   CHECK(kept(old, next) == "");
   CHECK(kept(next, next) == "");

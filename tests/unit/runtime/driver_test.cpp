@@ -118,7 +118,7 @@ TEST_CASE("start refuses what can't work, and says what to do") {
     o.bind = {"10.0.0.1", 7400};
     says =
         "refusing to listen on 10.0.0.1 without encryption: give all nodes a key with --key (coterie key generate "
-        "makes one), or pass --insecure to go without";
+        "creates one), or pass --insecure to run unencrypted";
   }
   SECTION("every address") {
     o.bind = {"0.0.0.0", 0};
@@ -205,7 +205,7 @@ TEST_CASE("a node whose log lost what was synced does not start, but as a new on
   REQUIRE(refused.error().code == errc::unavailable);
   REQUIRE(refused.error().message.find("has lost writes (corruption in the write-ahead log: record ") !=
           std::string::npos);
-  REQUIRE(refused.error().message.find("start it with --rejoin") != std::string::npos);
+  REQUIRE(refused.error().message.find("start the node with --rejoin") != std::string::npos);
   auto o = f.alone();
   o.rejoin = true;
   const auto other = started(o)->self();
@@ -238,7 +238,7 @@ TEST_CASE("a node whose log is damaged below what the tables have comes back as 
   REQUIRE_FALSE(refused);
   INFO(refused.error().message);
   CHECK(refused.error().message.find("corruption in the write-ahead log") != std::string::npos);
-  CHECK(refused.error().message.find("start it with --rejoin") != std::string::npos);
+  CHECK(refused.error().message.find("start the node with --rejoin") != std::string::npos);
   CHECK(refused.error().message.find("coterie cluster recover --from " + f.alone().home.string()) != std::string::npos);
   // There are no others: what is left are the entries in front of the lost one.
   const auto left =

@@ -31,7 +31,7 @@ TEST_CASE("who says something does not wait for the log, and what it can't take 
   log.stop();
   REQUIRE(seen.size() == 10);
   CHECK(seen[8] == "ten bytes 7");
-  CHECK(seen[9] == "warn  the log was not taken in time: 22 lines left out here");
+  CHECK(seen[9] == "warn  the log output was not read fast enough: 22 lines dropped here");
 }
 
 TEST_CASE("all that was said is in the log before it ends, and what is said later, too") {

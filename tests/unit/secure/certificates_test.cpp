@@ -81,7 +81,7 @@ TEST_CASE("a certificate without its key asks for that, and for nothing else") {
   std::filesystem::permissions(at / "a.key", std::filesystem::perms(0600));
   const auto alone = secure::load_certificates({at / "ca.pem", at / "a.pem", {}});
   REQUIRE_FALSE(alone);
-  CHECK(alone.error().message.find("a.pem has the certificate without its private key") != std::string::npos);
+  CHECK(alone.error().message.find("a.pem contains the certificate without its private key") != std::string::npos);
   CHECK(alone.error().message.find("chmod") == std::string::npos);
   CHECK(secure::load_certificates({at / "ca.pem", at / "a.pem", at / "a.key"}));
   std::filesystem::remove_all(at);
@@ -92,8 +92,8 @@ TEST_CASE("between the authority and the certificate there may be others") {
   const auto node = below.give({.names = {"a"}});
   CHECK(refusal(ours.certificate(), node.certificate + below.certificate(), node.key) == "");
   CHECK(refusal(below.certificate(), node.certificate, node.key) == "");
-  CHECK(
-      refusal(ours.certificate(), node.certificate, node.key).starts_with("node.pem: no authority in ca.pem vouches"));
+  CHECK(refusal(ours.certificate(), node.certificate, node.key)
+            .starts_with("node.pem: it cannot be verified by any CA in ca.pem"));
 }
 
 TEST_CASE("what other nodes would refuse is refused at once, with the file and the reason") {
@@ -104,23 +104,23 @@ TEST_CASE("what other nodes would refuse is refused at once, with the file and t
     INFO(said);
     CHECK(said.starts_with(begins));
   };
-  is("node.key: its key is not that of the certificate in node.pem", ours.certificate(), node.certificate, other.key);
-  is("node.pem: no authority in ca.pem vouches for it", authority("x").certificate(), node.certificate, node.key);
+  is("node.key: its key does not match the certificate in node.pem", ours.certificate(), node.certificate, other.key);
+  is("node.pem: it cannot be verified by any CA in ca.pem", authority("x").certificate(), node.certificate, node.key);
   is("ca.pem: there is no certificate in it", "", node.certificate, node.key);
   is("node.pem: there is no certificate in it", ours.certificate(), node.key, node.key);
   is("node.key: there is no private key in it", ours.certificate(), node.certificate, node.certificate);
-  is("node.pem: it is in binary form", ours.certificate(), "\x30\x82 and so on", node.key);
+  is("node.pem: it is in binary (DER) format", ours.certificate(), "\x30\x82 and so on", node.key);
   const auto server = ours.give({.names = {"a"}, .uses = "serverAuth"});
-  is("node.pem: a node dials and is dialled", ours.certificate(), server.certificate, server.key);
+  is("node.pem: a node is both a TLS client and a TLS server", ours.certificate(), server.certificate, server.key);
   auto damaged = node.certificate;
   damaged[100] = damaged[100] == 'A' ? 'B' : 'A';
   CHECK(refusal(ours.certificate(), damaged, node.key) != "");
-  is("node.key: its key is locked by a passphrase", ours.certificate(), node.certificate,
+  is("node.key: its key is protected by a passphrase", ours.certificate(), node.certificate,
      "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n");
   const auto nobody = ours.give({.common_name = ""});
-  is("node.pem: it is for nobody", ours.certificate(), nobody.certificate, nobody.key);
+  is("node.pem: it contains no name", ours.certificate(), nobody.certificate, nobody.key);
   const auto odd = ours.give({.names = {"a"}, .curve = "secp256k1"});  // TLS 1.3 does not know it
-  is("node.pem: no connection can be made with it", ours.certificate(), odd.certificate, odd.key);
+  is("node.pem: it or its CA cannot be used for a TLS connection", ours.certificate(), odd.certificate, odd.key);
   // One that has ended is no reason not to start.
   const auto ended = ours.give({.names = {"a"}, .valid_for = std::chrono::seconds(-60)});
   CHECK(refusal(ours.certificate(), ended.certificate, ended.key) == "");

@@ -57,6 +57,6 @@ TEST_CASE("a key goes wherever it is written, but not the one in use") {
   CHECK(rest("# ours\r\n" + two + "\r\n" + one + " # old\r\n\r\n" + one_in_base64) == "# ours\r\n" + two + "\r\n\r\n");
   CHECK(rest(two + "\n" + one) == two + "\n");
   CHECK(rest("# ours\n" + one + "\n" + two + "\n") ==
-        "refused: it encrypts with the key " + name_of(one) + ": use another one first");
-  CHECK(rest(one) == "refused: it encrypts with the key " + name_of(one) + ": use another one first");
+        "refused: it encrypts with the key " + name_of(one) + ": switch to another key first");
+  CHECK(rest(one) == "refused: it encrypts with the key " + name_of(one) + ": switch to another key first");
 }

@@ -74,9 +74,9 @@ TEST_CASE("what is no key file is refused with the reason, and without its text"
   CHECK(refusal("") == "it has no key: make one with coterie key generate");
   CHECK(refusal("# nothing\n\n") == "it has no key: make one with coterie key generate");
   CHECK(refusal("\n" + one.substr(1)) ==
-        "line 2 is no key: a key has 64 hexadecimal digits, and this has 63 characters");
+        "line 2 is not a valid key: a key has 64 hexadecimal digits, and this line has 63 characters");
   CHECK(refusal(one.substr(1) + "x").find(one.substr(1, 8)) == std::string::npos);
-  CHECK(refusal("ABEiM0RVZneImaq7zN3u/wARIjNEVWZ3iJmqu8zd7w==").starts_with("line 1 is no key"));
+  CHECK(refusal("ABEiM0RVZneImaq7zN3u/wARIjNEVWZ3iJmqu8zd7w==").starts_with("line 1 is not a valid key"));
   CHECK(refusal(std::string("\xff\xfe"
                             "0\0"
                             "0\0",
@@ -129,7 +129,7 @@ TEST_CASE("a key file is for its owner alone, and a change of it is seen") {
   ::unlink(path.c_str());
   CHECK(load_keys(path, "c").error().message.find("No such file") != std::string::npos);
   CHECK(mark_of(path) == file_mark{});
-  CHECK(load_keys("/dev/null", "c").error().message.find("it is no file") != std::string::npos);
+  CHECK(load_keys("/dev/null", "c").error().message.find("it is not a regular file") != std::string::npos);
 }
 
 TEST_CASE("a file of root is taken by who is in its group, as Kubernetes and systemd hand secrets over") {
@@ -172,7 +172,7 @@ TEST_CASE("a change leaves a whole file for its owner, or what was there") {
   REQUIRE(same);
   CHECK_FALSE(same->written);
   CHECK(same->mark == before);
-  CHECK(change_keys(file, "c", to("no key")).error().message.find("line 1 is no key") != std::string::npos);
+  CHECK(change_keys(file, "c", to("no key")).error().message.find("line 1 is not a valid key") != std::string::npos);
   CHECK(mark_of(file) == before);
   const auto changed = change_keys(file, "c", to(two + "\n"));
   REQUIRE(changed);

@@ -32,13 +32,13 @@ TEST_CASE("defaults and the ends of ranges are allowed") {
 }
 
 TEST_CASE("a refusal names the setting as its reader knows it, and what it may be") {
-  CHECK(refusal({.max_body = 0}) == "node_options::max_body is 1 to 1000000, not 0");
+  CHECK(refusal({.max_body = 0}) == "node_options::max_body must be 1 to 1000000, not 0");
   const start_terms command{.names_of_the_command = true};
-  CHECK(refusal({.max_voters = 4}, command) == "--max-voters is 1, 3, 5 or 7, not 4");
-  CHECK(refusal({.session_ttl = ms(999)}, command) == "--session-ttl is 1 to 120 s, not 999 ms");
-  CHECK(refusal({.gate_delay = ms(-1)}, command) == "--gate-delay is 0 to 60 s, not -1 ms");
-  CHECK(refusal({.call_timeout = ms(600'001)}, command) == "--call-timeout is 10 ms to 10 min, not 600001 ms");
-  CHECK(refusal({.message_profile = "--data"}) == "node_options::message_profile is jira, or not given, not --data");
+  CHECK(refusal({.max_voters = 4}, command) == "--max-voters must be 1, 3, 5 or 7, not 4");
+  CHECK(refusal({.session_ttl = ms(999)}, command) == "--session-ttl must be 1 to 120 s, not 999 ms");
+  CHECK(refusal({.gate_delay = ms(-1)}, command) == "--drain-delay must be 0 to 60 s, not -1 ms");
+  CHECK(refusal({.call_timeout = ms(600'001)}, command) == "--call-timeout must be 10 ms to 10 min, not 600001 ms");
+  CHECK(refusal({.message_profile = "--data"}) == "node_options::message_profile must be jira or unset, not --data");
   CHECK_FALSE(refusal({.max_channel = std::numeric_limits<std::size_t>::max()}).empty());
 }
 
@@ -46,7 +46,7 @@ TEST_CASE("hosts read their own names of settings") {
   CHECK(worded(reader::host, "it can't be: use --certificate, (--certificate-key) or --bootstrap single for one") ==
         "it can't be: use node_options::certificate_file, (node_options::certificate_key_file) or "
         "node_options::bootstrap_single for one");
-  CHECK(worded(reader::host, "with --rejoin=7f") == "with node_options::rejoin and start_terms::give_up=7f");
+  CHECK(worded(reader::host, "with --rejoin=7f") == "with node_options::rejoin and start_options::give_up=7f");
   CHECK(worded(reader::command, "another --data") == "another --data");
 }
 

@@ -65,7 +65,7 @@ TEST_CASE("genesis row: a seed never starts", "[genesis]") {
   w.start(1);
   w.run_for(60s);
   CHECK(w.formed_count() == 0);
-  CHECK(w.situation(0) == "seeds 2 of 3 answer, waiting for 10.0.0.3:7400");
+  CHECK(w.situation(0) == "2 of 3 seeds are responding, waiting for 10.0.0.3:7400");
   CHECK(w.machines[1].process->waiting_for() == std::vector<address>{w.list[2]});
   bool logged = false;
   for (const auto& l : w.machines[0].log) logged |= l.text == "forming: " + w.situation(0);

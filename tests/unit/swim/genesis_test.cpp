@@ -80,13 +80,13 @@ TEST_CASE("genesis: seeds are dialled at once and every second until they answer
   n.pass(1s);
   CHECK(n.all<gen_dial>().size() == 1);
   CHECK(n.all<gen_dial>().front().to == at(3));
-  CHECK(n.g.situation() == "seeds 2 of 3 answer, waiting for 10.0.0.3:7400");
+  CHECK(n.g.situation() == "2 of 3 seeds are responding, waiting for 10.0.0.3:7400");
   CHECK(n.g.waiting_for() == std::vector<address>{at(3)});
   n.clear();
   n.g.on_stream_down(id(2), n.now);  // an answer is good while its stream is up
   n.pass(1s);
   CHECK(n.all<gen_dial>().size() >= 2);
-  CHECK(n.g.situation() == "seeds 1 of 3 answer, waiting for 10.0.0.2:7400, 10.0.0.3:7400");
+  CHECK(n.g.situation() == "1 of 3 seeds are responding, waiting for 10.0.0.2:7400, 10.0.0.3:7400");
 }
 
 TEST_CASE("genesis: a node that knocks has the missing seeds dialled at once, without a storm", "[genesis]") {
@@ -165,7 +165,7 @@ TEST_CASE("genesis: not eligible", "[genesis]") {
     hello h = n.from(3);
     h.advertise = at(2);
     CHECK(n.g.on_hello(h, at(3), n.now));
-    CHECK(n.g.situation().find("refused: seeds 10.0.0.2:7400 and 10.0.0.3:7400 both say that they are at "
+    CHECK(n.g.situation().find("refused: seeds 10.0.0.2:7400 and 10.0.0.3:7400 both advertise "
                                "10.0.0.2:7400") == 0);
   }
   SECTION("lists differ: both are shown") {
@@ -188,7 +188,7 @@ TEST_CASE("genesis: not eligible", "[genesis]") {
   SECTION("not a seed") {
     CHECK(n.g.on_hello(n.from(3), at(3), n.now));
     CHECK(n.g.on_hello(n.from(4), at(1), n.now));
-    CHECK(n.g.situation().find("this node is none of them") != std::string::npos);
+    CHECK(n.g.situation().find("this node is not one of them") != std::string::npos);
   }
   n.pass(30s);
   CHECK(n.all<gen_persist>().empty());
@@ -334,9 +334,9 @@ TEST_CASE("genesis --without", "[genesis]") {
   n.pass(10s);
   CHECK(n.all<gen_persist>().empty());
   CHECK(refused(n.g.init_without({{"10.9.9.9", 7400}}, n.now)) ==
-        "10.9.9.9:7400 is no seed: the list is 10.0.0.1:7400, 10.0.0.2:7400, 10.0.0.3:7400");
+        "10.9.9.9:7400 is not a seed: the seed list is 10.0.0.1:7400, 10.0.0.2:7400, 10.0.0.3:7400");
   CHECK(refused(n.g.init_without({at(2)}, n.now)) ==
-        "seed 10.0.0.2:7400 answers: only one that never returns can be left out");
+        "seed 10.0.0.2:7400 is responding: only a seed that will never return can be excluded");
   CHECK(refused(n.g.init_without({at(3), at(3)}, n.now)).find("twice") != std::string::npos);
   CHECK(node(1).g.init_without({at(3)}, n.now).error().code == errc::unavailable);
   REQUIRE(n.g.init_without({{at(3).host, 0}}, n.now));
@@ -435,7 +435,7 @@ TEST_CASE("genesis of one", "[genesis]") {
     n.greet(1);
     n.pass(20s);
     CHECK(n.all<gen_persist>().empty());
-    CHECK(n.g.situation().find("seeds 1 of 3 answer") == 0);
+    CHECK(n.g.situation().find("1 of 3 seeds are responding") == 0);
   }
   SECTION("it listens for a cluster that its address belongs to") {
     o.bootstrap_single = true;

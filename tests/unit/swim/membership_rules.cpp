@@ -191,7 +191,7 @@ TEST_CASE("events come once each", "[swim][events]") {
   }
   CHECK(s.kinds() == std::vector{event_kind::joined, event_kind::suspect, event_kind::unreachable,
                                  event_kind::alive_again, event_kind::left});
-  CHECK(s.events[2].evidence.find("accused by") != std::string::npos);
+  CHECK(s.events[2].evidence.find("suspected by") != std::string::npos);
 }
 
 TEST_CASE("the end of somebody never seen is no event", "[swim][events]") {

@@ -115,7 +115,8 @@ TEST_CASE("what is no name of a zone") {
     CHECK(found.error().message == "time zone '" + name + "' is not known: use a name like Europe/Berlin or UTC");
   }
   CHECK(load_zone(disk.root / "nowhere", "Europe/Berlin").error().message ==
-        "time zone 'Europe/Berlin' is not known, for there is no time zone database here: install tzdata, or use UTC");
+        "time zone 'Europe/Berlin' is not known because this machine has no time zone database: install tzdata, or use "
+        "UTC");
   std::filesystem::remove(outside);
 }
 
