@@ -4,6 +4,7 @@
 #include <exception>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/limit_kind.hpp"
 #include "gateway/connection.hpp"

@@ -46,6 +46,8 @@ struct parser::beast final : bh::basic_parser<true> {
     if (name == "if-none-match") return &head.if_none_match;
     return name == "idempotency-key" ? &head.idempotency_key : nullptr;
   }
+  // NOLINTNEXTLINE(modernize-use-override): only recent versions of Beast declare it
+  void on_trailer_field_impl(bh::field, text, text, error&) {}
   void on_field_impl(bh::field known, text name, text value, error&) override {
     if (has_fields) return;  // a trailer
     const std::string_view said(value.data(), value.size());

@@ -1,5 +1,5 @@
-// The kv store as plain data: commands and records (docs/services/key-value.md, docs/decisions/0023). Knows nothing of
-// how they are applied, or of how bytes look.
+// The kv store as plain data: commands and records (docs/services/key-value.md, docs/internals/decisions/0023). Knows
+// nothing of how they are applied, or of how bytes look.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,6 @@
 // Where the cards of one queue wait, and which is next. The first cards of each lane are in memory and all others on
-// the disk alone, from where the leader loads them (docs/decisions/0022). Knows nothing of workers, texts or keys.
+// the disk alone, from where the leader loads them (docs/internals/decisions/0022). Knows nothing of workers, texts or
+// keys.
 #pragma once
 
 #include <array>

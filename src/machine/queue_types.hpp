@@ -1,5 +1,5 @@
-// Queues as plain data: commands and records (docs/services/queues.md, docs/decisions/0022). All times but `created` go
-// by turn::lived. Knows nothing of how they are applied, or of how bytes look.
+// Queues as plain data: commands and records (docs/services/queues.md, docs/internals/decisions/0022). All times but
+// `created` go by turn::lived. Knows nothing of how they are applied, or of how bytes look.
 #pragma once
 
 #include <array>

@@ -1,5 +1,5 @@
-// When the loop keeps looking for work instead of sleeping (docs/decisions/0026). It is told the times, and reads no
-// clock.
+// When the loop keeps looking for work instead of sleeping (docs/internals/decisions/0026). It is told the times, and
+// reads no clock.
 #pragma once
 
 #include <algorithm>

@@ -72,7 +72,7 @@ int start(std::vector<std::string> words) {
     behind.assign(dashes + 1, words.end());
     words.erase(dashes, words.end());
   }
-  spread_values(words);
+  if (!says("cache", "invalidate")) spread_values(words);  // its --tag is not KEY=VALUE
   const bool separated = !behind.empty();
   g.behind = std::move(behind);
   const auto said = words;

@@ -1,4 +1,4 @@
-// Whether any one machine may go now (docs/how-to/run-a-cluster.md, Changing machines). Any node is asked; the leader
+// Whether any one machine may go now (docs/how-to/add-and-replace-nodes.md). Any node is asked; the leader
 // judges, after it has heard all voters anew. Reserves nothing.
 #pragma once
 

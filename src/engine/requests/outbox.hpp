@@ -76,7 +76,7 @@ class outbox {
     bool joins = false;  // other calls may share it
   };
   /// Adds entries to the command of the call before, when that is one of the same turn to the same journal or queue,
-  /// and what comes is sent at once; then one command answers all its callers (docs/decisions/0020).
+  /// and what comes is sent at once; then one command answers all its callers (docs/internals/decisions/0020).
   std::optional<submitted> join(machine::command_body&, std::size_t bytes, instant deadline);
   bool has_number() const;
   bool has_data_room(const replica&) const;

@@ -162,7 +162,7 @@ machine::job_config config_of(const job_add_options& o) {
                                                  : machine::overlap_policy::skip;
   c.rerun_if_lost = o.rerun_if_lost;
   c.retries = o.retries;
-  c.retry_pause = duration_of("--retry-pause", o.retry_pause, c.retry_pause);
+  c.retry_pause = duration_of("--retry-backoff", o.retry_pause, c.retry_pause);
   c.jitter = duration_of("--jitter", o.jitter, c.jitter);
   c.keep = duration_of("--keep", o.keep, c.keep);
   for (const auto& t : o.tags) {

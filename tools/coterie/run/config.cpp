@@ -43,7 +43,7 @@ std::string text(const entry& e) {
 
 unsigned number(const entry& e) {
   const auto v = e.value.value_exact<std::int64_t>();
-  if (!v || *v < 0 || *v > 1'000'000) e.wrong(" must be a whole number from 0 to 1000000");
+  if (!v || *v < 0 || *v > 1'048'576) e.wrong(" must be a whole number from 0 to 1048576");
   return static_cast<unsigned>(*v);
 }
 bool flag(const entry& e) {

@@ -1,5 +1,5 @@
 // What a leader does for queues: it reads the next cards of a lane from its disk, which apply can't, and proposes them
-// (docs/decisions/0022). One load of a lane is under way at a time. Apply decides whether they still count.
+// (docs/internals/decisions/0022). One load of a lane is under way at a time. Apply decides whether they still count.
 #pragma once
 
 #include <cstdint>
