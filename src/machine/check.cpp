@@ -257,7 +257,7 @@ struct checker {
   result<void> operator()(const finish_run& c) const {
     if (c.what != outcome::success && c.what != outcome::failed && c.what != outcome::aborted &&
         c.what != outcome::unavailable)
-      return fail(errc::bad_argument, "a run ends as success, failed or aborted");
+      return fail(errc::bad_argument, "the outcome of a run must be success, failed or aborted");
     if (c.output.size() > max.output_bytes)
       return fail_too_large(fmt::format("the output of a run is longer than {} bytes", max.output_bytes));
     return check_name("job", c.id);
@@ -345,7 +345,7 @@ struct checker {
   }
   result<void> operator()(const queue_end& c) const {
     for (const auto& e : c.ends)
-      if (const auto r = check_span("the pause", e.pause.value_or(milliseconds(0)), max); !r) return r;
+      if (const auto r = check_span("the backoff", e.pause.value_or(milliseconds(0)), max); !r) return r;
     return {};
   }
   result<void> operator()(const queue_load& c) const {

@@ -111,8 +111,7 @@ bool job_table::is_troubled(const job_record& job) {
 std::optional<answer> job_table::too_early(const job_record& job, const turn& t) {
   const auto left = job.last ? *job.last + delay_of(job) - t.stamp : milliseconds(0);
   if (t.level < level_with::job_claims || left <= milliseconds(0) || left > t.max.claim_ahead) return std::nullopt;
-  auto wait =
-      refuse(errc::unavailable, fmt::format("a run of the job '{}' is about to begin: repeat the call", job.id));
+  auto wait = refuse(errc::unavailable, fmt::format("a run of the job '{}' is about to begin: retry the call", job.id));
   wait.value = static_cast<std::uint64_t>(left.count());
   return wait;
 }
@@ -134,7 +133,7 @@ answer job_table::fire(turn& t, const fire_job& f, const registry& who) {
   const bool may_be_ahead = t.level >= level_with::job_claims && !f.what && job.running.empty();
   const auto latest = due_until(job, t) + (may_be_ahead ? t.max.claim_ahead : milliseconds(0));
   if (again ? !may_begin(job, *owed) : job.paused)
-    return refuse(errc::held, fmt::format("the job '{}' is paused, or its run before is not finished", f.id));
+    return refuse(errc::held, fmt::format("the job '{}' is paused, or its previous run has not finished", f.id));
   if (!again && (f.attempt != 1 || !claimable(job, job.next, f, latest)))
     return refuse(errc::not_found,
                   fmt::format("the job '{}' has no such time to fire: claimed already or changed", f.id));
@@ -403,10 +402,10 @@ answer job_table::resume(turn& t, map::iterator it, const order_job& c, const re
         claimable(it->second, it->second.next, f, due_until(it->second, t)))
       start(t, it, f, who);
   if (it->second.next && *it->second.next <= due_until(it->second, t)) {
-    auto wait =
-        refuse(errc::unavailable, fmt::format("the job '{}' moved meanwhile, or the node that leads has no rules "
-                                              "for its time zone: repeat the call",
-                                              c.id));
+    auto wait = refuse(
+        errc::unavailable,
+        fmt::format("the job '{}' changed concurrently, or the leader has no rules for its time zone: retry the call",
+                    c.id));
     wait.value = 100;
     return wait;
   }
@@ -424,7 +423,9 @@ answer job_table::run(turn& t, map::iterator it, const registry& who) {
     return refuse(errc::no_runner, fmt::format("no active node has runner '{}': start one that has it",
                                                cut_text(job.config.runner, t.max.message_bytes)));
   if (job.owed.size() >= t.max.running_per_job)
-    return refuse(errc::limit, fmt::format("{} runs of the job '{}' wait already", job.owed.size(), it->first));
+    return refuse(errc::limit,
+                  fmt::format("{} runs of the job '{}' are already waiting, which is the limit: retry later",
+                              job.owed.size(), it->first));
   return run_unscheduled(t, it, unscheduled_fire(t, it));
 }
 

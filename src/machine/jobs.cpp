@@ -142,9 +142,8 @@ answer job_table::schedule(turn& t, const schedule_job& c, const registry& who) 
   const bool known = it != jobs_.end();
   if (known && (!c.replace || it->second.config == c.config)) return done(it->second.version, 0);
   if (const auto& zone = calendar::zone_of(c.config.when); zone != "UTC" && c.rules == 0)
-    return refuse(
-        errc::bad_argument,  // not `unavailable`, for which the call is repeated
-        fmt::format("the node that leads has no rules for time zone {}: install or update tzdata on all nodes", zone));
+    return refuse(errc::bad_argument,  // not `unavailable`, for which the call is repeated
+                  fmt::format("the leader has no rules for time zone {}: install or update tzdata on all nodes", zone));
   if (auto no = may_not_follow(t, c)) return *no;
   if (known)
     if (auto wait = too_early(it->second, t)) return *wait;
@@ -153,13 +152,14 @@ answer job_table::schedule(turn& t, const schedule_job& c, const registry& who) 
                            c.retimed->version == it->second.version && c.retimed->rules != it->second.rules;
   if (!known && jobs_.size() >= t.max.jobs)
     if (t.level < level_with::forgotten_jobs || done_.empty())
-      return refuse(errc::limit, fmt::format("the cluster has {} jobs: remove some", jobs_.size()));
+      return refuse(errc::limit, fmt::format("the cluster has {} jobs, which is the limit: remove some", jobs_.size()));
   if (const auto* once = std::get_if<calendar::once_schedule>(&c.config.when);
       t.level >= level_with::job_places && !c.next && once != nullptr &&
       !(known && it->second.config.when == c.config.when))
     return refuse(errc::bad_argument, time_has_passed);
   if (other_rules || (c.next && *c.next < t.stamp) || (known && !settles(it->second, c, t, who)))
-    return refuse(errc::unavailable, fmt::format("the job '{}' or the clock moved meanwhile: repeat the call", c.id));
+    return refuse(errc::unavailable,
+                  fmt::format("the job '{}' or the clock changed concurrently: retry the call", c.id));
   if (known) {
     replace(t, it, c, who);
     return done(it->second.version, 1);

@@ -60,7 +60,8 @@ answer journal_table::append(turn& t, journal_append&& c, std::uint64_t& last_id
   }
   auto* j = find_or_create(t, c.journal);
   if (j == nullptr)
-    return refuse(errc::limit, fmt::format("the cluster has {} journals: use an existing one", journals_.size()));
+    return refuse(errc::limit, fmt::format("the cluster has {} journals, which is the limit: use an existing one",
+                                           journals_.size()));
   auto& d = details_.find(c.journal)->second;
   limit_ages(*j, d, t.lived);
   const auto created = std::max(t.stamp, j->last_created);
@@ -170,7 +171,8 @@ answer journal_table::trim(turn& t, const journal_trim& c) {
 answer journal_table::retain(turn& t, const journal_retention& c) {
   auto* j = find_or_create(t, c.journal);
   if (j == nullptr)
-    return refuse(errc::limit, fmt::format("the cluster has {} journals: use an existing one", journals_.size()));
+    return refuse(errc::limit, fmt::format("the cluster has {} journals, which is the limit: use an existing one",
+                                           journals_.size()));
   const auto& d = details_.find(c.journal)->second;
   unlink(*j, d);
   j->keep = c.keep;
@@ -182,7 +184,8 @@ answer journal_table::retain(turn& t, const journal_retention& c) {
 answer journal_table::limit_messages(turn& t, const journal_message_limit& c) {
   auto* j = find_or_create(t, c.journal);
   if (j == nullptr)
-    return refuse(errc::limit, fmt::format("the cluster has {} journals: use an existing one", journals_.size()));
+    return refuse(errc::limit, fmt::format("the cluster has {} journals, which is the limit: use an existing one",
+                                           journals_.size()));
   j->message_points = c.points == t.max.journal_message_points ? 0 : c.points;
   changed_.mark(c.journal);
   return done();

@@ -71,8 +71,10 @@ result<std::int64_t> kv_draft::remove_all(const kv_op& op) {
     has_left_some_ = ++by_prefix_ > most;
     if (has_left_some_ && op.what == kv_action::remove_some) break;
     if (has_left_some_)
-      return fail(errc::limit, fmt::format("one step removes at most {} keys by prefix: remove them apart from it",
-                                           turn_.max.kv_keys_by_prefix));
+      return fail(
+          errc::limit,
+          fmt::format("a transaction can remove at most {} keys by prefix: remove the prefix in a separate call",
+                      turn_.max.kv_keys_by_prefix));
     n += keys_.try_emplace(it->first).second && !it->second.is_over(turn_.lived);
   }
   return n;
@@ -87,7 +89,7 @@ result<std::int64_t> kv_draft::count(const kv_op& op) {
                       : is_short     ? counter_in(now->value)
                                      : std::nullopt;
   if (!before)
-    return fail(errc::bad_argument, fmt::format("the value of '{}' is no whole number: nothing was changed", op.key));
+    return fail(errc::bad_argument, fmt::format("the value of '{}' is not an integer: nothing was changed", op.key));
   if (op.amount > 0 ? *before > range::max() - op.amount : *before < range::min() - op.amount)
     return fail(errc::limit, fmt::format("the counter '{}' would need more than 64 bits: nothing was changed", op.key));
   const auto sum = *before + op.amount;

@@ -31,9 +31,11 @@ auto find_holder(Record& l, std::uint64_t fence) -> decltype(&*l.holder) {
 
 answer other_kind(const lock_record& l) {
   if (l.permits == 0)
-    return refuse(errc::bad_argument, fmt::format("'{}' is a lock, no semaphore: rename one", l.name));
+    return refuse(errc::bad_argument,
+                  fmt::format("'{}' is in use as a lock, not as a semaphore: choose another name", l.name));
   return refuse(errc::bad_argument,
-                fmt::format("'{}' is a semaphore with {} permits now: name as many", l.name, l.permits));
+                fmt::format("'{}' is in use as a semaphore with {} permits: specify the same number of permits", l.name,
+                            l.permits));
 }
 
 }  // namespace
@@ -52,7 +54,7 @@ void lock_table::grant(turn& t, lock_record& l, const lock_waiter& to, grant_id 
 
 answer lock_table::acquire(turn& t, const lock_acquire& c, const registry& who) {
   if (!who.takes_work(t.session))
-    return refuse(errc::passive, "the node is stopping and takes no locks: ask another one");
+    return refuse(errc::passive, "the node is stopping and acquires no locks: use another node");
   auto it = locks_.find(c.name);
   if (t.level >= level_with::gradual_freeing && it != locks_.end()) {
     // Sessions that have ended, and whose turn in end_session has not come yet.
@@ -67,7 +69,8 @@ answer lock_table::acquire(turn& t, const lock_acquire& c, const registry& who) 
   const bool fresh = it == locks_.end();
   if (fresh) {
     if (locks_.size() >= t.max.locks)
-      return refuse(errc::limit, fmt::format("{} locks are held in the cluster: release some", locks_.size()));
+      return refuse(errc::limit,
+                    fmt::format("{} locks are held in the cluster, which is the limit: release some", locks_.size()));
     it = locks_.emplace(c.name, lock_record{}).first;
     it->second.name = c.name;
     it->second.permits = c.permits;
@@ -79,7 +82,8 @@ answer lock_table::acquire(turn& t, const lock_acquire& c, const registry& who) 
   if (!free_now && c.try_only)
     return refuse(errc::held, fmt::format("the lock '{}' is held by another owner: try later or wait", c.name));
   if (!free_now && l.waiters.size() >= t.max.waiters_per_lock)
-    return refuse(errc::limit, fmt::format("{} requests wait for the lock '{}': try later", l.waiters.size(), c.name));
+    return refuse(errc::limit, fmt::format("{} requests are waiting for the lock '{}', which is the limit: retry later",
+                                           l.waiters.size(), c.name));
   owners_.emplace(t.session, std::string_view(it->first), t.seq);
   changed_.mark(c.name);
   if (free_now) {

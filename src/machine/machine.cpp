@@ -214,7 +214,8 @@ applied machine::apply(log_index index, term_number term, command c) {
   turn t{index,          term,    globals_.last_stamp,  c.session, c.seq, max_, out.happened, data_,
          globals_.level, lived(), globals_.grants_ahead};
   if (level_of(c.body) > globals_.level)
-    out.result = refuse(errc::unavailable, "not every member knows this yet: upgrade the cluster's other nodes");
+    out.result =
+        refuse(errc::unavailable, "not all members support this operation yet: upgrade the cluster's other nodes");
   else if (const auto r = allows(c.body); !r)
     out.result = refusal(r.error());
   else

@@ -14,7 +14,9 @@ const queue* queue_table::find(std::string_view name) const {
 
 std::optional<answer> queue_table::no_room_for(const turn& t, const std::string& name) const {
   if (queues_.size() < t.max.queues || queues_.contains(name)) return std::nullopt;
-  return refuse(errc::limit, fmt::format("the cluster has {} queues: use one of them, or remove one", queues_.size()));
+  return refuse(
+      errc::limit,
+      fmt::format("the cluster has {} queues, which is the limit: use one of them, or remove one", queues_.size()));
 }
 
 queue& queue_table::find_or_make(const turn& t, const std::string& name) {
@@ -60,12 +62,12 @@ std::size_t queue_table::key_room(const std::string& name, const limits& max, fe
 
 answer queue_table::refuse_keys(const turn& t, const std::string& name) const {
   if (t.level < level_with::queue_quotas)
-    return refuse(errc::limit, fmt::format("the cluster remembers {} keys of entries, at most {} are allowed: wait, or "
-                                           "shorten the time for which queues remember them",
+    return refuse(errc::limit, fmt::format("the cluster holds {} idempotency keys, at most {} are allowed: wait, or "
+                                           "shorten the queues' deduplication windows",
                                            keys_.size(), t.max.queue_keys));
   return refuse(errc::limit,
-                fmt::format("the queue '{}' holds {} of the cluster's {} idempotency keys and has room for {} "
-                            "more: wait, or shorten the key window of the queues that hold the most",
+                fmt::format("the queue '{}' holds {} of the cluster's {} idempotency keys and has room for {} more: "
+                            "wait, or shorten the deduplication window of the queues that hold the most",
                             name, keys_.size(name), keys_.size(), key_room(name, t.max, t.level)));
 }
 
@@ -84,12 +86,12 @@ answer queue_table::apply(turn& t, const queue_drop& c, const registry&) {
   const auto it = queues_.find(c.queue);
   if (it == queues_.end()) return done(0);
   if (!it->second.record().workers.empty() || !it->second.taken().empty())
-    return refuse(errc::held, fmt::format("the queue '{}' has workers: end them first", c.queue));
+    return refuse(errc::held, fmt::format("the queue '{}' has workers: stop them first", c.queue));
   // Else the same key would add nothing to the next queue of this name.
   if (t.level >= level_with::atomic_queue_drops)
     keys_.drop_all(t, c.queue);
   else if (!keys_.drop_some(c.queue))
-    return {errc::unavailable, 1, 0, "some keys of the queue are left: repeat"};
+    return {errc::unavailable, 1, 0, "some idempotency keys of the queue remain: retry the call"};
   it->second.erase_rows(t);
   changed_.erase(c.queue);
   news_ += wanting_.erase(c.queue) + timed_.erase(c.queue);
@@ -114,8 +116,8 @@ std::optional<answer> queue_table::no_room_for(const turn& t, const queue_add& c
   if (r.entries + entries > r.options.most_entries || r.bytes + size > r.options.most_bytes)
     return refuse(
         errc::limit,
-        fmt::format("the queue '{}' is full: it would have {} entries of {} bytes, at most {} of {} are "
-                    "allowed; give it workers, remove what is aside, or allow more",
+        fmt::format("the queue '{}' is full: it would have {} entries of {} bytes, and its limits are {} entries and "
+                    "{} bytes; add workers, remove dead letters, or raise the limits",
                     c.queue, r.entries + entries, r.bytes + size, r.options.most_entries, r.options.most_bytes));
   return std::nullopt;
 }

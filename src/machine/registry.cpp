@@ -61,7 +61,9 @@ void registry::found(const std::vector<member_record>& founders) {
 answer registry::add(turn& t, const add_member& c, std::uint64_t& view) {
   auto* known = lookup(members_, c.id);
   if (known != nullptr && known->removed)
-    return refuse(errc::closed, "this node was removed from the cluster: wipe its local home to join as a new one");
+    return refuse(errc::closed,
+                  "this node was removed from the cluster: start it with --rejoin or an empty data directory to join "
+                  "as a new node");
   if (known != nullptr && is_set(known->key) && is_set(c.key) && known->key != c.key)
     return refuse(errc::exists, fmt::format("node {} is bound to another key", c.id.str()));
   if (known != nullptr && known->level != c.level) {
@@ -87,7 +89,8 @@ answer registry::add(turn& t, const add_member& c, std::uint64_t& view) {
   const auto what = known == nullptr ? member_change::added : member_change::moved;
   if (known == nullptr) {
     if (living >= t.max.members)
-      return refuse(errc::limit, fmt::format("the cluster has {} members: remove one first", living));
+      return refuse(errc::limit,
+                    fmt::format("the cluster has {} members, which is the limit: remove one first", living));
     known =
         &members_.emplace(c.id, member_record{.id = c.id, .name = {}, .at = {}, .view_joined = view + 1}).first->second;
   }
@@ -199,9 +202,12 @@ answer registry::open(turn& t, const open_session& c) {
   for (const auto epoch : sessions_of(c.node))
     if (sessions_.at(epoch).nonce == c.nonce) return done(epoch.value);
   if (const auto* m = member(c.node); m != nullptr && m->removed)
-    return refuse(errc::closed, "this node was removed from the cluster: wipe its local home to join as a new one");
+    return refuse(errc::closed,
+                  "this node was removed from the cluster: start it with --rejoin or an empty data directory to join "
+                  "as a new node");
   if (sessions_.size() >= t.max.sessions)
-    return refuse(errc::limit, fmt::format("the cluster has {} sessions: wait until some end", sessions_.size()));
+    return refuse(errc::limit, fmt::format("the cluster has {} sessions, which is the limit: wait until some expire",
+                                           sessions_.size()));
   session_record s;
   s.epoch = session_epoch(t.index.value);
   s.node = c.node;
@@ -241,7 +247,8 @@ answer registry::register_runner(turn& t, const std::string& runner) {
   if (at != s->runners.end() && *at == runner)
     return refuse(errc::exists, fmt::format("the runner '{}' is registered on this node already", runner));
   if (s->runners.size() >= t.max.runners_per_session)
-    return refuse(errc::limit, fmt::format("this node has {} runners: unregister some", s->runners.size()));
+    return refuse(errc::limit,
+                  fmt::format("this node has {} runners, which is the limit: unregister some", s->runners.size()));
   s->runners.insert(at, runner);
   with_runner_[runner].insert(t.session);
   return done();

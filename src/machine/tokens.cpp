@@ -8,9 +8,10 @@ answer token_table::add(turn& t, const token_add& c) {
   const auto& id = c.token.id;
   const auto known = tokens_.find(id);
   if (known != tokens_.end() && known->second.hash != c.token.hash)
-    return refuse(errc::exists, fmt::format("there is a token '{}' already: remove it, or take another name", id));
+    return refuse(errc::exists, fmt::format("the token '{}' already exists: remove it, or choose another name", id));
   if (known == tokens_.end() && tokens_.size() >= t.max.tokens)
-    return refuse(errc::limit, fmt::format("the cluster has {} tokens: remove some", tokens_.size()));
+    return refuse(errc::limit,
+                  fmt::format("the cluster has {} tokens, which is the limit: remove some", tokens_.size()));
   tokens_.insert_or_assign(id, c.token);
   changed_.mark(id);
   t.happened.emplace_back(token_changed{id});

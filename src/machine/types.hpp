@@ -545,7 +545,7 @@ std::optional<wall_time> last_success(const job_record&);
 
 /// The text of the refusal of a job that would never run.
 inline constexpr const char* time_has_passed =
-    "the job's only time has passed by more than its catch_up: give a later one";
+    "the time of this one-off job is further in the past than its catch_up allows: specify a later time";
 
 /// How much later than its scheduled times a job begins: its own share of its jitter, the same each time, so that jobs
 /// of one time spread and each keeps its distances.
