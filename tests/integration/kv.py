@@ -89,7 +89,7 @@ def steps(c: cluster) -> None:
         check(f"--ttl {ttl} is refused", wrong[0] == 2 and "a duration" in wrong[2], wrong)
     sums = [kv("add", "visits", *amount)[1] for amount in ((), ("41",), ("-50",))]
     check("a counter counts", sums == ["1\n", "42\n", "-8\n"], sums)
-    check("only what is a number", "no whole number" in kv("add", "shop/open")[2])
+    check("only what is a number", "not an integer" in kv("add", "shop/open")[2])
     words = ["step", "--if", "owner/a=b", "0", "--put", "owner/a=b", "17", "--put", "owner/c", "", "--add", "visits", "-2", "--remove", "large"]
     first, again = kv(*words), kv(*words)
     found = [(e["key"], e["value"], e["revision"]) for e in c.json("a", "kv", "list", "owner/", "--values")["entries"]]

@@ -78,7 +78,7 @@ TEST_CASE("minor lines leave room for others") {
 
 TEST_CASE("where nobody reads, the end comes all the same") {
   small_pipe p;
-  line_writer w(p.ends[1], options());
+  line_writer w(::dup(p.ends[1]), options());  // Its blocked thread outlives it, so the descriptor must stay open.
   for (int i = 0; i < 3'000; ++i) w.add("123456789\n");
 }
 
