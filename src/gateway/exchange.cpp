@@ -163,9 +163,7 @@ void exchange::serve(std::string whole_body) {
     // curl -d wait_ms=0 must not wait for ever.
     if (route_->body.empty() && asked.body.find_first_not_of("{} \r\n") != std::string::npos)
       refuse(errc::bad_argument, "this route does not accept a body: pass parameters in the query string");
-    // A result ends work, and a question waits for an application rather than for the node.
-    const bool may_shed =
-        asked.body.size() > sizeable_body && route_->path != "results" && route_->path != "questions/";
+    const bool may_shed = route_->sheddable && asked.body.size() > sizeable_body;
     if (may_shed) shed_if_backlogged();
     route_->serve(*this);
     if (may_shed && !is_finished_ && !lasts())

@@ -19,7 +19,7 @@ struct route {
   std::string_view method;
   std::string_view path;      ///< below /v1/; with a slash at its end the rest is a name
   std::optional<role> needs;  ///< nullopt = anybody may
-  void (*serve)(exchange&);
+  void (*serve)(exchange&);   ///< It responds, now or later, or throws a problem.
   std::string_view help;
   std::string_view options{};  ///< of shapes.hpp, with blanks between. All take timeout_ms, and `name` for theirs
   std::string_view body{};     ///< a shape, `bytes`, or both with a blank between; empty = none
@@ -29,6 +29,7 @@ struct route {
   std::size_t most_body = 1u << 20;
   bool sees_all = false;      ///< it tells of all names: not for tokens that have some
   bool body_goes_on = false;  ///< a chunked body is lines, which come while it is answered
+  bool sheddable = true;      ///< With a large body, it counts toward the caller's backlog and may be shed.
 
   bool has_name() const { return path.ends_with('/'); }
 };

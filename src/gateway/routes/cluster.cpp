@@ -1,7 +1,8 @@
 // The node, its cluster, the tokens, and what the API says of itself.
 #include <fmt/format.h>
 
-#include "gateway/routes/serve.hpp"
+#include "gateway/exchange.hpp"
+#include "gateway/routes/table.hpp"
 #include "http/cluster.hpp"
 #include "http/items.hpp"
 #include "secure/tokens.hpp"
@@ -24,6 +25,13 @@ class event_lines final : public activity {
   }
 };
 
+void show_status(exchange& x) {
+  x.ask(wire::get_status{}, [&x](wire::status_info s) {
+    if (!x.who.names.empty()) s.warnings.clear();  // they name jobs and queues
+    x.reply(http::to_json(s));
+  });
+}
+
 struct node_order {
   wire::request what;
   std::optional<milliseconds> patience{};
@@ -31,27 +39,18 @@ struct node_order {
 
 /// One after the other, and then the status.
 void carry_out(exchange& x, std::vector<node_order> orders) {
-  if (orders.empty()) return serve::show_status(x);
+  if (orders.empty()) return show_status(x);
   auto first = std::move(orders.front());
   orders.erase(orders.begin());
   x.execute(
       std::move(first.what), [&x, orders = std::move(orders)] { carry_out(x, orders); }, first.patience);
 }
 
-}  // namespace
-
-void serve::show_status(exchange& x) {
-  x.ask(wire::get_status{}, [&x](wire::status_info s) {
-    if (!x.who.names.empty()) s.warnings.clear();  // they name jobs and queues
-    x.reply(http::to_json(s));
-  });
-}
-
-void serve::list_members(exchange& x) {
+void list_members(exchange& x) {
   x.ask(wire::get_members{}, [&x](const wire::member_list& l) { x.reply(page_of(http::to_json(l))); });
 }
 
-void serve::list_events(exchange& x) {
+void list_events(exchange& x) {
   if (x.query.flag("watch")) return void(x.start<event_lines>());
   x.follow(wire::follow_events{x.query.number("after"), false},
            [&x, items = json()](const wire::response& r, bool last) mutable {
@@ -61,7 +60,7 @@ void serve::list_events(exchange& x) {
            });
 }
 
-void serve::show_cluster(exchange& x) {
+void show_cluster(exchange& x) {
   x.ask(wire::get_status{}, [&x](const wire::status_info& s) {
     x.ask(wire::get_members{}, [&x, s](const wire::member_list& m) {
       x.ask(wire::get_services{}, [&x, s, m](const wire::services_info& all) {
@@ -73,7 +72,7 @@ void serve::show_cluster(exchange& x) {
   });
 }
 
-void serve::patch_node(exchange& x) {
+void patch_node(exchange& x) {
   const auto a = x.body("node_patch");
   std::vector<node_order> orders;
   wire::set_tags tags;
@@ -91,7 +90,7 @@ void serve::patch_node(exchange& x) {
   carry_out(x, std::move(orders));
 }
 
-void serve::patch_cluster(exchange& x) {
+void patch_cluster(exchange& x) {
   const auto a = x.body("cluster_patch");
   std::vector<node_order> orders;
   if (a.has("hold_level")) orders.push_back({wire::hold_level{a.flag("hold_level")}});
@@ -99,11 +98,11 @@ void serve::patch_cluster(exchange& x) {
   carry_out(x, std::move(orders));
 }
 
-void serve::remove_member(exchange& x) {
+void remove_member(exchange& x) {
   x.ask(wire::remove_node{x.name}, [&x](const wire::done&) { x.reply(); });
 }
 
-void serve::list_tokens(exchange& x) {
+void list_tokens(exchange& x) {
   x.ask(wire::list_tokens{}, [&x](const wire::token_list& l) {
     json items;
     for (const auto& t : l.tokens) items.push_back(http::to_json(t));
@@ -111,7 +110,7 @@ void serve::list_tokens(exchange& x) {
   });
 }
 
-void serve::add_token(exchange& x) {
+void add_token(exchange& x) {
   const auto a = x.body("token_order");
   a.need({"role"});
   const auto token = secure::new_token(x.name);
@@ -125,16 +124,53 @@ void serve::add_token(exchange& x) {
   x.ask(wire::add_token{record}, [&x, shown = std::move(shown)](const wire::done&) { x.reply(shown); });
 }
 
-void serve::remove_token(exchange& x) {
+void remove_token(exchange& x) {
   x.ask(wire::remove_token{x.name}, [&x](const wire::done&) { x.reply(); });
 }
 
-void serve::describe(exchange& x) { x.reply("application/json", openapi(), ""); }
+void describe(exchange& x) { x.reply("application/json", openapi(), ""); }
 
-void serve::explain(exchange& x) {
+void explain(exchange& x) {
   const auto* kind = find_problem_kind(x.name);
   if (kind == nullptr) refuse(errc::not_found, "unknown error code: x-problems in /v1/openapi.json lists all codes");
   x.reply(document_of(*kind));
+}
+
+}  // namespace
+
+std::span<const route> cluster_routes() {
+  // clang-format off
+  static constexpr route rows[] = {
+      {.method = "GET", .path = "status", .needs = role::read, .serve = show_status,
+       .help = "Get the status of this node and its cluster.", .answer = "status"},
+      {.method = "GET", .path = "members", .needs = role::read, .serve = list_members,
+       .help = "List the members of the cluster.", .answer = "member_list"},
+      {.method = "GET", .path = "events", .needs = role::read, .serve = list_events,
+       .help = "List or watch this node's recent events.", .options = "after watch", .answer = "event_list",
+       .lines = "event_line", .sees_all = true},
+      {.method = "GET", .path = "cluster", .needs = role::read, .serve = show_cluster,
+       .help = "Get the data that the dashboard displays.", .answer = "object", .sees_all = true},
+      {.method = "PATCH", .path = "node", .needs = role::operate, .serve = patch_node,
+       .help = "Activate or passivate this node, or change its tags.", .body = "node_patch", .answer = "status"},
+      {.method = "PATCH", .path = "cluster", .needs = role::operate, .serve = patch_cluster,
+       .help = "Transfer the Raft leadership, or hold or release the feature level.", .body = "cluster_patch",
+       .answer = "status"},
+      {.method = "DELETE", .path = "members/", .needs = role::operate, .serve = remove_member,
+       .help = "Remove a member that is permanently down from the cluster.", .status = 204},
+      {.method = "GET", .path = "tokens", .needs = role::operate, .serve = list_tokens,
+       .help = "List the API tokens, without their secrets.", .answer = "token_list"},
+      {.method = "POST", .path = "tokens/", .needs = role::operate, .serve = add_token,
+       .help = "Create an API token. Only this response contains the secret.", .body = "token_order", .answer = "token",
+       .status = 201},
+      {.method = "DELETE", .path = "tokens/", .needs = role::operate, .serve = remove_token,
+       .help = "Revoke an API token and close its streams.", .status = 204},
+      {.method = "GET", .path = "openapi.json", .needs = std::nullopt, .serve = describe,
+       .help = "Get the OpenAPI document.", .answer = "object"},
+      {.method = "GET", .path = "errors/", .needs = std::nullopt, .serve = explain,
+       .help = "Get the description of an error code.", .answer = "problem"},
+  };
+  // clang-format on
+  return rows;
 }
 
 }  // namespace coterie::gateway

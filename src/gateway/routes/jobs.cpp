@@ -1,9 +1,10 @@
 // Jobs and their runs. Runners are in work_kinds.cpp.
 #include <fmt/format.h>
 
+#include "gateway/exchange.hpp"
 #include "gateway/routes/job_json.hpp"
 #include "gateway/routes/listing.hpp"
-#include "gateway/routes/serve.hpp"
+#include "gateway/routes/table.hpp"
 #include "http/items.hpp"
 
 namespace coterie::gateway {
@@ -24,16 +25,14 @@ void start_job(exchange& x, machine::job_order what) {
   });
 }
 
-}  // namespace
-
-void serve::list_jobs(exchange& x) {
+void list_jobs(exchange& x) {
   reply_page(
       x, wire::list_jobs{"", x.query.text("runner"), x.staleness(), {x.query.text("after"), x.limit()}},
       &wire::job_list::jobs, [](const wire::job_info& j) { return j.job.id; },
       [](const wire::job_info& j) { return http::to_json(j); });
 }
 
-void serve::show_job(exchange& x) {
+void show_job(exchange& x) {
   x.ask(wire::list_jobs{x.name, "", x.staleness()}, [&x](const wire::job_list& l) {
     if (l.jobs.empty()) refuse(errc::not_found, fmt::format("there is no job '{}'", x.name));
     auto j = http::to_json(l.jobs.front());
@@ -42,7 +41,7 @@ void serve::show_job(exchange& x) {
   });
 }
 
-void serve::put_job(exchange& x) {
+void put_job(exchange& x) {
   if (x.asked.if_none_match.value_or("*") != "*") refuse(errc::bad_argument, "If-None-Match must be * on this route");
   wire::add_job a;
   a.job.id = x.name;
@@ -55,17 +54,17 @@ void serve::put_job(exchange& x) {
   });
 }
 
-void serve::patch_job(exchange& x) {
+void patch_job(exchange& x) {
   const auto a = x.body("job_patch");
   a.need({"paused"});
   a.flag("paused") ? order_for_job(x, machine::job_order::pause) : start_job(x, machine::job_order::resume);
 }
 
-void serve::remove_job(exchange& x) {
+void remove_job(exchange& x) {
   x.ask(wire::remove_job{x.name}, [&x](const wire::done&) { x.reply(); });
 }
 
-void serve::list_runs(exchange& x) {
+void list_runs(exchange& x) {
   x.ask(wire::job_history{x.name, x.limit(), x.staleness()}, [&x](const wire::run_list& l) {
     json items;
     for (const auto& run : l.runs) items.push_back(http::to_json(run));
@@ -73,7 +72,33 @@ void serve::list_runs(exchange& x) {
   });
 }
 
-void serve::run_job(exchange& x) { start_job(x, machine::job_order::run); }
-void serve::cancel_runs(exchange& x) { order_for_job(x, machine::job_order::cancel); }
+void run_job(exchange& x) { start_job(x, machine::job_order::run); }
+void cancel_runs(exchange& x) { order_for_job(x, machine::job_order::cancel); }
+
+}  // namespace
+
+std::span<const route> job_routes() {
+  // clang-format off
+  static constexpr route rows[] = {
+      {.method = "GET", .path = "jobs", .needs = role::read, .serve = list_jobs,
+       .help = "List the jobs.", .options = "runner after limit stale max_age_ms", .answer = "job_list"},
+      {.method = "GET", .path = "jobs/", .needs = role::read, .serve = show_job,
+       .help = "Get a job and its parameters.", .options = "stale max_age_ms", .answer = "job"},
+      {.method = "PUT", .path = "jobs/", .needs = role::write, .serve = put_job,
+       .help = "Create or replace a job.", .options = "If-None-Match", .body = "job_order", .answer = "job_added"},
+      {.method = "PATCH", .path = "jobs/", .needs = role::write, .serve = patch_job,
+       .help = "Pause or resume a job.", .body = "job_patch", .answer = "counted"},
+      {.method = "DELETE", .path = "jobs/", .needs = role::write, .serve = remove_job,
+       .help = "Delete a job and its history.", .status = 204},
+      {.method = "GET", .path = "runs/", .needs = role::read, .serve = list_runs,
+       .help = "List a job's recent runs.", .options = "limit stale max_age_ms", .answer = "run_list"},
+      {.method = "POST", .path = "runs/", .needs = role::write, .serve = run_job,
+       .help = "Run a job now.", .answer = "counted", .status = 202},
+      {.method = "DELETE", .path = "runs/", .needs = role::write, .serve = cancel_runs,
+       .help = "Ask a job's active runs to stop.", .answer = "counted", .status = 202},
+  };
+  // clang-format on
+  return rows;
+}
 
 }  // namespace coterie::gateway

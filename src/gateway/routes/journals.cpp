@@ -1,7 +1,8 @@
 // Journals for readers that keep their own position. Consumers are in work_kinds.cpp.
 #include <algorithm>
 
-#include "gateway/routes/serve.hpp"
+#include "gateway/exchange.hpp"
+#include "gateway/routes/table.hpp"
 #include "http/items.hpp"
 
 namespace coterie::gateway {
@@ -45,9 +46,7 @@ class journal_lines final : public activity {
   bool waits_for_client_ = false;
 };
 
-}  // namespace
-
-void serve::append(exchange& x) {
+void append(exchange& x) {
   wire::append_journal a{x.name, x.asked.idempotency_key.value_or(""), {}, x.guard()};
   if (x.query.flag("batch")) {
     for (const auto& e : x.body("journal_batch").list("entries", "new_journal_entry")) {
@@ -60,7 +59,7 @@ void serve::append(exchange& x) {
   x.ask(std::move(a), [&x](const wire::appended& done) { x.reply({{"ids", done.ids}}); });
 }
 
-void serve::read_journal(exchange& x) {
+void read_journal(exchange& x) {
   if (x.query.flag("watch")) return void(x.start<journal_lines>());
   x.ask(wire::read_journal{x.name, position_in(x.query), x.limit()}, [&x](const wire::entries& all) {
     json items;
@@ -70,6 +69,23 @@ void serve::read_journal(exchange& x) {
     page["gap"] = all.gap;
     x.reply(page);
   });
+}
+
+}  // namespace
+
+std::span<const route> journal_routes() {
+  // clang-format off
+  static constexpr route rows[] = {
+      {.method = "POST", .path = "journals/", .needs = role::write, .serve = append,
+       .help = "Append an entry or a batch to a journal. For a single entry, the body is the message.",
+       .options = "type batch lock fence Idempotency-Key", .body = "bytes journal_batch", .answer = "added",
+       .status = 201, .most_body = most_batch_bytes},
+      {.method = "GET", .path = "journals/", .needs = role::read, .serve = read_journal,
+       .help = "Read or watch a journal, starting after a given entry ID or at the oldest entry.",
+       .options = "after limit watch", .answer = "journal_page", .lines = "entry_line gap_line"},
+  };
+  // clang-format on
+  return rows;
 }
 
 }  // namespace coterie::gateway

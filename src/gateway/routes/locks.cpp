@@ -4,8 +4,9 @@
 
 #include <fmt/format.h>
 
+#include "gateway/exchange.hpp"
 #include "gateway/routes/listing.hpp"
-#include "gateway/routes/serve.hpp"
+#include "gateway/routes/table.hpp"
 #include "http/items.hpp"
 
 namespace coterie::gateway {
@@ -137,19 +138,17 @@ std::string label_or_caller(const exchange& x, std::string label) {
   return !label.empty() ? std::move(label) : x.who.id.empty() ? "api" : "api " + x.who.id;
 }
 
-}  // namespace
-
-void serve::list_locks(exchange& x) {
+void list_locks(exchange& x) {
   reply_page(x, wire::list_locks{"", x.staleness(), {x.query.text("after"), x.limit()}}, &wire::lock_list::locks,
              &wire::lock_info::name, [](const wire::lock_info& l) { return http::to_json(l); });
 }
 
-void serve::show_lock(exchange& x) {
+void show_lock(exchange& x) {
   x.ask(wire::list_locks{x.name, x.staleness()},
         [&x](const auto& l) { x.reply(with_age(http::lock_in(x.name, l.locks), l.as_of)); });
 }
 
-void serve::own_lock(exchange& x) {
+void own_lock(exchange& x) {
   const auto& q = x.query;
   const auto permits = q.number<std::uint32_t>("permits");
   if (q.has("permits") && permits == 0)
@@ -159,14 +158,14 @@ void serve::own_lock(exchange& x) {
                 "held");
 }
 
-void serve::stand(exchange& x) {
+void stand(exchange& x) {
   auto label = x.asked.body.substr(0, x.asked.body.find_last_not_of("\r\n") + 1);
   x.start<hold>(
       wire::acquire_lock{x.name, label_or_caller(x, std::move(label)), x.query.span("wait_ms"), false, true, 1},
       "leading");
 }
 
-void serve::free_lock(exchange& x) {
+void free_lock(exchange& x) {
   x.query.need({"fence"});
   const auto fence = x.query.number("fence");
   const auto done = [&x](const wire::done&) { x.reply(); };
@@ -181,10 +180,37 @@ void serve::free_lock(exchange& x) {
   x.ask(wire::release_lock{x.name, fence}, done);
 }
 
-void serve::show_leader(exchange& x) {
+void show_leader(exchange& x) {
   if (x.query.flag("watch")) return void(x.start<leader_lines>());
   x.ask(wire::list_locks{x.name, x.staleness()},
         [&x](const auto& l) { x.reply(with_age(http::leader_in(x.name, l.locks), l.as_of)); });
+}
+
+}  // namespace
+
+std::span<const route> lock_routes() {
+  // clang-format off
+  static constexpr route rows[] = {
+      {.method = "GET", .path = "locks", .needs = role::read, .serve = list_locks,
+       .help = "List the locks that are held.", .options = "after limit stale max_age_ms", .answer = "lock_list"},
+      {.method = "GET", .path = "locks/", .needs = role::read, .serve = show_lock,
+       .help = "Get a lock's holders and its number of waiters.", .options = "stale max_age_ms", .answer = "lock"},
+      {.method = "POST", .path = "locks/", .needs = role::write, .serve = own_lock,
+       .help = "Acquire a lock or semaphore permit, and hold it while this request stays open.",
+       .options = "wait_ms shared permits label delay_ms beats", .lines = "held_line ending_line"},
+      {.method = "DELETE", .path = "locks/", .needs = role::write, .serve = free_lock,
+       .help = "Release a lock or leadership on the node that granted it. "
+               "Breaking any other lock requires the role operate.", .options = "fence", .status = 204},
+      {.method = "POST", .path = "elections/", .needs = role::write, .serve = stand,
+       .help = "Campaign in an election, and lead while this request stays open. "
+               "The body is the candidate's public label.", .options = "wait_ms beats", .body = "bytes",
+       .lines = "held_line ending_line"},
+      {.method = "GET", .path = "elections/", .needs = role::read, .serve = show_leader,
+       .help = "Get or watch the leader of an election.", .options = "watch stale max_age_ms", .answer = "leader",
+       .lines = "leader_line"},
+  };
+  // clang-format on
+  return rows;
 }
 
 }  // namespace coterie::gateway

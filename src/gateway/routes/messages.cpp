@@ -3,7 +3,8 @@
 
 #include <fmt/format.h>
 
-#include "gateway/routes/serve.hpp"
+#include "gateway/exchange.hpp"
+#include "gateway/routes/table.hpp"
 #include "http/items.hpp"
 
 namespace coterie::gateway {
@@ -56,15 +57,13 @@ class cache_lines final : public activity {
   bool is_behind_ = false;
 };
 
-}  // namespace
-
-void serve::publish(exchange& x) {
+void publish(exchange& x) {
   x.ask(wire::publish{x.name, std::move(x.asked.body)}, [&x](const wire::done&) { x.reply(); });
 }
 
-void serve::listen(exchange& x) { x.start<message_lines>(); }
+void listen(exchange& x) { x.start<message_lines>(); }
 
-void serve::ask(exchange& x) {
+void ask(exchange& x) {
   x.follow(wire::ask_nodes{x.query.text("node"), x.name, std::move(x.asked.body)},
            [&x, all = std::vector<wire::node_answer>()](const wire::response& r, bool last) mutable {
              if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
@@ -82,15 +81,40 @@ void serve::ask(exchange& x) {
            });
 }
 
-void serve::follow_cache(exchange& x) { x.start<cache_lines>(); }
+void follow_cache(exchange& x) { x.start<cache_lines>(); }
 
-void serve::invalidate(exchange& x) {
+void invalidate(exchange& x) {
   if (x.query.has("mark") && x.query.text("mark").empty())
     refuse(errc::bad_name, "'mark' is empty: specify a cache tag");
   x.ask(
       wire::invalidate_cache{
           .cache = x.name, .key = x.query.bytes("key"), .wait = x.query.flag("wait"), .mark = x.query.text("mark")},
       [&x](const wire::done&) { x.reply(); });
+}
+
+}  // namespace
+
+std::span<const route> message_routes() {
+  // clang-format off
+  static constexpr route rows[] = {
+      {.method = "POST", .path = "messages/", .needs = role::write, .serve = publish,
+       .help = "Publish the body to a channel's current subscribers.", .body = "bytes", .status = 202},
+      {.method = "GET", .path = "messages/", .needs = role::read, .serve = listen,
+       .help = "Subscribe to a channel. The subscription is active from the first heartbeat.", .options = "remote",
+       .lines = "message_line"},
+      // This request waits for an application, so its age says nothing about the load of the node.
+      {.method = "POST", .path = "questions/", .needs = role::write, .serve = ask,
+       .help = "Send the body as a request to one node or all nodes, and collect their replies.", .options = "node",
+       .body = "bytes", .answer = "answer_list", .sheddable = false},
+      {.method = "GET", .path = "caches/", .needs = role::read, .serve = follow_cache,
+       .help = "Subscribe to a cache's invalidations. The subscription is active from the first reset line.",
+       .lines = "reset_line invalidated_line verified_line"},
+      {.method = "DELETE", .path = "caches/", .needs = role::write, .serve = invalidate,
+       .help = "Invalidate a key, a cache tag or the whole cache on all nodes.", .options = "key mark wait",
+       .status = 204},
+  };
+  // clang-format on
+  return rows;
 }
 
 }  // namespace coterie::gateway

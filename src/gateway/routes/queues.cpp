@@ -1,7 +1,8 @@
 // Queues, and what they have put aside. Their workers are in work_kinds.cpp.
 #include <fmt/format.h>
 
-#include "gateway/routes/serve.hpp"
+#include "gateway/exchange.hpp"
+#include "gateway/routes/table.hpp"
 #include "http/items.hpp"
 
 namespace coterie::gateway {
@@ -44,9 +45,7 @@ void give_order(exchange& x, machine::entry_order what) {
   });
 }
 
-}  // namespace
-
-void serve::list_queues(exchange& x) {
+void list_queues(exchange& x) {
   x.ask(wire::list_queues{}, [&x](const wire::queue_list& l) {
     json items;
     for (const auto& q : l.queues)
@@ -55,21 +54,21 @@ void serve::list_queues(exchange& x) {
   });
 }
 
-void serve::show_queue(exchange& x) {
+void show_queue(exchange& x) {
   x.ask(wire::list_queues{x.name}, [&x](const wire::queue_list& l) {
     if (l.queues.empty()) has_no_queue(x.name);
     x.reply(http::to_json(l.queues.front()));
   });
 }
 
-void serve::add_entries(exchange& x) {
+void add_entries(exchange& x) {
   auto items = x.query.flag("batch")
                    ? batch_of(x)
                    : std::vector{item_of(x.query, std::move(x.asked.body), x.asked.idempotency_key.value_or(""))};
   x.ask(wire::add_entries{x.name, std::move(items)}, [&x](const wire::appended& a) { x.reply({{"ids", a.ids}}); });
 }
 
-void serve::set_queue(exchange& x) {
+void set_queue(exchange& x) {
   if (x.asked.body.empty())
     refuse(errc::bad_argument, "the body is empty: send the options, or {} to reset all of them");
   const auto a = x.body("queue_options");
@@ -85,14 +84,14 @@ void serve::set_queue(exchange& x) {
   x.ask(wire::set_queue{x.name, o}, [&x, o](const wire::done&) { x.reply(http::to_json(o)); });
 }
 
-void serve::drop_queue(exchange& x) {
+void drop_queue(exchange& x) {
   x.ask(wire::drop_queue{x.name}, [&x](const wire::queue_changed& changed) {
     if (!changed.is) has_no_queue(x.name);
     x.reply();
   });
 }
 
-void serve::list_aside(exchange& x) {
+void list_aside(exchange& x) {
   x.ask(wire::list_aside{x.name, x.query.number("after"), x.limit()}, [&x](const auto& l) {
     json items;
     for (const auto& e : l.entries) items.push_back(http::to_json(x.name, e));
@@ -100,7 +99,36 @@ void serve::list_aside(exchange& x) {
   });
 }
 
-void serve::retry_entry(exchange& x) { give_order(x, machine::entry_order::retry); }
-void serve::remove_entry(exchange& x) { give_order(x, machine::entry_order::remove); }
+void retry_entry(exchange& x) { give_order(x, machine::entry_order::retry); }
+void remove_entry(exchange& x) { give_order(x, machine::entry_order::remove); }
+
+}  // namespace
+
+std::span<const route> queue_routes() {
+  // clang-format off
+  static constexpr route rows[] = {
+      {.method = "GET", .path = "queues", .needs = role::read, .serve = list_queues,
+       .help = "List all queues.", .answer = "queue_list"},
+      {.method = "GET", .path = "queues/", .needs = role::read, .serve = show_queue,
+       .help = "Get a queue's statistics and options.", .answer = "queue"},
+      {.method = "POST", .path = "queues/", .needs = role::write, .serve = add_entries,
+       .help = "Add an entry or a batch to a queue. For a single entry, the body is the message.",
+       .options = "type group priority delay_ms expires_ms batch Idempotency-Key", .body = "bytes queue_batch",
+       .answer = "added", .status = 201, .most_body = most_batch_bytes},
+      {.method = "PUT", .path = "queues/", .needs = role::write, .serve = set_queue,
+       .help = "Replace a queue's options. Omitted options are reset to their defaults.", .body = "queue_options",
+       .answer = "queue_options"},
+      {.method = "DELETE", .path = "queues/", .needs = role::write, .serve = drop_queue,
+       .help = "Delete a queue and its entries. The queue must have no workers.", .status = 204},
+      {.method = "GET", .path = "aside/", .needs = role::read, .serve = list_aside,
+       .help = "List a queue's dead-lettered entries.", .options = "after limit", .answer = "aside_list"},
+      {.method = "POST", .path = "aside/", .needs = role::write, .serve = retry_entry,
+       .help = "Retry a dead-lettered entry.", .options = "id", .answer = "counted"},
+      {.method = "DELETE", .path = "aside/", .needs = role::write, .serve = remove_entry,
+       .help = "Delete a waiting or dead-lettered entry.", .options = "id", .answer = "counted"},
+  };
+  // clang-format on
+  return rows;
+}
 
 }  // namespace coterie::gateway

@@ -3,7 +3,8 @@
 
 #include <fmt/format.h>
 
-#include "gateway/routes/serve.hpp"
+#include "gateway/exchange.hpp"
+#include "gateway/routes/table.hpp"
 #include "gateway/routes/value_watch.hpp"
 #include "http/items.hpp"
 
@@ -101,9 +102,7 @@ machine::kv_op op_of(const arguments& a) {
   return {what, a.text("key"), std::move(value).value_or(""), what == add ? a.integer("amount", 1) : 0, ttl_in(a)};
 }
 
-}  // namespace
-
-void serve::list_values(exchange& x) {
+void list_values(exchange& x) {
   const auto prefix = x.query.text("prefix");
   x.check_reach(prefix);
   if (x.query.flag("watch")) return watch_values(x, prefix, true);
@@ -118,7 +117,7 @@ void serve::list_values(exchange& x) {
         });
 }
 
-void serve::get_value(exchange& x) {
+void get_value(exchange& x) {
   if (x.query.flag("watch")) return watch_values(x, x.name, false);
   x.ask(wire::get_kv{x.name, false, false, x.staleness()}, [&x](const wire::kv_list& l) {
     if (l.values.empty()) has_no_value(x.name);
@@ -130,7 +129,7 @@ void serve::get_value(exchange& x) {
   });
 }
 
-void serve::put_value(exchange& x) {
+void put_value(exchange& x) {
   if (needs_existing(x.asked))
     return change_existing(x, {machine::kv_action::put, x.name, std::move(x.asked.body), 0, ttl_in(x.query)});
   if (!x.query.has("ttl_ms")) return change_value(x, std::move(x.asked.body));
@@ -140,12 +139,12 @@ void serve::put_value(exchange& x) {
   take_step(x, std::move(step), [&x](const wire::kv_stepped& s) { reply_revision(x, s.revision); });
 }
 
-void serve::remove_value(exchange& x) {
+void remove_value(exchange& x) {
   needs_existing(x.asked) ? change_existing(x, {machine::kv_action::remove, x.name, "", 0, 0ms})
                           : change_value(x, std::nullopt);
 }
 
-void serve::transact(exchange& x) {
+void transact(exchange& x) {
   const auto body = x.body("transaction");
   body.need({"then"});
   machine::step_kv step{{}, {}, x.guard()};
@@ -158,6 +157,32 @@ void serve::transact(exchange& x) {
   take_step(x, std::move(step), [&x](const wire::kv_stepped& s) {
     x.reply({{"revision", s.revision}, {"result", s.gives}});
   });
+}
+
+}  // namespace
+
+std::span<const route> value_routes() {
+  // clang-format off
+  static constexpr route rows[] = {
+      {.method = "GET", .path = "values", .needs = role::read, .serve = list_values,
+       .help = "List or watch the keys that have a prefix.",
+       .options = "prefix after limit keys_only stale max_age_ms watch", .answer = "value_list",
+       .lines = "reset_line value_line listed_line change_line"},
+      {.method = "GET", .path = "values/", .needs = role::read, .serve = get_value,
+       .help = "Get or watch a key's value. The ETag header contains its revision.",
+       .options = "stale max_age_ms watch after", .answer = "bytes",
+       .lines = "reset_line value_line listed_line change_line"},
+      {.method = "PUT", .path = "values/", .needs = role::write, .serve = put_value,
+       .help = "Set a key's value to the request body.", .options = "ttl_ms lock fence If-Match If-None-Match",
+       .body = "bytes", .answer = "value_changed"},
+      {.method = "DELETE", .path = "values/", .needs = role::write, .serve = remove_value,
+       .help = "Delete a key.", .options = "lock fence If-Match", .answer = "value_changed"},
+      {.method = "POST", .path = "transactions", .needs = role::write, .serve = transact,
+       .help = "Change several keys atomically if all revision conditions are met.", .options = "lock fence",
+       .body = "transaction", .answer = "transaction_done", .most_body = most_batch_bytes},
+  };
+  // clang-format on
+  return rows;
 }
 
 }  // namespace coterie::gateway

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "gateway/routes/serve.hpp"
+#include "gateway/routes/table.hpp"
 
 namespace coterie::gateway {
 
@@ -160,7 +160,9 @@ void work::on_line(std::string_view line) {
   end_if_over();
 }
 
-void serve::take_result(exchange& x) {
+namespace {
+
+void take_result(exchange& x) {
   const auto a = x.body("result");
   a.need({"ticket"});
   const auto said = a.text("ticket");
@@ -177,6 +179,20 @@ void serve::take_result(exchange& x) {
   else
     x.reply();
   w.end_if_over();
+}
+
+}  // namespace
+
+std::span<const route> result_routes() {
+  // clang-format off
+  static constexpr route rows[] = {
+      // A result completes work that was admitted earlier.
+      {.method = "POST", .path = "results", .needs = role::write, .serve = take_result,
+       .help = "Report the outcome of a work item to the node that delivered it.", .body = "result", .status = 204,
+       .most_body = 4u << 20, .sheddable = false},
+  };
+  // clang-format on
+  return rows;
 }
 
 }  // namespace coterie::gateway

@@ -1,8 +1,9 @@
 // The four kinds of work: entries of queues, runs of jobs, questions, and batches of journals.
 #include <algorithm>
 
+#include "gateway/exchange.hpp"
 #include "gateway/routes/job_json.hpp"
-#include "gateway/routes/serve.hpp"
+#include "gateway/routes/table.hpp"
 #include "gateway/routes/work.hpp"
 #include "http/items.hpp"
 
@@ -237,11 +238,31 @@ class journal_consumer final : public work {
   alarm pause_;
 };
 
+void work_on_queue(exchange& x) { x.start<queue_worker>(); }
+void work_on_jobs(exchange& x) { x.start<job_runner>(); }
+void work_on_questions(exchange& x) { x.start<answerer>(); }
+void work_on_journal(exchange& x) { x.start<journal_consumer>(); }
+
 }  // namespace
 
-void serve::work_on_queue(exchange& x) { x.start<queue_worker>(); }
-void serve::work_on_jobs(exchange& x) { x.start<job_runner>(); }
-void serve::work_on_questions(exchange& x) { x.start<answerer>(); }
-void serve::work_on_journal(exchange& x) { x.start<journal_consumer>(); }
+std::span<const route> worker_routes() {
+  // clang-format off
+  static constexpr route rows[] = {
+      {.method = "POST", .path = "work/queues/", .needs = role::write, .serve = work_on_queue,
+       .help = "Receive a queue's entries as a worker.", .options = "at_a_time", .body = "result",
+       .lines = "ready_line work_line stop_line refused_line", .body_goes_on = true},
+      {.method = "POST", .path = "work/jobs/", .needs = role::write, .serve = work_on_jobs,
+       .help = "Register as the named job runner on this node, and receive its runs.", .body = "result",
+       .lines = "ready_line work_line stop_line refused_line", .body_goes_on = true},
+      {.method = "POST", .path = "work/questions/", .needs = role::write, .serve = work_on_questions,
+       .help = "Register as a channel's request/reply handler on this node, and receive its requests.",
+       .body = "result", .lines = "ready_line work_line refused_line", .body_goes_on = true},
+      {.method = "POST", .path = "work/journals/", .needs = role::write, .serve = work_on_journal,
+       .help = "Consume a journal in batches. This node stores the consumer's position.", .options = "consumer limit",
+       .body = "result", .lines = "ready_line work_line gap_line refused_line", .body_goes_on = true},
+  };
+  // clang-format on
+  return rows;
+}
 
 }  // namespace coterie::gateway

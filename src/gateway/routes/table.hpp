@@ -1,0 +1,24 @@
+// The routes of each service. Each list is defined below its handlers, and routes() joins the lists.
+#pragma once
+
+#include <cstddef>
+#include <span>
+
+#include "gateway/routes.hpp"
+
+namespace coterie::gateway {
+
+/// The body size limit of the routes that accept a batch.
+inline constexpr std::size_t most_batch_bytes = 24u << 20;
+
+std::span<const route> lock_routes();
+std::span<const route> value_routes();
+std::span<const route> queue_routes();
+std::span<const route> journal_routes();
+std::span<const route> message_routes();
+std::span<const route> job_routes();
+std::span<const route> worker_routes();
+std::span<const route> result_routes();
+std::span<const route> cluster_routes();
+
+}  // namespace coterie::gateway
