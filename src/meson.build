@@ -3,7 +3,7 @@
 #   sources         its .cpp files; with none, the layer is headers only
 #   uses            what its headers need, passed on to whoever uses the layer
 #   uses_privately  what only its .cpp files need
-layers = ['base', 'calendar', 'zones', 'raft', 'swim', 'machine', 'wire', 'engine', 'local', 'store', 'secure', 'net', 'http', 'gateway', 'threads', 'settings', 'runtime', 'api']
+layers = ['base', 'calendar', 'zones', 'raft', 'swim', 'machine', 'wire', 'engine', 'local', 'threads', 'store', 'secure', 'net', 'http', 'gateway', 'settings', 'runtime', 'api']
 
 # Several files of a folder compiled as one: a first build takes half the time, a later one more. With the tests it is
 # the whole folder, which is quicker still and needs more memory than a small machine has.

@@ -88,7 +88,6 @@ class building {
     c.now = runtime::read_clocks().wall;
     auto b = engine::first_node(c, m);
     rest.insert(rest.end(), std::make_move_iterator(b.begin()), std::make_move_iterator(b.end()));
-    const runtime::signals_blocked deaf;
     if (auto ok = store_->install_commit(rest); !ok) return tl::unexpected(ok.error());
     if (auto ok = store_->mark_synced(); !ok) return tl::unexpected(ok.error());
     // As a start will read it: what was made must be something that a node can start with.

@@ -6,7 +6,6 @@ sources = files(
   'inbox.cpp',
   'lease_page.cpp',
   'log_thread.cpp',
-  'read_thread.cpp',
   'standard_error.cpp',
   'start.cpp',
   'store_thread.cpp',

@@ -24,7 +24,7 @@ store_thread::store_thread(std::unique_ptr<store> s, sink to, options o)
     : store_(std::move(s)),
       sink_(std::move(to)),
       opt_(o),
-      reads_([this](engine::read_id id, result<store::page> p) { on_page(id, std::move(p)); }),
+      reads_("coterie-read", [this](const range_read& r) { read_page(r); }),
       thread_(start_thread("coterie-store", [this] { run(); })) {}
 
 store_thread::~store_thread() {
@@ -153,15 +153,18 @@ void store_thread::do_one(const engine::read& r) {
                                   .reverse = r.reverse,
                                   .view = r.view});
   if (!scan) return fail_disk(scan.error().message);
-  reads_.submit(r.id, std::move(*scan));
+  reads_.submit({r.id, std::move(*scan)});
 }
 
 /// On the reading thread.
-void store_thread::on_page(engine::read_id id, result<store::page> page) {
+void store_thread::read_page(const range_read& r) try {
+  auto page = r.scan.read();
   if (!page) return fail_disk(page.error().message);
   std::vector<engine::event> done;
-  done.emplace_back(engine::read_done{id, std::move(page->items), page->more});
+  done.emplace_back(engine::read_done{r.id, std::move(page->items), page->more});
   sink_(std::move(done));
+} catch (const std::exception& e) {
+  fail_disk(e.what());
 }
 
 void store_thread::do_one(const engine::open_view& v) { check(store_->open_view(v.view)); }

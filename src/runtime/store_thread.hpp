@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "engine/seam.hpp"
-#include "runtime/read_thread.hpp"
 #include "store/store.hpp"
+#include "threads/worker_thread.hpp"
 
 namespace coterie::runtime {
 
@@ -39,6 +39,11 @@ class store_thread {
   void submit(std::vector<task>);
 
  private:
+  struct range_read {
+    engine::read_id id;
+    store::scan scan;
+  };
+
   void run();
   void work(std::vector<task>&);
   std::size_t write_some(std::vector<task>&, std::size_t first);
@@ -49,7 +54,7 @@ class store_thread {
   void do_one(const engine::install_begin&);
   void do_one(const engine::install_chunk&);
   void do_one(const engine::install_commit&);
-  void on_page(engine::read_id, result<store::page>);
+  void read_page(const range_read&);
   void watch();
   void watch_space();
   void on_grown(std::size_t bytes);
@@ -74,7 +79,9 @@ class store_thread {
   std::size_t quiet_bytes_ = 0;  // quiet bytes in queue_; under mutex_
   bool urgent_ = false;          // something in queue_ may not wait; under mutex_
   bool stop_ = false;            // under mutex_
-  read_thread reads_;
+
+  // Reads have their own thread, so that a long one never delays a synced write.
+  worker_thread<range_read> reads_;
   std::thread thread_;  // last: starts when the rest is there
 };
 

@@ -20,5 +20,5 @@ sources = files(
   'table_writer.cpp',
   'wal.cpp',
 )
-uses = [base_dep]
+uses = [threads_dep, base_dep]
 uses_privately = [rocksdb_dep]

@@ -2,14 +2,13 @@
 // thread of their own while the log goes on. Private to src/store.
 #pragma once
 
-#include <condition_variable>
 #include <cstddef>
-#include <deque>
 #include <functional>
-#include <mutex>
-#include <thread>
+#include <optional>
 
 #include <rocksdb/write_batch.h>
+
+#include "threads/worker_thread.hpp"
 
 namespace coterie {
 
@@ -22,9 +21,6 @@ class table_writer {
   };
   /// `insert` is called for one batch at a time, and deals with its errors.
   table_writer(std::function<void(rocksdb::WriteBatch&)> insert, limits l) : insert_(std::move(insert)), max_(l) {}
-  ~table_writer();
-  table_writer(const table_writer&) = delete;
-  table_writer& operator=(const table_writer&) = delete;
 
   /// Leaves the batch empty.
   void write(rocksdb::WriteBatch&);
@@ -32,17 +28,9 @@ class table_writer {
   void drain();
 
  private:
-  bool has_thread();
-  void run();
-
   const std::function<void(rocksdb::WriteBatch&)> insert_;
   const limits max_;
-  std::mutex mutex_;
-  std::condition_variable more_, less_;
-  std::deque<rocksdb::WriteBatch> waiting_;  // the first one stays while it goes in
-  std::size_t bytes_ = 0;
-  bool stop_ = false;
-  std::thread thread_;  // from the first long batch on
+  std::optional<runtime::worker_thread<rocksdb::WriteBatch>> worker_;  // started by the first long batch
 };
 
 }  // namespace coterie
