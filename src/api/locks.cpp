@@ -305,20 +305,19 @@ std::stop_token lock_core::lost(local::lock_grant& g) const {
 // ---- without threads -----------------------------------------------------------------------------------------------
 
 /// An acquire that no thread waits for. Its `waiting` owns it until there is a grant or a failure.
-class lock_core::acquiring final : public call_state {
+class lock_core::acquiring final : public open_call<lock_lease> {
  public:
   acquiring(std::shared_ptr<lock_core> locks, const std::shared_ptr<waiting>& w, std::optional<ms> limit,
             finish<lock_lease> f)
-      : locks_(std::move(locks)), waiting_(w), limit_(limit), finish_(std::move(f)) {}
-  void has_asked(engine::call_id id) { call_ = id; }
+      : open_call(locks->node_, std::move(f)), locks_(std::move(locks)), waiting_(w), limit_(limit) {}
 
   void on_done() {
     const auto w = waiting_.lock();
-    if (w->failed)
-      return finish_(result_for_host<lock_lease>(tl::unexpected(locks_->refusal_within(w->name, *w->failed, limit_))));
-    finish_(result_for_host<lock_lease>(lease_of(locks_, std::exchange(w->grant, nullptr))));
+    if (w->failed) return end(tl::unexpected(locks_->refusal_within(w->name, *w->failed, limit_)));
+    end(lease_of(locks_, std::exchange(w->grant, nullptr)));
   }
 
+  /// The mutex of `waiting` decides between a grant and a cancellation, so end() never discards a lease.
   void cancel() noexcept override {
     const auto w = waiting_.lock();
     if (!w || !locks_->node_->calls.here()) return;
@@ -327,18 +326,13 @@ class lock_core::acquiring final : public call_state {
       if (w->done() || std::exchange(w->abandoned, true)) return;
       w->then = nullptr;
     }
-    runtime::guarded(locks_->node_->host->error_log(), "an executor", [&] {
-      locks_->node_->calls.cancel(call_);
-      finish_(failed_call<lock_lease>(cancellation()));
-    });
+    open_call::cancel();
   }
 
  private:
   const std::shared_ptr<lock_core> locks_;
   const std::weak_ptr<waiting> waiting_;
   const std::optional<ms> limit_;
-  const finish<lock_lease> finish_;
-  engine::call_id call_;  // set before anybody can cancel
 };
 
 pending_call lock_core::begin_acquire(std::string name, const lock_options& o, std::optional<ms> wait, lock_kind kind,

@@ -1,7 +1,6 @@
 // Questions behind the public API: answers gathered, and the host's functions called. The rest is the engine's
 // (questions).
 #include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <future>
 #include <utility>
@@ -89,37 +88,12 @@ result<std::string> ask_one(detail::node_core& n, std::string_view node, std::st
       .and_then([&](answers all) { return only_answer(n, std::move(all)); });
 }
 
-/// A question that no thread waits for. It ends with its last answer, or when it is cancelled.
-template <class T>
-class open_question final : public detail::call_state {
- public:
-  open_question(std::shared_ptr<detail::node_core> n, detail::finish<T> f)
-      : node_(std::move(n)), finish_(std::move(f)) {}
-  void has_asked(engine::call_id id) { call_ = id; }
-  void end(result<T> r) {
-    if (!is_over_.exchange(true)) finish_(detail::result_for_host(std::move(r)));
-  }
-  void cancel() noexcept override {
-    if (!node_->calls.here() || is_over_.exchange(true)) return;
-    runtime::guarded(node_->host->error_log(), "an executor", [&] {
-      node_->calls.cancel(call_);
-      finish_(detail::failed_call<T>(detail::cancellation()));
-    });
-  }
-
- private:
-  const std::shared_ptr<detail::node_core> node_;
-  const detail::finish<T> finish_;
-  engine::call_id call_;  // set before anybody can cancel
-  std::atomic<bool> is_over_ = false;
-};
-
 /// `make` takes the answers.
 template <class T, class Make>
 async_call<T> ask_later(const std::shared_ptr<detail::node_core>& n, wire::ask_nodes q, Make make) {
   return detail::beginning_with<T>(
       *n, detail::effect::some, [n, q = std::move(q), make](std::optional<ms> limit, detail::finish<T> f) {
-        const auto question = std::make_shared<open_question<T>>(n, std::move(f));
+        const auto question = std::make_shared<detail::open_call<T>>(n, std::move(f));
         question->has_asked(
             gather(*n, q, limit, [question, make](result<answers> r) { question->end(std::move(r).and_then(make)); }));
         return detail::made<pending_call>(question);

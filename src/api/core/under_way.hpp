@@ -2,6 +2,7 @@
 // service.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -42,6 +43,32 @@ call_failure failure_of(call_result<T>& failed) {
   }
   return {};
 }
+
+/// A call with a single request, whose responses the service reads itself. It completes once, by end() or by cancel(),
+/// whichever comes first. Thread-safe.
+template <class T>
+class open_call : public call_state {
+ public:
+  open_call(std::shared_ptr<node_core> n, finish<T> f) : node_(std::move(n)), finish_(std::move(f)) {}
+  /// Must be called before the application receives the pending_call.
+  void has_asked(engine::call_id id) { call_ = id; }
+  void end(result<T> r) {
+    if (!is_over_.exchange(true)) finish_(result_for_host(std::move(r)));
+  }
+  void cancel() noexcept override {
+    if (!node_->calls.here() || is_over_.exchange(true)) return;
+    runtime::guarded(node_->host->error_log(), "an executor", [&] {
+      node_->calls.cancel(call_);
+      finish_(failed_call<T>(cancellation()));
+    });
+  }
+
+ private:
+  const std::shared_ptr<node_core> node_;
+  const finish<T> finish_;
+  engine::call_id call_;
+  std::atomic<bool> is_over_ = false;
+};
 
 /// The requests of one call, one after the other. It lives as long as the node has one of them. Thread-safe.
 class under_way : public call_state, public std::enable_shared_from_this<under_way> {
