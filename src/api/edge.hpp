@@ -16,6 +16,10 @@ struct maker {
   static T make(Args&&... args) {
     return T(std::forward<Args>(args)...);
   }
+  template <class CallResult>
+  static auto failure_of(const CallResult& r) {
+    return r.failure_;
+  }
 };
 /// A handle, lease, service or subscription, as the host gets it.
 template <class T, class... Args>

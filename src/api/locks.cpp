@@ -372,7 +372,7 @@ async_call<std::optional<lock_lease>> lease_within(const std::shared_ptr<lock_co
   return beginning_with<maybe>(*locks->node(), effect::none, [=](std::optional<ms>, finish<maybe> f) {
     return locks->begin_acquire(name, o, bounded(wait), kind, {}, [f = std::move(f)](call_result<lock_lease> r) {
       if (r || r.code() == errc::held) return f(result_for_host<maybe>(r ? maybe(std::move(r.value())) : maybe()));
-      f(failed_call<maybe>(failure_of(r)));
+      f(failed_call<maybe>(maker::failure_of(r)));
     });
   });
 }

@@ -34,16 +34,6 @@ call_result<T> result_for_host(result<T> r) {
     return made<call_result<T>>(std::move(*r), call_failure());
 }
 
-template <class T>
-call_failure failure_of(call_result<T>& failed) {
-  try {
-    failed.value();
-  } catch (const error&) {
-    return {failed.code(), failed.what(), std::current_exception()};
-  }
-  return {};
-}
-
 /// A call with a single request, whose responses the service reads itself. It completes once, by end() or by cancel(),
 /// whichever comes first. Thread-safe.
 template <class T>
