@@ -7,6 +7,8 @@
 #include <asio/error.hpp>
 #include <asio/post.hpp>
 
+#include "net/strangers.hpp"
+
 namespace coterie::net {
 
 namespace {
@@ -17,8 +19,6 @@ constexpr std::size_t body_step = 256u << 10;  // memory taken ahead of what has
 constexpr int reads_a_turn = 4;                // of one stream, so that the others get theirs
 constexpr int frames_a_turn = 512;             // then it reads no more
 
-constexpr const char* no_key =
-    "it communicates without encryption: give it the cluster's key, or see --accept-unencrypted";
 /// An alert, "handshake failure", as long as a frame's header: who talks without encryption learns from it why it ends.
 constexpr std::array<std::uint8_t, 16> wants_tls{21, 3, 3, 0, 2, 2, 40};
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "net/endpoint.hpp"
+#include "net/strangers.hpp"
 
 namespace coterie::net {
 
@@ -54,9 +55,7 @@ void sealed_port::came(const asio::ip::udp::endpoint& from, byte_view data) {
           who.host, fmt::format("is refused: it uses the key {}, which is not in our key file", found.key->str()));
     case verdict::plain:
       stats_.add("secure.plain");
-      return on_.stranger(
-          who.host,
-          "is refused: it communicates without encryption: give it the cluster's key, or see --accept-unencrypted");
+      return on_.stranger(who.host, fmt::format("is refused: {}", no_key));
   }
 }
 

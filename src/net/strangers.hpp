@@ -11,6 +11,10 @@
 
 namespace coterie::net {
 
+/// The reason for refusing a stream or a datagram from a node that has no key.
+inline constexpr const char* no_key =
+    "it communicates without encryption: give it the cluster's key, or see --accept-unencrypted";
+
 class strangers {
  public:
   using clock = std::chrono::steady_clock;
