@@ -222,7 +222,7 @@ class processing {
     while (const int s = signals_.next())
       if (s != SIGCHLD) {
         signal_ = s;
-        if (child_ > 0) ::kill(-child_, s);
+        child_.signal(s);
       }
   }
 
@@ -294,7 +294,7 @@ class processing {
     s.environment = {{"COTERIE_JOURNAL", opt_.name}};
     s.input = in[0];
     s.output = out[1];
-    child_ = spawn(s, watcher_);
+    child_ = process_group(spawn(s, watcher_));
     ::close(in[0]);
     ::close(out[1]);
     ::fcntl(in[1], F_SETFL, O_NONBLOCK);
@@ -309,18 +309,17 @@ class processing {
     while (!ended) {
       std::array<pollfd, 3> p{pollfd{signals_.fd(), POLLIN, 0}, pollfd{open ? out[0] : -1, POLLIN, 0},
                               pollfd{input, POLLOUT, 0}};
-      ::poll(p.data(), p.size(), signal_ == SIGTERM ? static_cast<int>(group_poll_interval.count()) : 1'000);
+      ::poll(p.data(), p.size(), child_.got_sigterm() ? static_cast<int>(group_poll_interval.count()) : 1'000);
       if (input >= 0 && p[2].revents != 0) feed(input, todo);
       if (open && p[1].revents != 0) open = read_some(out[0], v);
       take_signals();
-      ended = signal_ == SIGTERM ? reap_terminated(child_, watcher_) : reap(child_, watcher_, false);
+      ended = child_.try_reap(watcher_);
     }
     // What it had said, as much as a pipe holds. A service that it left behind may keep its output open.
     pollfd said{out[0], POLLIN, 0};
     for (int i = 0; i < 256 && open && ::poll(&said, 1, 0) > 0; ++i) open = read_some(out[0], v);
     if (input >= 0) ::close(input);
     ::close(out[0]);
-    child_ = -1;
     line(std::exchange(rest_, {}), v, false);
     v.status = exit_status(*ended);
     return v;
@@ -368,7 +367,7 @@ class processing {
   const signal_queue& signals_;
   client& node_;
   std::string rest_;
-  pid_t child_ = -1;
+  process_group child_;
   int signal_ = 0;
   bool ready_ = false;  // entries have come since the last look
 };

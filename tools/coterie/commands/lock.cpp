@@ -175,7 +175,7 @@ class exec {
     s.environment = {{"COTERIE_FENCE", fmt::format("{}", fence_)}, {"COTERIE_LOCK", opt_.name}};
     s.foreground = terminal_;
     try {
-      child_ = spawn(s, watcher_);
+      child_ = process_group(spawn(s, watcher_));
     } catch (const command_error&) {
       take_terminal();
       release();
@@ -200,26 +200,23 @@ class exec {
     const auto grace = grace_of(ttl_);
     const auto left = until_.left();
     const auto next = left <= 0ns ? 1s : left > grace ? left - grace : left;
-    const int s = wait(got_sigterm() ? std::min<std::chrono::nanoseconds>(next, group_poll_interval) : next);
+    const int s = wait(child_.got_sigterm() ? std::min<std::chrono::nanoseconds>(next, group_poll_interval) : next);
     if (connected_) hear();
     const auto now_left = until_.left();
     if (now_left <= 0ns) {
       lose("its lease expired");
-      ::kill(-child_, SIGKILL);
+      child_.signal(SIGKILL);
     } else if (now_left <= grace && !told_to_end_) {
       lose("it could not be renewed in time");
       told_to_end_ = true;
-      ::kill(-child_, SIGTERM);
-      ::kill(-child_, SIGCONT);
+      child_.signal(SIGTERM);
+      child_.signal(SIGCONT);
     }
-    if (s == SIGCHLD || (s == 0 && got_sigterm())) return look();
+    if (s == SIGCHLD || (s == 0 && child_.got_sigterm())) return look();
     if (s == 0 || s == SIGTTOU) return;
     if (s != SIGHUP || signal_ == 0) signal_ = s;
-    passed_sigterm_ |= s == SIGTERM;
-    ::kill(-child_, s);
+    child_.signal(s);
   }
-
-  bool got_sigterm() const { return told_to_end_ || passed_sigterm_; }
 
   void hear() {
     try {
@@ -257,18 +254,19 @@ class exec {
 
   /// Ended, or stopped from the keyboard: then we stop as well, and it goes on with us.
   void look() {
-    if (const auto s = got_sigterm() ? reap_terminated(child_, watcher_) : reap(child_, watcher_, false)) {
+    if (const auto s = child_.try_reap(watcher_)) {
       ended_ = s;
       return;
     }
     siginfo_t i{};
-    if (!terminal_ || ::waitid(P_PID, static_cast<id_t>(child_), &i, WSTOPPED | WNOHANG) != 0 || i.si_pid == 0) return;
+    if (!terminal_ || ::waitid(P_PID, static_cast<id_t>(child_.id()), &i, WSTOPPED | WNOHANG) != 0 || i.si_pid == 0)
+      return;
     take_terminal();
     ::raise(SIGSTOP);
     if (connected_) hear();
     if (until_.left() <= 0ns) return;  // step() ends it
-    ::tcsetpgrp(STDIN_FILENO, child_);
-    ::kill(-child_, SIGCONT);
+    ::tcsetpgrp(STDIN_FILENO, child_.id());
+    child_.signal(SIGCONT);
   }
 
   void take_terminal() {
@@ -307,8 +305,8 @@ class exec {
   clock_pair ahead_;  // the node's clocks, of ours
   clock_pair until_;
   std::chrono::nanoseconds ttl_{0};
-  pid_t child_ = -1;
-  bool connected_ = true, terminal_ = false, told_to_end_ = false, passed_sigterm_ = false;
+  process_group child_;
+  bool connected_ = true, terminal_ = false, told_to_end_ = false;
   std::string lost_;
   std::optional<int> ended_;
 };

@@ -67,7 +67,7 @@ class command_run {
     }
     ::close(nothing);
     ::close(out[1]);
-    auto r = pid > 0 ? follow(pid, out[0]) : job_result::unavailable(why);
+    auto r = pid > 0 ? follow(process_group(pid), out[0]) : job_result::unavailable(why);
     ::close(out[0]);
     r.output = end_of(std::move(kept_));
     return r;
@@ -106,24 +106,24 @@ class command_run {
     return at_home ? user->home + d.substr(1) : expand_home(d);
   }
 
-  job_result follow(pid_t pid, int out) {
+  job_result follow(process_group group, int out) {
     const auto began = std::chrono::steady_clock::now();
     std::optional<std::chrono::steady_clock::time_point> kill_at;
     bool late = false;
     for (;;) {
       pollfd p{out, POLLIN, 0};
       if (::poll(&p, 1, 50) > 0 && !read_from(out)) std::this_thread::sleep_for(10ms);
-      if (const auto s = kill_at ? reap_terminated(pid, watcher_) : reap(pid, watcher_, false)) {
+      if (const auto s = group.try_reap(watcher_)) {
         read_from(out);  // what is in the pipe still
         return judge(exit_status(*s), kill_at.has_value(), late);
       }
       const auto now = std::chrono::steady_clock::now();
       late |= opt_.timeout && now - began >= *opt_.timeout;
       if (!kill_at && (late || run_.stop.stop_requested())) {
-        ::kill(-pid, SIGTERM);
+        group.signal(SIGTERM);
         kill_at = now + opt_.grace;
       }
-      if (kill_at && now >= *kill_at) ::kill(-pid, SIGKILL);
+      if (kill_at && now >= *kill_at) group.signal(SIGKILL);
     }
   }
 

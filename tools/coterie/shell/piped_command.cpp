@@ -47,13 +47,13 @@ piped_command::piped_command(spawn_options o, std::string_view input, const watc
   o.input = in.fd;
   o.output = out.fd;
   o.error = errors.fd;
-  pid_ = spawn(o, watcher_);
+  group_ = process_group(spawn(o, watcher_));
 }
 
 piped_command::~piped_command() {
   if (status_) return;
   signal(SIGKILL);
-  reap(pid_, watcher_, true);
+  reap(group_.id(), watcher_, true);
 }
 
 void piped_command::wait_on(std::vector<pollfd>& all) const {
@@ -65,14 +65,9 @@ void piped_command::pass_on() {
   errors_.read();
 }
 
-void piped_command::signal(int s) {
-  got_sigterm_ |= s == SIGTERM;
-  if (!status_) ::kill(-pid_, s);
-}
-
 std::optional<int> piped_command::ended() {
   if (status_) return status_;
-  const auto s = got_sigterm_ ? reap_terminated(pid_, watcher_) : reap(pid_, watcher_, false);
+  const auto s = group_.try_reap(watcher_);
   if (!s) return std::nullopt;
   status_ = exit_status(*s);
   pass_on();

@@ -36,7 +36,7 @@ class piped_command {
   /// Passes on what it has printed, as much as a pipe holds.
   void pass_on();
   /// To all of its group.
-  void signal(int);
+  void signal(int s) { group_.signal(s); }
   /// Its exit status, once it has ended. All that it printed is passed on then.
   std::optional<int> ended();
   /// The beginning of the last line that says something: of its standard error, else of its output.
@@ -63,8 +63,7 @@ class piped_command {
 
   const watcher& watcher_;
   stream out_, errors_;
-  pid_t pid_ = -1;
-  bool got_sigterm_ = false;
+  process_group group_;
   std::optional<int> status_;
 };
 

@@ -311,12 +311,18 @@ bool has_running_member(pid_t group) {
 
 }  // namespace
 
-std::optional<int> reap_terminated(pid_t pid, const watcher& w) {
+void process_group::signal(int s) {
+  got_sigterm_ |= s == SIGTERM;
+  if (id_ > 0) ::kill(-id_, s);
+}
+
+std::optional<int> process_group::try_reap(const watcher& w) {
   siginfo_t info{};
-  if (::waitid(P_PID, static_cast<id_t>(pid), &info, WEXITED | WNOWAIT | WNOHANG) != 0 || info.si_pid == 0)
+  if (::waitid(P_PID, static_cast<id_t>(id_), &info, WEXITED | WNOWAIT | WNOHANG) != 0 || info.si_pid == 0)
     return std::nullopt;
-  if (info.si_code == CLD_KILLED && info.si_status == SIGTERM && has_running_member(pid)) return std::nullopt;
-  return reap(pid, w, false);
+  if (got_sigterm_ && info.si_code == CLD_KILLED && info.si_status == SIGTERM && has_running_member(id_))
+    return std::nullopt;
+  return reap(std::exchange(id_, -1), w, false);
 }
 
 void reap_orphans() {

@@ -64,10 +64,24 @@ int exit_status(int wait_status) noexcept;
 /// asked to.
 std::optional<int> reap(pid_t, const watcher&, bool wait);
 
-/// Like reap() without waiting, for a command whose group was sent SIGTERM. A shell wrapper dies of that signal while
+/// The process group of a spawned command, for callers that stop it gracefully. A shell wrapper dies of SIGTERM while
 /// the program that it started is still finishing its work, so such a command has ended only when its whole group has.
-/// No SIGCHLD announces that: call this every `group_poll_interval`.
-std::optional<int> reap_terminated(pid_t, const watcher&);
+class process_group {
+ public:
+  process_group() = default;
+  explicit process_group(pid_t leader) : id_(leader) {}
+  pid_t id() const { return id_; }
+  /// Signals every member. Does nothing before the command has started or after try_reap() has returned its status.
+  void signal(int);
+  /// If true, the command may end without a SIGCHLD: call try_reap() every `group_poll_interval`.
+  bool got_sigterm() const { return got_sigterm_; }
+  /// Like reap() without waiting, except that it lets the group finish after SIGTERM.
+  std::optional<int> try_reap(const watcher&);
+
+ private:
+  pid_t id_ = -1;
+  bool got_sigterm_ = false;
+};
 inline constexpr std::chrono::milliseconds group_poll_interval(50);
 
 /// What ended as a child of this process and is none of its commands: as process 1 of a container it gets what others
