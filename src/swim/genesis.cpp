@@ -37,7 +37,7 @@ genesis::genesis(node_id self, boot_epoch epoch, const genesis_options& options,
   jitter_ = rng_.between(0s, opt_.rank_delay / 10);
   if (state_.id || state_.committed) {
     if (!state_.committed || state_.committed->id() != state_.id) {
-      stop("the cluster id on disk does not match its bootstrap record: restore the data directory");
+      stop("the cluster id on disk does not match its bootstrap record: start the node with an empty data directory");
       return;
     }
     when_formed(now);

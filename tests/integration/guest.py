@@ -56,7 +56,7 @@ def service(folder):
                           '[runner.more]\ncommand = ["true"]\n')
         n.signal(n.name, signal.SIGHUP)
         check("SIGHUP reads the file again, and names what needs a restart",
-              eventually(lambda: "were read again; for standbys restart the node" in n.log()), n.log()[-300:])
+              eventually(lambda: "the runners; to change standbys, restart the node" in n.log()), n.log()[-300:])
         check("the manager is told", "RELOADING=1" in manager.recv(1000).decode() and manager.recv(1000) == b"READY=1")
         n.run(n.name, "job", "add", "j", "--every", "100ms", "--runner", "say")
         check("runners are those of the new file", eventually(lambda: "after" in n.run(n.name, "job", "history", "j")[1]))

@@ -66,9 +66,9 @@ def manifests(folder):
     wrong = {
         "a.toml": (b"", "a.toml: it is empty"),
         "b.toml": (b'version = "1"\n', "b.toml: it has no name"),
-        "c.toml": (b'name = "c"\nversion = 1.10\n', "c.toml: line 2: version must be a text, in quotes"),
+        "c.toml": (b'name = "c"\nversion = 1.10\n', "c.toml: line 2: version must be a string in quotes"),
         "d.toml": (b'name = "d"\nversion = \n', "d.toml: line 2:"),
-        "e.toml": (b'name = "e"\nversion = "1"\n', "e.toml does not say cluster_compatible = true"),
+        "e.toml": (b'name = "e"\nversion = "1"\n', "e.toml does not declare cluster_compatible = true"),
         "f.toml": (b'name = "%s"\nversion = "1"\n' % (b"f" * 256), "f.toml: line 1: name must have 1 to 255 printable bytes"),
         "g.toml": (b'name = "g"\nversion = "1"\ncluster_compatible = "yes"\n', "g.toml: line 3: cluster_compatible must be true or false"),
         "h.toml": (b"\0" * 100, "h.toml"),

@@ -52,7 +52,7 @@ def orders(c):
 
     check("it pauses", "is paused" in c.run("b", "job", "pause", "say")[1] and c.json("a", "job", "show", "say")["paused"])
     check("which is shown", "paused" in c.run("c", "job", "list")[1])
-    check("and goes on", "goes on" in c.run("c", "job", "resume", "say")[1] and not c.json("a", "job", "show", "say")["paused"])
+    check("and goes on", "is resumed" in c.run("c", "job", "resume", "say")[1] and not c.json("a", "job", "show", "say")["paused"])
     check("there must be such a job", c.run("a", "job", "pause", "none")[0] == 1)
     check("and a runner", "no active node has runner" in (c.run("a", "job", "add", "x", "--every", "1d", "--runner", "nobody") and c.run("a", "job", "run", "x")[2]))
 

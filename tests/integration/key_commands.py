@@ -105,7 +105,7 @@ def refusals(c, files):
     status, _, err = changed(c, "a", "install", secret)
     check("a key on the command line is refused, and not repeated", status != 0 and "generate a new key" in err and secret not in err, err)
     status, _, err = changed(c, "a", "install", "-", text="no key\n")
-    check("so is what is no key", status != 0 and "standard input: line 1 is no key" in err, err)
+    check("so is what is no key", status != 0 and "standard input: line 1 is not a valid key" in err, err)
     status, _, err = changed(c, "a", "use", "012345")
     check("and a name that no key has", status != 0 and "no member has the key 012345" in err, err)
     done = changed(c, "a", "remove", "012345")

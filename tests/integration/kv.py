@@ -56,7 +56,7 @@ def watches(c):
     watch.terminate()
     watch.wait()
     early = c.run("a", "kv", "watch", "--after", "999999")
-    check("one that begins beyond the end is refused", early[0] == 1 and "read the keys again" in early[2], early)
+    check("one that begins beyond the end is refused", early[0] == 1 and "read the values again" in early[2], early)
 
 
 def guards(c):

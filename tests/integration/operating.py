@@ -168,7 +168,7 @@ def seeds(folder):
     took = time.monotonic() - began
     of = {f["value"].split()[0]: f for f in found if f["check"] == "seed"}
     check("a seed that is not there", of[f"127.0.0.1:{free}"]["result"] == "warning" and "refused" in of[f"127.0.0.1:{free}"]["value"], of)
-    check("one that is something else", of[f"127.0.0.1:{stranger}"]["result"] == "wrong" and "no node" in of[f"127.0.0.1:{stranger}"]["value"], of)
+    check("one that is something else", of[f"127.0.0.1:{stranger}"]["result"] == "wrong" and "not a coterie node" in of[f"127.0.0.1:{stranger}"]["value"], of)
     check("one that says nothing", of[f"127.0.0.1:{silent}"]["result"] == "wrong" and "does not respond" in of[f"127.0.0.1:{silent}"]["value"], of)
     check("a name without an address", of["no-such-host.invalid:7400"]["result"] in ("wrong",), of)
     check("a list without this node", next(f for f in found if f["check"] == "seed list")["result"] == "warning", found)

@@ -27,7 +27,7 @@ def questions(c):
         check("three commands answer", eventually(all_are_there))
         status, said = asked(c, "b", "load", "two\nlines", "--timeout", "1s")
         check("of each node there is an answer, or why not",
-              status == 1 and said == {"a": ("answered", "load of b: two\nlines"), "b": ("failed", "sh ended with 3"),
+              status == 1 and said == {"a": ("answered", "load of b: two\nlines"), "b": ("failed", "sh exited with 3"),
                                        "c": ("late", "no answer within 1000 ms")}, said)
         check("one node's answer stands alone", c.run("b", "ask", "load", "x", "--of", "a")[:2] == (0, "load of b: x\n"))
         status, _, errors = c.run("b", "ask", "load", "x", "--of", "nobody")

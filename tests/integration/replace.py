@@ -46,7 +46,7 @@ def main():
             for old, new in zip("abc", "xyz"):
                 replace(c, work, old, new)
             warnings = eventually(lambda: [w for w in c.json("x", "status")["warnings"] if wrong in w], 20)
-            check("all say whose address nobody reaches", warnings and "h says" in warnings[0], c.json("x", "status")["warnings"])
+            check("all say whose address nobody reaches", warnings and "h advertises" in warnings[0], c.json("x", "status")["warnings"])
             check("any one may go again", may_go(c, "x"), c.run("x", "status", "--replaceable"))
             votes = {m["name"] for m in c.json("x", "members") if m["role"] == "voter"}
             check("only who is there has a vote", votes == set("xyz"), votes)
