@@ -26,10 +26,7 @@ std::optional<asio::ip::address> usable_from(const asio::ip::address& bound, con
   return plain;
 }
 
-address to_address(const asio::ip::address& a, std::uint16_t port) {
-  std::error_code ec;
-  return {unmapped(a).to_string(ec), port};
-}
+address to_address(const asio::ip::address& a, std::uint16_t port) { return {unmapped(a).to_string(), port}; }
 
 result<std::vector<asio::ip::address>> resolve_now(const std::string& host) {
   if (const auto a = numeric(host)) return std::vector{*a};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <utility>
 
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
@@ -157,7 +158,11 @@ rocksdb::Status rocks::open(const std::string& directory, const store::options& 
   if (exists(directory) && !std::filesystem::exists(std::filesystem::path(directory) / "CURRENT", ignored)) {
     return rocksdb::Status::Corruption("the file CURRENT is missing");
   }
+#if ROCKSDB_MAJOR >= 10
+  std::unique_ptr<rocksdb::DB> db;
+#else
   rocksdb::DB* db = nullptr;
+#endif
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
   to.hints = std::make_shared<insert_hints>(state_class);
   auto families = families_of(o, to.hints);
@@ -167,7 +172,7 @@ rocksdb::Status rocks::open(const std::string& directory, const store::options& 
   to.env = with_background_threads(rocksdb::NewCompositeEnv(to.files));
   const auto s = rocksdb::DB::Open(db_options(directory, o, to.env.get(), latch), directory, families, &handles, &db);
   if (s.ok()) {
-    to.db.reset(db);
+    to.db = std::unique_ptr<rocksdb::DB>(std::exchange(db, nullptr));
     std::copy(handles.begin(), handles.end(), to.families.begin());
   }
   return s;
