@@ -43,7 +43,7 @@ struct cluster {
 
   node start(std::size_t i) const {
     return start_node({static_cast<char>('a' + i)}, home, size() == 1 ? std::vector<std::string>() : at,
-                      {.bind = at[i], .session_ttl = lease});
+                      {.bind = at[i], .session_ttl = lease, .call_timeout = std::max<ms>(lease, 5s)});
   }
   void start_all() {
     list.clear();
