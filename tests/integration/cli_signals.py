@@ -13,12 +13,15 @@ from nodes import check, cluster, eventually, finish
 # After SIGTERM the handler outlives its wrapper, and works for a moment longer.
 HANDLER = """
 import os, pathlib, signal, sys, time
-signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM, signal.SIGINT])
 mark, wrapper = pathlib.Path(sys.argv[1]), os.getppid()
 mark.write_text("started")
 signal.sigwait([signal.SIGTERM])
 while os.getppid() == wrapper:
     time.sleep(0.01)
+if mark.name == "interrupted":
+    mark.write_text("orphaned")
+    signal.sigwait([signal.SIGINT])
 time.sleep(0.3)
 mark.write_text("finished")
 """
@@ -49,6 +52,18 @@ def wrappers(c):
     check("so does a runner", eventually(lambda: (c.folder / "job").read_text() == "finished", 30))
 
 
+def second_signal(c):
+    mark = c.folder / "interrupted"
+    c.run("a", "journal", "append", "other", "t", "m")
+    process = c.nodes["consumer"] = subprocess.Popen(c.command("a", "journal", "process", "other", "--", *wrapped(mark)))
+    has_started(mark)
+    process.terminate()
+    eventually(lambda: mark.read_text() == "orphaned", 60)
+    process.send_signal(signal.SIGINT)
+    process.wait(60)
+    check("journal process keeps waiting after a further signal", mark.read_text() == "finished", mark.read_text())
+
+
 def reload(c):
     def lead(name):
         c.nodes[name] = subprocess.Popen(c.command("a", "lead", "indexer", "--", *wrapped(c.folder / name)))
@@ -71,6 +86,7 @@ def main():
             c.start("a", "--bootstrap", "single", "--session-ttl", "60s")
             if check("the node is ready", c.all_ready("a", 60)):
                 wrappers(c)
+                second_signal(c)
                 reload(c)
         finally:
             c.end()
