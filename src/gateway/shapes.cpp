@@ -105,6 +105,20 @@ constexpr auto all_shapes = std::to_array<shape>({
      "A page of journal entries. `gap` means that earlier entries are no longer retained. `after` is the position to "
      "resume from.",
      "items:[journal_entry] next:integer? after:integer gap:boolean"},
+    {"journal_patch",
+     "A change to a journal. Specify exactly one field. `retention_ms` is at least 1000, and `max_message_length` is "
+     "from 2047 to 1048576 characters.",
+     "retention_ms?:integer max_message_length?:integer"},
+    {"pending_list",
+     "The first entries after a cursor. `next` is always null: to continue, read the journal after the last ID.",
+     "items:[journal_entry] next:integer? as_of?:as_of"},
+    {"cursor",
+     "A position in a journal. `cursor` is the ID of the last processed entry or 0, `count` is the number of entries "
+     "after it, and `retained` is the number of entries in the journal.",
+     "count:integer retained:integer cursor:integer as_of?:as_of"},
+    {"consumer", "A journal consumer, with its cursor and the number of entries after it.",
+     "name:string cursor:integer count:integer"},
+    {"consumer_list", "All consumers of a journal on this node.", "items:[consumer] next:string?"},
     {"entry_line", "The next journal entry.", "type:(entry) after:integer entry:journal_entry"},
     {"gap_line",
      "Entries with IDs from `first` to `last`, inclusive, may have been missed. The stream is complete again after "
@@ -128,20 +142,21 @@ constexpr auto all_shapes = std::to_array<shape>({
     // Jobs
     {"job_order",
      "A job definition. Specify exactly one of `cron`, `every_ms` and `at`, or only `after`. `retry_pause_ms` is the "
-     "retry backoff. docs/services/jobs.md explains the options.",
+     "retry backoff. `except` lists the dates to skip, such as `2026-12-24`, or `12-24` for every year. "
+     "docs/services/jobs.md explains the options.",
      "runner:string cron?:string zone?:string dst_gap?:(shift|skip|at_transition) dst_overlap?:(automatic|first|both) "
      "every_ms?:integer at?:time begin?:time end?:time after?:string params?:object "
      "on_misfire?:(fire_once|skip|fire_all) catch_up_ms?:integer on_overlap?:(skip|allow|queue_one|cancel_running) "
      "rerun_if_lost?:boolean jitter_ms?:integer retries?:integer retry_pause_ms?:integer keep_ms?:integer "
-     "tags?:object on_failure?:string"},
+     "tags?:object on_failure?:string except?:[string]"},
     {"job_added",
      "The stored job. `changed` is false if an identical job existed, or if If-None-Match preserved an existing job.",
      "id:string version:integer changed:boolean next:time?"},
     {"job_patch", "A request to pause or resume a job.", "paused:boolean"},
-    {"job", "A job. `params` is included only when the job is requested by its ID.",
+    {"job", "A job. `params` and any excluded dates (`except`) are included only when the job is requested by its ID.",
      "id:string runner:string schedule:string zone:string? mode:(once_per_cluster|local) owner:string? next:time? "
      "last:time? last_outcome:string? paused:boolean runnable:boolean waiting:boolean tags:object after:string? "
-     "on_failure:string? last_success:time? version:integer params?:object as_of?:as_of"},
+     "on_failure:string? last_success:time? version:integer params?:object except?:[string] as_of?:as_of"},
     {"job_list", "A page of jobs.", "items:[job] next:string? as_of?:as_of"},
     {"run",
      "One run in a job's history. `outcome` is null while the run is active, and `by_hand` marks a manually started "
@@ -149,6 +164,8 @@ constexpr auto all_shapes = std::to_array<shape>({
      "scheduled:time started:time? took_ms:integer? outcome:string? attempt:integer coalesced:integer fence:fence "
      "node:string? message:string by_hand:boolean output_bytes:integer"},
     {"run_list", "A job's runs, newest first.", "items:[run] next:string? as_of?:as_of"},
+    {"run_output", "A finished run and its output. Output that is not valid UTF-8 is returned as `output_hex`.",
+     "run:run output?:string output_hex?:string"},
 
     // Work
     {"ready_line",
@@ -216,12 +233,14 @@ constexpr auto all_options = std::to_array<option>({
      "The worker's concurrency: the maximum number of entries that it processes at once. The default is 1."},
     {"batch", "boolean", "Treat the body as a JSON batch of entries."},
     {"beats", "boolean", "Start the response immediately, and send heartbeats while waiting."},
-    {"consumer", "string", "The name under which this node stores the journal position. Required."},
+    {"consumer", "string",
+     "The name under which this node stores the journal cursor. It is required except with GET, which defaults to the "
+     "node's own cursor."},
     {"delay_ms", "integer",
      "For a lock, how long it stays unavailable after its holder disconnects without DELETE. For a queue entry, the "
      "delay before it becomes ready."},
     {"expires_ms", "integer", "Drop the entry if it has not been delivered within this time."},
-    {"fence", "fence", "The fencing token from the `held` or `leading` line."},
+    {"fence", "fence", "The fencing token from the `held` or `leading` line, or of a job run."},
     {"group", "string", "The entry's group. Entries of the same group are processed one at a time."},
     {"id", "integer", "The ID of the queue entry. Required."},
     {"key", "string", "Invalidate only this key."},

@@ -43,6 +43,21 @@ std::optional<wall_time> parse_rfc3339(std::string_view s) {
   return s[i] == '+' ? t - offset : t + offset;
 }
 
+std::optional<calendar::day_off> parse_day(std::string_view s) {
+  const bool yearly = s.size() == 5;
+  // A leap year has every day.
+  const auto t = parse_rfc3339(fmt::format("{}{}T00:00:00Z", yearly ? "2024-" : "", s));
+  if (!t || *t < wall_time()) return std::nullopt;
+  const std::chrono::year_month_day d(std::chrono::floor<std::chrono::days>(*t));
+  return yearly ? calendar::day_off(d.month() / d.day()) : calendar::day_off(d);
+}
+
+std::string format_day(const calendar::day_off& day) {
+  const auto* date = std::get_if<std::chrono::year_month_day>(&day);
+  const auto in_year = [](auto d) { return fmt::format("{:02}-{:02}", unsigned(d.month()), unsigned(d.day())); };
+  return (date != nullptr ? fmt::format("{}-", int(date->year())) : "") + std::visit(in_year, day);
+}
+
 json json_of(const std::optional<wall_time>& t) { return t ? json(rfc3339(*t)) : json(nullptr); }
 
 std::string human(wire::milliseconds d) {

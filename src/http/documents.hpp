@@ -17,6 +17,9 @@ namespace coterie::http {
 using json = nlohmann::ordered_json;
 
 std::optional<wall_time> parse_rfc3339(std::string_view);
+/// Parses `2026-12-24`, or `12-24` for that day of every year.
+std::optional<calendar::day_off> parse_day(std::string_view);
+std::string format_day(const calendar::day_off&);
 json json_of(const std::optional<wall_time>&);
 /// What is not there, and an empty text, is null.
 inline json or_null(const std::optional<double>& v) { return v ? json(*v) : json(nullptr); }

@@ -177,6 +177,12 @@ def journals(a, b):
     work.line()
     same("a consumer goes on where it was", seen + [work.line()["entries"][0]["message"]], ["12", "12", "23", "4"])
     work.close()
+    same("its pending entry is shown and counted",
+         [b("GET", "pending/orders", consumer="index").body["items"][0]["message"], b("GET", "cursors/orders", consumer="index").body["count"]], ["4", 1])
+    b("POST", "cursors/orders", consumer="index")
+    same("a reset skips it", [some(c, "name", "count") for c in b("GET", "consumers/orders").body["items"]], [["index", 0]])
+    check("the consumer is removed", eventually(lambda: b("DELETE", "consumers/orders", consumer="index").status == 204))
+    same("the retention is set", a("PATCH", "journals/orders", {"retention_ms": 3_600_000}).status, 204)
 
 
 def talk(a, b):
@@ -231,6 +237,7 @@ def jobs(a, b):
     def last():
         return some(a("GET", "runs/leap", limit=1).body["items"][0], "outcome", "message")
     same("a run has its parameters, and its result is kept", [run({"what": "done", "message": "3 pages"}), last()], [order["params"], ["success", "3 pages"]])
+    same("it printed nothing", a("GET", "output/leap").body["output"], "")
     run({"what": "failed", "message": "asked to"},
         lambda: same("a cancelled run is told", [a("DELETE", "runs/leap").body["count"], work.line()["type"]], [1, "stop"]))
     same("and is aborted", last()[0], "aborted")

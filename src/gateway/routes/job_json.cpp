@@ -35,6 +35,18 @@ machine::job_params params_from(const json* all) {
   return out;
 }
 
+std::vector<calendar::day_off> excluded_days(const arguments& a) {
+  std::vector<calendar::day_off> days;
+  for (const auto& text : a.texts("except")) {
+    const auto day = http::parse_day(text);
+    if (!day)
+      refuse(errc::bad_argument,
+             fmt::format("invalid date '{:.64}' in 'except': use 2026-12-24, or 12-24 for every year", text));
+    days.push_back(*day);
+  }
+  return days;
+}
+
 calendar::schedule schedule_from(const arguments& a) {
   const bool is_cron = a.has("cron"), repeats = a.has("every_ms");
   if (const auto n = int(is_cron) + int(repeats) + int(a.has("at")); n > 1 || (n == 0 && !a.has("after")))
@@ -43,10 +55,13 @@ calendar::schedule schedule_from(const arguments& a) {
     refuse(errc::bad_argument, "'zone', 'dst_gap' and 'dst_overlap' can be used only with 'cron'");
   if (!is_cron && !repeats && (a.has("begin") || a.has("end")))
     refuse(errc::bad_argument, "'begin' and 'end' can be used only with 'cron' or 'every_ms'");
-  if (repeats) return calendar::interval_schedule{*a.span("every_ms"), a.time("begin"), {{}, a.time("end"), {}}};
+  const auto except = excluded_days(a);
+  if (!is_cron && !repeats && !except.empty())
+    refuse(errc::bad_argument, "'except' can be used only with 'cron' or 'every_ms'");
+  if (repeats) return calendar::interval_schedule{*a.span("every_ms"), a.time("begin"), {{}, a.time("end"), except}};
   if (a.has("at")) return calendar::once_schedule{a.time("at")};
   if (!is_cron) return machine::job_config().when;
-  calendar::cron_schedule s{a.text("cron"), a.text("zone", "UTC"), {}, {a.time("begin"), a.time("end"), {}}};
+  calendar::cron_schedule s{a.text("cron"), a.text("zone", "UTC"), {}, {a.time("begin"), a.time("end"), except}};
   s.dst.gap = a.word("dst_gap", {"shift", "skip", "at_transition"}, s.dst.gap);
   s.dst.overlap = a.word("dst_overlap", {"automatic", "first", "both"}, s.dst.overlap);
   return s;

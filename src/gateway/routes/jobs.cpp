@@ -1,4 +1,6 @@
 // Jobs and their runs. Runners are in work_kinds.cpp.
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "gateway/exchange.hpp"
@@ -6,6 +8,7 @@
 #include "gateway/routes/listing.hpp"
 #include "gateway/routes/table.hpp"
 #include "http/items.hpp"
+#include "machine/limits.hpp"
 
 namespace coterie::gateway {
 
@@ -37,6 +40,8 @@ void show_job(exchange& x) {
     if (l.jobs.empty()) refuse(errc::not_found, fmt::format("there is no job '{}'", x.name));
     auto j = http::to_json(l.jobs.front());
     j["params"] = json_of_params(l.jobs.front().job.config.params);
+    for (const auto& day : calendar::bounds_of(l.jobs.front().job.config.when).except)
+      j["except"].push_back(http::format_day(day));
     x.reply(with_age(std::move(j), l.as_of));
   });
 }
@@ -72,6 +77,32 @@ void list_runs(exchange& x) {
   });
 }
 
+void reply_output(exchange& x, const wire::run_out& r) {
+  x.ask(wire::job_output{x.name, r.run.number}, [&x, r](const wire::job_output_text& output) {
+    if (output.text.empty() && r.run.output > 0)
+      refuse(errc::not_found, fmt::format("the output of this run of '{}' is no longer retained", x.name));
+    json j;
+    j["run"] = http::to_json(r);
+    http::put_bytes(j, "output", output.text);
+    x.reply(j);
+  });
+}
+
+void show_output(exchange& x) {
+  const auto fence = x.query.has("fence") ? std::optional(x.query.number("fence")) : std::nullopt;
+  const auto all_runs = static_cast<std::uint32_t>(machine::limits().history_per_job);
+  x.ask(wire::job_history{x.name, all_runs}, [&x, fence](const wire::run_list& l) {
+    // A skipped run has an outcome, but no fencing token.
+    const auto found = std::ranges::find_if(l.runs, [&](const wire::run_out& r) {
+      return r.run.what && r.run.fence != 0 && (!fence || r.run.fence == *fence);
+    });
+    if (found == l.runs.end())
+      refuse(errc::not_found, fmt::format("the job '{}' has no finished run{}", x.name,
+                                          fence ? fmt::format(" with fencing token {}", *fence) : ""));
+    reply_output(x, *found);
+  });
+}
+
 void run_job(exchange& x) { start_job(x, machine::job_order::run); }
 void cancel_runs(exchange& x) { order_for_job(x, machine::job_order::cancel); }
 
@@ -96,6 +127,9 @@ std::span<const route> job_routes() {
        .help = "Run a job now.", .answer = "counted", .status = 202},
       {.method = "DELETE", .path = "runs/", .needs = role::write, .serve = cancel_runs,
        .help = "Ask a job's active runs to stop.", .answer = "counted", .status = 202},
+      {.method = "GET", .path = "output/", .needs = role::read, .serve = show_output,
+       .help = "Get the output of a job's latest finished run, or of the run that has the fencing token `fence`.",
+       .options = "fence", .answer = "run_output"},
   };
   // clang-format on
   return rows;

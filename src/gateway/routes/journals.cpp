@@ -1,4 +1,4 @@
-// Journals for readers that keep their own position. Consumers are in work_kinds.cpp.
+// Journals, their options and their cursors. The stream that delivers batches to a consumer is in work_kinds.cpp.
 #include <algorithm>
 
 #include "gateway/exchange.hpp"
@@ -71,6 +71,74 @@ void read_journal(exchange& x) {
   });
 }
 
+// Each option is a separate log command, so a request with both could fail after changing one.
+void patch_journal(exchange& x) {
+  const auto a = x.body("journal_patch");
+  const auto retention = a.span("retention_ms");
+  if (retention.has_value() == a.has("max_message_length"))
+    refuse(errc::bad_argument, "specify exactly one of 'retention_ms' and 'max_message_length' in each request");
+  const auto done = [&x](const wire::done&) { x.reply(); };
+  if (retention) return x.ask(wire::keep_journal{x.name, *retention}, done);
+  x.ask(wire::limit_messages{x.name, a.number<std::uint32_t>("max_message_length")}, done);
+}
+
+/// Returns an empty name, which selects the node's own cursor, only if the parameter is omitted.
+std::string consumer_in(const arguments& query) {
+  auto name = query.text("consumer");
+  if (name.empty() && query.has("consumer")) refuse(errc::bad_name, "'consumer' is empty: specify a consumer name");
+  return name;
+}
+
+/// Reads this node's state. Unless the caller accepts stale data, the node first applies all committed changes.
+template <class Request, class F>
+void read_locally(exchange& x, Request r, F then) {
+  if (x.staleness()) return x.ask(std::move(r), then);
+  x.ask(wire::wait_visible{}, [&x, r, then](const wire::done&) { x.ask(r, then); });
+}
+
+void peek_journal(exchange& x) {
+  const auto stale = x.staleness();
+  const wire::peek_journal peek{x.name, x.limit(), stale.value_or(wire::staleness{}), consumer_in(x.query)};
+  read_locally(x, peek, [&x, stale](const wire::entries& all) {
+    json items;
+    for (const auto& e : all.list) items.push_back(http::to_json(x.name, e));
+    x.reply(page_of(std::move(items), nullptr, stale ? all.as_of : std::nullopt));
+  });
+}
+
+void show_cursor(exchange& x) {
+  const auto stale = x.staleness();
+  const wire::count_journal count{x.name, stale.value_or(wire::staleness{}), consumer_in(x.query)};
+  read_locally(x, count, [&x, stale](const wire::journal_counts& n) {
+    x.reply(
+        with_age({{"count", n.count}, {"retained", n.retained}, {"cursor", n.cursor}}, stale ? n.as_of : std::nullopt));
+  });
+}
+
+// HTTP workers cannot use the node's own cursor, so a forgotten parameter must not make it skip entries.
+void reset_cursor(exchange& x) {
+  x.query.need({"consumer"});
+  x.ask(wire::reset_journal{x.name, consumer_in(x.query)}, [&x](const wire::done&) { x.reply(); });
+}
+
+void reply_consumers(exchange& x) {
+  read_locally(x, wire::list_consumers{x.name}, [&x](const wire::consumer_list& l) {
+    json items;
+    for (const auto& c : l.consumers) items.push_back({{"name", c.name}, {"cursor", c.cursor}, {"count", c.count}});
+    x.reply(page_of(std::move(items)));
+  });
+}
+
+void list_consumers(exchange& x) {
+  // A node has at most 1,000 consumers.
+  x.reserve_response(wire::page_size_of(1'000, wire::described_item), [&x] { reply_consumers(x); });
+}
+
+void remove_consumer(exchange& x) {
+  x.query.need({"consumer"});
+  x.ask(wire::remove_consumer{x.name, consumer_in(x.query)}, [&x](const wire::done&) { x.reply(); });
+}
+
 }  // namespace
 
 std::span<const route> journal_routes() {
@@ -83,6 +151,22 @@ std::span<const route> journal_routes() {
       {.method = "GET", .path = "journals/", .needs = role::read, .serve = read_journal,
        .help = "Read or watch a journal, starting after a given entry ID or at the oldest entry.",
        .options = "after limit watch", .answer = "journal_page", .lines = "entry_line gap_line"},
+      {.method = "PATCH", .path = "journals/", .needs = role::write, .serve = patch_journal,
+       .help = "Set a journal's retention or its message length limit.", .body = "journal_patch", .status = 204},
+      {.method = "GET", .path = "pending/", .needs = role::read, .serve = peek_journal,
+       .help = "Peek at a journal's entries after a cursor on this node, without moving the cursor.",
+       .options = "consumer limit stale max_age_ms", .answer = "pending_list"},
+      {.method = "GET", .path = "cursors/", .needs = role::read, .serve = show_cursor,
+       .help = "Get a journal cursor on this node, and count the entries after it.",
+       .options = "consumer stale max_age_ms", .answer = "cursor"},
+      {.method = "POST", .path = "cursors/", .needs = role::write, .serve = reset_cursor,
+       .help = "Reset a consumer's cursor on this node to the end of the journal, skipping all pending entries.",
+       .options = "consumer", .status = 204},
+      {.method = "GET", .path = "consumers/", .needs = role::read, .serve = list_consumers,
+       .help = "List a journal's consumers on this node.", .options = "stale", .answer = "consumer_list"},
+      {.method = "DELETE", .path = "consumers/", .needs = role::write, .serve = remove_consumer,
+       .help = "Delete a journal consumer's cursor on this node. The consumer must not be running.",
+       .options = "consumer", .status = 204},
   };
   // clang-format on
   return rows;
