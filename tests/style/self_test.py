@@ -16,6 +16,15 @@ import tempfile
 HEAD = "// A file.\n"
 HEADER = HEAD + "#pragma once\n"
 HOSTS = HEADER + "#include <stop_token>\n#include <string>\nnamespace coterie {\nstruct node {};\nstruct job_params {};\n}  // namespace coterie\n"
+REQUESTS = HEADER + """struct pong {};  // A response needs no route.
+struct ping {
+  using response_type = pong;  // .no_route
+};
+struct halt {
+  using response_type = pong;
+  static constexpr operation traits() { return {.no_route = "a reason"}; }
+};
+"""
 
 # what is planted: file -> text, and what must be said of it, beginning with its place
 PLANTED = [
@@ -54,6 +63,10 @@ PLANTED = [
     ({"docs/examples/a.cpp": HEAD + '#include "base/ids.hpp"\n'}, "docs/examples/a.cpp:2: an example includes base/ids.hpp"),
     ({"src/raft/a.cpp": HEAD + 'void f() { stats_.add("odd"); }\n'}, "src/raft/a.cpp:2: counts 'odd': name it in"),
     ({"src/engine/a.cpp": HEAD + 'void f() { events_.say("odd.news", {}); }\n'}, "src/engine/a.cpp:2: tells of 'odd.news': describe it in"),
+    ({"src/wire/a_requests.hpp": REQUESTS, "src/gateway/a.cpp": HEAD + "wire::ping_all a;  // wire::ping\n"},
+     "src/wire/a_requests.hpp:4: ping has no HTTP route"),
+    ({"src/wire/a_requests.hpp": REQUESTS, "src/gateway/a.cpp": HEAD + "wire::ping a;\nwire::halt b;\n"},
+     "src/wire/a_requests.hpp:7: halt declares .no_route, but"),
     ({"src/raft/a.cpp": HEAD + "int   f( ){return 1;}\n"}, "src/raft/a.cpp:2: not as clang-format has it"),
     ({"src/raft/a.cpp": HEAD + "// T" + "ODO: later\n"}, "src/raft/a.cpp:2: 'T" + "ODO': an open end"),
     ({"src/raft/a.cpp": HEAD + "// As gone" + ".md 1 says.\n"}, "src/raft/a.cpp:2: cites gone.md, which is not there"),
@@ -75,6 +88,8 @@ CLEAN = {
     "src/base/hash.cpp": HEAD + "#include <xxhash.h>\n",
     "src/raft/a.cpp": HEAD + '#include <map>\n#include "base/b.hpp"\n// std::shuffle, throw\nconst char* s = "virtual throw";\n',
     "src/wire/a.cpp": HEAD + '#include <capnp/message.h>\n#include "machine/m.hpp"\n#include "wire/schemas/x.capnp.h"\n',
+    "src/wire/a_requests.hpp": REQUESTS,
+    "src/gateway/routes/a.cpp": HEAD + "wire::ping a;\n",
     "src/store/a.cpp": HEAD + "#include <rocksdb/db.h>\n#include <unistd.h>\n#include <mutex>\n",
     "src/net/a.cpp": HEAD + "#include <sys/socket.h>\n#include <asio.hpp>\nvoid f() { throw 1; }\n",
     "src/engine/meson.build": "sources = files()\nuses = [wire_dep, base_dep]\n",
