@@ -2,7 +2,9 @@
 // problem that names it. Null counts as not given.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <initializer_list>
@@ -11,10 +13,13 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <variant>
 #include <vector>
 
 #include "base/time.hpp"
 #include "gateway/problems.hpp"
+#include "http/fields.hpp"
 
 namespace coterie::gateway {
 
@@ -57,8 +62,21 @@ class arguments {
   /// A list of objects of that shape.
   std::vector<arguments> list(const char* name, std::string_view shape) const;
   const json* find(const char* name) const;
+  /// Returns `to` with the fields that the client specified. The other members keep their values.
+  template <class Struct, std::size_t N>
+  Struct parse(const http::field<Struct> (&fields)[N], Struct to = {}) const {
+    for (const auto& f : fields)
+      if (has(f.key)) std::visit([&](auto member) { this->assign(to.*member, f.key, f.max); }, f.member);
+    return to;
+  }
 
  private:
+  void assign(std::string& to, const char* name, std::uint64_t) const { to = text(name); }
+  void assign(milliseconds& to, const char* name, std::uint64_t) const { to = span(name).value_or(to); }
+  template <std::unsigned_integral T>
+  void assign(T& to, const char* name, std::uint64_t max) const {
+    to = number(name, to, static_cast<T>(std::min<std::uint64_t>(max, std::numeric_limits<T>::max())));
+  }
   static arguments of_object(json, std::string_view shape);
   std::optional<std::uint64_t> up_to(const char* name, std::uint64_t most) const;
   std::size_t place_among(const char* name, std::initializer_list<std::string_view>) const;

@@ -40,6 +40,7 @@ json schema_of(const shape& s) {
   for (const auto& m : members_of(s.name)) {
     j["properties"][std::string(m.name)] = schema_of(m.type);
     if (m.needed) j["required"].push_back(m.name);
+    if (!m.help.empty()) j["description"].get_ref<std::string&>() += fmt::format(" `{}` is {}.", m.name, m.help);
   }
   return j;
 }

@@ -4,10 +4,23 @@
 #include <array>
 
 #include "base/assert.hpp"
+#include "http/queue_fields.hpp"
 
 namespace coterie::gateway {
 
 namespace {
+
+template <class Struct>
+shape_member member_for(const http::field<Struct>& f) {
+  return {f.key, std::holds_alternative<std::string Struct::*>(f.member) ? "string" : "integer", f.required, f.help};
+}
+
+template <const auto& Fields>
+std::vector<shape_member> members_from() {
+  std::vector<shape_member> out;
+  for (const auto& f : Fields) out.push_back(member_for(f));
+  return out;
+}
 
 constexpr auto all_shapes = std::to_array<shape>({
     {"problem",
@@ -76,16 +89,10 @@ constexpr auto all_shapes = std::to_array<shape>({
      "type:(put|removed) key:string revision:integer value?:string value_hex?:string ended?:boolean after?:integer"},
 
     // Queues and journals
-    {"new_queue_entry",
-     "An entry to add. `key` is its idempotency key: a duplicate within the deduplication window is not added.",
-     "message:string type?:string key?:string group?:string priority?:integer delay_ms?:integer expires_ms?:integer"},
+    {.name = "new_queue_entry", .help = "An entry to add.", .fields = members_from<http::queue_item_fields>},
     {"queue_batch", "Entries to add atomically.", "entries:[new_queue_entry]"},
     {"added", "The IDs of the entries, in request order.", "ids:[integer]"},
-    {"queue_options",
-     "A queue's options. `pause_ms` and `longest_pause_ms` are the initial and maximum retry backoff, `key_window_ms` "
-     "is the deduplication window, and `most_entries` and `most_bytes` are the size limits.",
-     "attempts?:integer pause_ms?:integer longest_pause_ms?:integer key_window_ms?:integer most_entries?:integer "
-     "most_bytes?:integer warn_length?:integer warn_age_ms?:integer"},
+    {.name = "queue_options", .help = "A queue's options.", .fields = members_from<http::queue_option_fields>},
     {"queue",
      "A queue's statistics. Entries are ready (`due`), blocked by their group (`behind`), delayed (`later`), active "
      "(`taken`) or dead-lettered (`aside`). `length` is the sum of the first three, and `places` is the combined "
@@ -285,6 +292,7 @@ std::span<const shape> shapes() { return all_shapes; }
 std::vector<shape_member> members_of(std::string_view name) {
   const auto* found = std::ranges::find(all_shapes, name, &shape::name);
   COTERIE_ASSERT(found != all_shapes.end());
+  if (found->fields != nullptr) return found->fields();
   std::vector<shape_member> out;
   for (const auto one : parts_of(found->members, ' ')) {
     const auto end = one.find_first_of("?:");

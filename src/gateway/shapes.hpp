@@ -8,18 +8,22 @@
 
 namespace coterie::gateway {
 
+struct shape_member {
+  std::string_view name, type;
+  bool needed = true;
+  std::string_view help{};  ///< Only the members from a field list have one.
+};
+
 /// A type is one of string, integer, number, boolean, object, time and fence, the name of a shape, `[type]` for a list,
 /// or `(one|other)` for words; with `?` behind it, it may be null.
 struct shape {
   std::string_view name, help;
-  std::string_view members;  ///< `name:type` with blanks between; `name?:type` may be missing
+  std::string_view members{};  ///< `name:type` with blanks between; `name?:type` may be missing
+  /// It replaces `members` for a struct that has a field list (http/fields.hpp).
+  std::vector<shape_member> (*fields)() = nullptr;
 };
 std::span<const shape> shapes();
 
-struct shape_member {
-  std::string_view name, type;
-  bool needed = true;
-};
 std::vector<shape_member> members_of(std::string_view shape);
 
 struct option {

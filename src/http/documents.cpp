@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "http/counter_names.hpp"
+#include "http/queue_fields.hpp"
 
 namespace coterie::http {
 
@@ -212,16 +213,7 @@ json to_json(const wire::lock_info& l) {
   return j;
 }
 
-json to_json(const machine::queue_options& o) {
-  return {{"attempts", o.attempts},
-          {"pause_ms", o.pause.count()},
-          {"longest_pause_ms", o.longest_pause.count()},
-          {"key_window_ms", o.key_window.count()},
-          {"most_entries", o.most_entries},
-          {"most_bytes", o.most_bytes},
-          {"warn_length", o.warn_length},
-          {"warn_age_ms", o.warn_age.count()}};
-}
+json to_json(const machine::queue_options& o) { return object_of(queue_option_fields, o); }
 
 json to_json(const wire::queue_info& q) {
   const auto& t = q.totals;

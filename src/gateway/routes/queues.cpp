@@ -4,32 +4,28 @@
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
 #include "http/items.hpp"
+#include "http/queue_fields.hpp"
 
 namespace coterie::gateway {
 
 namespace {
 
+/// `message` and `key` apply unless the arguments specify them.
 machine::queue_item item_of(const arguments& a, std::string message, std::string key) {
-  return {a.text("type"),
-          std::move(message),
-          std::move(key),
-          a.text("group"),
-          a.number<std::uint8_t>("priority", machine::queue_item().priority, machine::priorities - 1),
-          a.span("delay_ms").value_or(0ms),
-          a.span("expires_ms").value_or(0ms)};
+  return a.parse(http::queue_item_fields, {.message = std::move(message), .key = std::move(key)});
 }
 
 /// The key of the request is one for each entry that has none.
 std::vector<machine::queue_item> batch_of(const exchange& x) {
-  for (const auto* option : {"type", "group", "priority", "delay_ms", "expires_ms"})
-    if (x.query.has(option))
+  for (const auto& f : http::queue_item_fields)
+    if (x.query.has(f.key))
       refuse(errc::bad_argument,
-             fmt::format("the query parameter '{}' cannot be combined with batch=true: set it on each entry", option));
+             fmt::format("the query parameter '{}' cannot be combined with batch=true: set it on each entry", f.key));
   std::vector<machine::queue_item> all;
   for (const auto& e : x.body("queue_batch").list("entries", "new_queue_entry")) {
     e.need({"message"});
     const auto& key = x.asked.idempotency_key;
-    all.push_back(item_of(e, e.text("message"), e.text("key", key ? fmt::format("{}/{}", *key, all.size()) : "")));
+    all.push_back(item_of(e, "", key ? fmt::format("{}/{}", *key, all.size()) : ""));
   }
   return all;
 }
@@ -71,16 +67,7 @@ void add_entries(exchange& x) {
 void set_queue(exchange& x) {
   if (x.asked.body.empty())
     refuse(errc::bad_argument, "the body is empty: send the options, or {} to reset all of them");
-  const auto a = x.body("queue_options");
-  machine::queue_options o;
-  o.attempts = a.number("attempts", o.attempts);
-  o.pause = a.span("pause_ms").value_or(o.pause);
-  o.longest_pause = a.span("longest_pause_ms").value_or(o.longest_pause);
-  o.key_window = a.span("key_window_ms").value_or(o.key_window);
-  o.warn_age = a.span("warn_age_ms").value_or(o.warn_age);
-  o.most_entries = a.number("most_entries", o.most_entries);
-  o.most_bytes = a.number("most_bytes", o.most_bytes);
-  o.warn_length = a.number("warn_length", o.warn_length);
+  const auto o = x.body("queue_options").parse(http::queue_option_fields);
   x.ask(wire::set_queue{x.name, o}, [&x, o](const wire::done&) { x.reply(http::to_json(o)); });
 }
 

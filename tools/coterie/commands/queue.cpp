@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <functional>
 #include <limits>
+#include <optional>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -208,17 +209,10 @@ int queue_drop(const common& c, const std::string& name) {
   return ok;
 }
 
-int queue_set(const common& c, const std::string& name, const queue_changes& to) {
+int queue_set(const common& c, const std::string& name, const queue_changes& changes) {
   auto node = connect_for_queues(c);
   auto o = find_queue(c, node, name).value_or(wire::queue_info{}).options;
-  o.attempts = to.attempts.value_or(o.attempts);
-  o.pause = to.pause.value_or(o.pause);
-  o.longest_pause = to.longest_pause.value_or(std::max(o.longest_pause, to.pause.value_or(ms(0))));
-  o.key_window = to.key_window.value_or(o.key_window);
-  o.warn_age = to.warn_age.value_or(o.warn_age);
-  o.most_entries = to.most_entries.value_or(o.most_entries);
-  o.most_bytes = to.most_bytes.value_or(o.most_bytes);
-  o.warn_length = to.warn_length.value_or(o.warn_length);
+  for (const auto& change : changes) change(o);
   node.ask(wire::set_queue{name, o}, c.patience());
   if (c.as_json)
     print(json{{"queue", name}, {"options", to_json(o)}});

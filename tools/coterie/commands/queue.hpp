@@ -2,7 +2,7 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -20,12 +20,8 @@ int queue_show(const common&, const std::string& name, std::uint64_t max);
 int queue_order(const common&, const std::string& name, machine::entry_order, const std::vector<std::uint64_t>& ids);
 int queue_drop(const common&, const std::string& name);
 
-/// Of machine::queue_options; what is not given stays.
-struct queue_changes {
-  std::optional<std::uint32_t> attempts;
-  std::optional<ms> pause, longest_pause, key_window, warn_age;
-  std::optional<std::uint64_t> most_entries, most_bytes, warn_length;
-};
+/// The changes are applied in order to the queue's current options.
+using queue_changes = std::vector<std::function<void(machine::queue_options&)>>;
 int queue_set(const common&, const std::string& name, const queue_changes&);
 
 struct queue_work_options {

@@ -1,5 +1,7 @@
 // The commands and options for `coterie queue`.
+#include <algorithm>
 #include <limits>
+#include <type_traits>
 
 #include "commands/queue.hpp"
 #include "words/grammar.hpp"
@@ -26,8 +28,7 @@ class queue_words : word_group {
     return s;
   }
 
-  template <class Span>
-  static void add_span(CLI::App* s, const std::string& name, Span& to, const std::string& help) {
+  static void add_span(CLI::App* s, const std::string& name, ms& to, const std::string& help) {
     add_duration(
         s, name, [&to](ms d) { to = d; }, help);
   }
@@ -103,30 +104,50 @@ class queue_words : word_group {
         ->excludes(ids, aside);
   }
 
+  /// Adds an option of `queue set` that changes one member.
+  template <class T>
+  CLI::Option* add_change(CLI::App* s, const std::string& name, T machine::queue_options::*member,
+                          const std::string& help) {
+    const auto collect = [this, member](const T& value) {
+      changes_.emplace_back([member, value](machine::queue_options& o) { o.*member = value; });
+    };
+    if constexpr (std::is_same_v<T, ms>)
+      return add_duration(s, name, collect, help);
+    else
+      return s->add_option_function<T>(name, collect, help)->check(not_empty());
+  }
+
+  /// A backoff raises the maximum backoff. The change comes first, so that --max-backoff overrides that.
+  void change_backoff(ms backoff) {
+    changes_.emplace(changes_.begin(), [backoff](machine::queue_options& o) {
+      o.pause = backoff;
+      o.longest_pause = std::max(o.longest_pause, backoff);
+    });
+  }
+
   void setting(CLI::App* g) {
+    using machine::queue_options;
     auto* s =
         add_named(g, "set", "Create a queue or change its options", [this] { return queue_set(c, name_, changes_); });
-    s->add_option("--attempts", changes_.attempts, "Dead-letter an entry after this many failed attempts [default: 10]")
-        ->check(not_empty());
-    add_span(s, "--backoff,--pause", changes_.pause,
-             "Wait this long before the first retry; the delay doubles with each failure [default: 10s]");
-    add_span(s, "--max-backoff,--longest-pause", changes_.longest_pause,
-             "Limit the delay between retries to this duration [default: 1h]");
-    add_span(s, "--dedup-window,--key-window", changes_.key_window,
-             "Remember idempotency keys for this long [default: 10m]");
-    s->add_option("--max-entries,--most-entries", changes_.most_entries,
-                  "Refuse new entries when the queue holds this many, including dead letters [default: 1000000]")
-        ->check(not_empty());
-    s->add_option("--max-bytes,--most-bytes", changes_.most_bytes,
-                  "Limit the total size of all entries, e.g. 500MB or 2GiB [default: 1GiB]")
+    add_change(s, "--attempts", &queue_options::attempts,
+               "Dead-letter an entry after this many failed attempts [default: 10]");
+    add_duration(
+        s, "--backoff,--pause", [this](ms d) { change_backoff(d); },
+        "Wait this long before the first retry; the delay doubles with each failure [default: 10s]");
+    add_change(s, "--max-backoff,--longest-pause", &queue_options::longest_pause,
+               "Limit the delay between retries to this duration [default: 1h]");
+    add_change(s, "--dedup-window,--key-window", &queue_options::key_window,
+               "Remember idempotency keys for this long [default: 10m]");
+    add_change(s, "--max-entries,--most-entries", &queue_options::most_entries,
+               "Refuse new entries when the queue holds this many, including dead letters [default: 1000000]");
+    add_change(s, "--max-bytes,--most-bytes", &queue_options::most_bytes,
+               "Limit the total size of all entries, e.g. 500MB or 2GiB [default: 1GiB]")
         ->type_name("SIZE")
-        ->check(not_empty())
         ->transform(CLI::AsSizeValue(true).description(""));
-    s->add_option("--warn-length", changes_.warn_length,
-                  "Warn when more than this many entries are waiting [default: 100000]")
-        ->check(not_empty());
-    add_span(s, "--warn-age", changes_.warn_age,
-             "Warn when a ready entry has waited for longer than this [default: 1h]");
+    add_change(s, "--warn-length", &queue_options::warn_length,
+               "Warn when more than this many entries are waiting [default: 100000]");
+    add_change(s, "--warn-age", &queue_options::warn_age,
+               "Warn when a ready entry has waited for longer than this [default: 1h]");
   }
 
   std::string name_;

@@ -1,0 +1,34 @@
+// The JSON fields of the queue structs. Released keys must not change.
+#pragma once
+
+#include "http/fields.hpp"
+#include "wire/queue_requests.hpp"
+
+namespace coterie::http {
+
+inline constexpr field<machine::queue_options> queue_option_fields[] = {
+    {"attempts", &machine::queue_options::attempts, "the number of attempts before an entry is dead-lettered"},
+    {"pause_ms", &machine::queue_options::pause, "the initial retry backoff"},
+    {"longest_pause_ms", &machine::queue_options::longest_pause, "the maximum retry backoff"},
+    {"key_window_ms", &machine::queue_options::key_window, "the deduplication window"},
+    {"most_entries", &machine::queue_options::most_entries, "the maximum number of entries"},
+    {"most_bytes", &machine::queue_options::most_bytes, "the maximum total size of the entries"},
+    {"warn_length", &machine::queue_options::warn_length, "the queue length above which the node warns"},
+    {"warn_age_ms", &machine::queue_options::warn_age, "how long a ready entry may wait before the node warns"},
+};
+
+/// An entry as a client adds it. A delivered entry has different fields (items.cpp).
+inline constexpr field<machine::queue_item> queue_item_fields[] = {
+    {.key = "message", .member = &machine::queue_item::message, .help = "the payload", .required = true},
+    {"type", &machine::queue_item::type, "defined by the application"},
+    {"key", &machine::queue_item::key, "the idempotency key: a duplicate within the deduplication window is not added"},
+    {"group", &machine::queue_item::group, "a group whose entries are processed one at a time"},
+    {.key = "priority",
+     .member = &machine::queue_item::priority,
+     .help = "from 0 (lowest) to 9 (highest)",
+     .max = machine::priorities - 1},
+    {"delay_ms", &machine::queue_item::delay, "the delay before the entry becomes ready"},
+    {"expires_ms", &machine::queue_item::expires, "the time after which an undelivered entry is dropped"},
+};
+
+}  // namespace coterie::http
