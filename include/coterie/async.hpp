@@ -82,8 +82,8 @@ class pending_call {
 };
 
 /// An asynchronous call that has not started yet. It owns copies of its arguments, is move-only, and can be started
-/// once. It has the same effect and errors as the blocking function, except that it never fails with in_callback. A
-/// started call completes exactly once; if the node stops first, it fails with closed.
+/// once. It has the same effect and errors as the blocking function, except that it never fails with errc::in_callback.
+/// A started call completes exactly once; if the node stops first, it fails with errc::closed.
 template <class T>
 class [[nodiscard("the call does nothing until you call start() or pass a completion token")]] async_call {
  public:
@@ -97,9 +97,9 @@ class [[nodiscard("the call does nothing until you call start() or pass a comple
     return std::move(*this);
   }
 
-  /// Starts the call without blocking. On completion, `f` receives the call_result<T> on the executor `on`, or by
-  /// default where the node's callbacks run. `f` may be move-only. If the node and its callback thread have already
-  /// stopped, `f` runs inside start().
+  /// Starts the call without blocking. On completion, `f` receives the call_result<T> on the executor `on`, or on the
+  /// node's callback executor if `on` is omitted. `f` may be move-only. If the node and its callback thread have
+  /// already stopped, `f` runs inside start().
   template <std::invocable<call_result<T>> Function>
   pending_call start(Function f, executor on = {})&& {
     struct ending {

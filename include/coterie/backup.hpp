@@ -26,20 +26,20 @@ struct restored {
   std::string cluster_id;  ///< The id of the new cluster, as 32 hexadecimal digits.
   /// The index of the last log entry that was restored. Fencing tokens and journal ids continue to increase.
   std::uint64_t index = 0;
-  std::string warning{};  ///< Warns about possibly missing entries and API tokens that are valid again. May be empty.
+  std::string warning{};  ///< Empty, or a warning that writes may be lost or revoked API tokens restored.
 };
 
 /// Creates a data directory from a snapshot file, and blocks until it is written. The whole file is verified before the
-/// directory becomes usable. Fails with bad_argument if the file is corrupt, truncated or not a snapshot, exists if the
-/// directory already contains a node, and unavailable if the directory cannot be written.
+/// directory becomes usable. Fails with errc::bad_argument if the file is corrupt, truncated or not a snapshot,
+/// errc::exists if the directory already contains a node, and errc::unavailable if the directory cannot be written.
 [[gnu::visibility("default")]] restored restore_snapshot(const std::filesystem::path& snapshot, const new_home&);
 [[gnu::visibility("default")]] restored restore_snapshot(const std::filesystem::path& snapshot, const new_home&,
                                                          std::error_code&);
 
 /// Creates a data directory from `home`, the data directory of a stopped node, which is only read. Use it only if the
 /// old cluster can never regain its quorum. Every entry in the node's log is treated as committed. Acknowledged writes
-/// that the node had not received are lost, so choose the member with the longest log (`applied` in its status). Fails
-/// like restore_snapshot(), and with exists if a running node is using `home`.
+/// that the node had not received are lost, so choose the member with the longest log (`applied` in its status). Has
+/// the same errors as restore_snapshot(), and also fails with errc::exists if a running node is using `home`.
 [[gnu::visibility("default")]] restored recover_from_home(const std::filesystem::path& home, const new_home&);
 [[gnu::visibility("default")]] restored recover_from_home(const std::filesystem::path& home, const new_home&,
                                                           std::error_code&);

@@ -28,7 +28,7 @@ namespace coterie {
 /// without bound, which is reported in the log and the metrics. Use the same settings on all nodes; a mismatch raises
 /// the event `cache.settings_differ`.
 struct cache_settings {
-  std::optional<std::size_t> max_entries{};  ///< The capacity. Beyond it, rarely used entries are evicted.
+  std::optional<std::size_t> max_entries{};  ///< Above this many entries, rarely used ones are evicted.
   std::optional<ms> expire_after_access{};   ///< An entry expires this long after its last get or put.
   std::optional<ms> expire_after_write{};    ///< An entry expires this long after it was loaded or put.
   bool local = false;                        ///< If true, the cache neither sends nor receives invalidations.
@@ -46,8 +46,8 @@ struct cache_settings {
   bool flushable = true;   ///< If false, cache_manager::flush_all() skips this cache.
   bool statistics = true;  ///< If false, cache::stats() returns zeros.
   /// If true, put() replicates the value to the other nodes instead of invalidating it there, and the last writer wins.
-  /// Loaded values are not replicated. Use it for small values that rarely change. If a value exceeds 64 KiB or a node
-  /// has a different schema_version, that node only invalidates the key.
+  /// Loaded values are not replicated. Use it for small values that rarely change. A receiving node invalidates the key
+  /// instead if the value exceeds 64 KiB or its serializer has a different schema_version.
   bool by_copy = false;
   friend bool operator==(const cache_settings&, const cache_settings&) = default;
 };
@@ -199,19 +199,20 @@ K decode_key(const std::string& key) {
 }  // namespace detail
 
 /// A handle to a read-through cache. All handles with the same name refer to the same cache. Values are immutable and
-/// shared. Thread-safe. Calls fail with closed after the node has stopped.
+/// shared. Thread-safe. Calls fail with errc::closed after the node has stopped.
 ///
 /// All functions work on this node's contents; writes and removals also invalidate the key on the other nodes. They
-/// block only if cache_settings::synchronous is set. Otherwise, if invalidations pile up, the other nodes clear the
-/// whole cache instead of the call failing.
+/// block only if cache_settings::synchronous is set. Otherwise, if invalidations pile up, the call still succeeds and
+/// the other nodes clear the whole cache.
 ///
-/// Once a node has applied a removal, a later get() on that node never returns a value whose load began before it.
+/// Once a node has applied a removal, a later get() on that node never returns a value whose load began before the
+/// removal.
 template <class K, class V>
 class cache {
  public:
   /// Returns the key's value, calling the loader on a miss. Concurrent callers share one load. If the loader throws,
   /// all of them receive the exception and nothing is cached. A loader that requests its own key fails with
-  /// in_callback.
+  /// errc::in_callback.
   std::shared_ptr<const V> get(const K& key) {
     if (auto v = detail::with_key(key, [&](std::string_view k) { return core_.find(k); })) return cast(std::move(v));
     return cast(core_.get(detail::encode_key(key), [&]() -> detail::cache_core::value {
@@ -229,7 +230,7 @@ class cache {
     return std::invoke(std::forward<F>(f), *get(key));
   }
   /// Returns the values of several keys, in the same order. All missing keys are passed to a single call of `load`,
-  /// which must return one value per key, in order. Fails with bad_argument if it returns a different number.
+  /// which must return one value per key, in order. Fails with errc::bad_argument if it returns a different number.
   std::vector<std::shared_ptr<const V>> get_all(const std::vector<K>& keys,
                                                 const std::function<std::vector<V>(const std::vector<K>&)>& load) {
     std::vector<std::string> encoded;
@@ -253,7 +254,8 @@ class cache {
   /// Returns true if the key is cached on this node.
   bool contains(const K& key) const { return peek(key) != nullptr; }
 
-  /// Stores the value on this node and invalidates the key on the others (but see cache_settings::by_copy).
+  /// Stores the value on this node and invalidates the key on the other nodes. With cache_settings::by_copy, they
+  /// receive the value instead.
   void put(const K& key, V v) { core_.put(detail::encode_key(key), std::make_shared<const V>(std::move(v))); }
   /// Like put(), but only if the key is not cached on this node. Returns true if the value was stored.
   bool put_if_absent(const K& key, V v) {
@@ -274,7 +276,7 @@ class cache {
   /// repaired within about 2 s once the nodes are in contact. Returns true if the key was cached on this node. Call it
   /// after committing the change to your database, or a concurrent load could cache the old value again.
   bool remove(const K& key) { return core_.remove(detail::encode_key(key)); }
-  /// Invalidates the key only if this node's cached value equals `expected`. Returns true if it did.
+  /// Invalidates the key only if this node's cached value equals `expected`. Returns true if the key was invalidated.
   bool remove(const K& key, const V& expected) requires std::equality_comparable<V> {
     const auto encoded = detail::encode_key(key);
     for (;;) {
@@ -286,14 +288,14 @@ class cache {
   /// Invalidates all entries of this cache on all nodes.
   void remove_all() { core_.remove_all(); }
   /// Invalidates all entries that have the tag (see entry_options) on all nodes. A cache that uses by_copy, or was
-  /// created without a `per_entry` function, is cleared completely. Fails with bad_name unless the tag is 1 to 255
-  /// bytes of printable UTF-8.
+  /// created without a `per_entry` function, is cleared completely. Fails with errc::bad_name unless the tag is 1 to
+  /// 255 bytes of printable UTF-8.
   void remove_tagged(std::string_view tag) { core_.remove_marked(tag); }
   /// Older name of remove_tagged().
   void remove_marked(std::string_view tag) { remove_tagged(tag); }
-  /// Invalidates the key and blocks until every live node has applied the invalidation. Fails with indeterminate after
-  /// `timeout`, and with limit if 65,536 calls are already pending on this node; in both cases the invalidation
-  /// continues in the background. Fails with in_callback on the node's callback thread.
+  /// Invalidates the key and blocks until every live node has applied the invalidation. Fails with errc::indeterminate
+  /// after `timeout`, and with errc::limit if 65,536 calls are already pending on this node; in both cases the
+  /// invalidation continues in the background. Fails with errc::in_callback on the node's callback thread.
   void invalidate_and_wait(const K& key, ms timeout = ms(5'000)) {
     core_.invalidate_and_wait(detail::encode_key(key), timeout);
   }
@@ -301,7 +303,7 @@ class cache {
     core_.invalidate_and_wait(detail::encode_key(key), timeout, ec);
   }
   /// The fenced form of invalidate_and_wait(). Unless the lock is still held with this fencing token, it fails with
-  /// lock_lost and invalidates nothing. Needs a quorum.
+  /// errc::lock_lost and invalidates nothing. Needs a quorum.
   void invalidate_and_wait(const held_lock& by, const K& key, ms timeout = ms(5'000)) {
     core_.invalidate_and_wait(by, detail::encode_key(key), timeout);
   }
@@ -489,8 +491,9 @@ class [[gnu::visibility("default")]] cache_manager {
   /// `weigher` returns a value's weight (counted as at least 1) for cache_settings::max_weight. `per_entry` returns an
   /// entry's TTL and tags. `S` serializes values for cache_settings::by_copy.
   ///
-  /// Fails with exists if the cache was created with other types or settings, limit if the node has 1,024 caches,
-  /// bad_argument for invalid settings, and with bad_name, closed or in_callback.
+  /// Fails with errc::exists if the cache was created with other types or settings, errc::limit if the node has 1,024
+  /// caches, and errc::bad_argument for invalid settings. It can also fail with errc::bad_name, errc::closed or
+  /// errc::in_callback.
   template <class K, class V, class S = default_serializer<V>>
   requires serializer_for<default_serializer<K>, K> cache<K, V> get(
       std::string_view name, std::function<V(const K&)> loader, cache_settings settings = {},

@@ -33,7 +33,7 @@ struct stale {
 };
 
 /// The name and fencing token of a lock that the caller holds, as returned by cluster_mutex::guard() and
-/// lock_lease::guard(). Pass it to a write to make that write fail with lock_lost if the lock is no longer held.
+/// lock_lease::guard(). Pass it to a write to make that write fail with errc::lock_lost if the lock is no longer held.
 struct held_lock {
   std::string name;
   std::uint64_t fence = 0;

@@ -113,7 +113,8 @@ requires serializer_for<S, T>
 class config {
  public:
   /// Opens the value. `name` is a journal name of up to 240 characters that nothing else uses. get() returns `initial`
-  /// until a value is set. Fails like node::open_journal(), and with in_callback.
+  /// until a value is set. Has the same errors as node::open_journal(), and fails with errc::in_callback on the node's
+  /// callback thread.
   config(node& n, std::string_view name, T initial = {})
       : journal_(n.open_journal(name)),
         initial_(std::make_shared<const T>(std::move(initial))),
@@ -123,14 +124,14 @@ class config {
         changed_(std::make_shared<const subscription>(journal_.on_ready([r = newest_]() mutable { r.reset(); }))) {}
 
   /// Returns the latest value that this node has received, which usually lags a set() on another node by milliseconds.
-  /// Needs no quorum. The first call after a change reads the disk; that call fails with in_callback on the node's
-  /// callback thread, and with unavailable until the node has received the log.
+  /// Needs no quorum. The first call after a change reads the disk; that call fails with errc::in_callback on the
+  /// node's callback thread, and with errc::unavailable until the node has received the log.
   std::shared_ptr<const T> get() {
     auto c = newest_.get();
     return c->value ? std::shared_ptr<const T>(c, &*c->value) : initial_;
   }
   /// Stores a value of up to 64 KiB, and blocks until it is durable on a quorum. The value is retained for ten years.
-  /// If two calls race, the last writer wins. Fails like journal::enqueue().
+  /// If two calls race, the last writer wins. Has the same errors as journal::enqueue().
   void set(const T& value) {
     bytes out;
     S().encode(value, out);

@@ -107,7 +107,8 @@ int coterie_options_number(coterie_options*, const char* name, int64_t number);
  * error. */
 int coterie_node_start(const coterie_options*, coterie_node** node);
 /* Stops and frees the node. Pending calls complete with COTERIE_CLOSED. Calls, leases and subscriptions must still be
- * freed, before or after this. Inside a callback, it does nothing and returns COTERIE_IN_CALLBACK. */
+ * freed, before or after the node is closed. Inside a callback, this function does nothing and returns
+ * COTERIE_IN_CALLBACK. */
 int coterie_node_close(coterie_node*);
 /* Completes with the result number 1 when the node is ready, or with 0 if `timeout` elapses first. */
 coterie_call* coterie_node_wait_ready(coterie_node*, int64_t timeout);
@@ -154,7 +155,8 @@ coterie_call* coterie_kv_add(coterie_node*, const char* key, int64_t amount, int
 
 /* Pass this as `after` to receive only future changes or entries. */
 #define COTERIE_FROM_NOW UINT64_MAX
-/* The type of a watch event. COTERIE_ENDED means that the key expired, and COTERIE_MISSED that events were lost. */
+/* The type of a watch event. COTERIE_ENDED means that the key expired, and COTERIE_MISSED means that events were
+ * lost. */
 enum coterie_change { COTERIE_PUT = 0, COTERIE_REMOVED = 1, COTERIE_ENDED = 2, COTERIE_MISSED = 3 };
 /* Calls the listener for each change to a key with `prefix` after the revision `after`. The item's `more` is a
  * coterie_change. No events follow COTERIE_MISSED: list the keys again and start a new watch. */

@@ -28,8 +28,8 @@ class [[gnu::visibility("default"), nodiscard("call campaign() to become a candi
   /// campaigns again. A node that is passive or has no quorum is not elected. Destroying the subscription withdraws the
   /// candidate and waits for `lead` to return.
   ///
-  /// `label` is up to 255 bytes that all nodes can read, such as the leader's address. Fails with bad_name, with
-  /// closed, or with limit if the node already has 1,000 candidates.
+  /// `label` is up to 255 bytes that all nodes can read, such as the leader's address. Fails with errc::limit if the
+  /// node already has 1,000 candidates. It can also fail with errc::bad_name or errc::closed.
   subscription campaign(term lead, std::string label = {}) { return stand(std::move(lead), std::move(label)); }
   /// Older name of campaign().
   subscription stand(term, std::string label = {});
@@ -43,8 +43,8 @@ class [[gnu::visibility("default"), nodiscard("call campaign() to become a candi
   auto async_leader(auto token) const { return async_leader()(std::move(token)); }
 
   /// Calls the function with the current leader (nullopt if there is none) as soon as this node knows it, and again
-  /// after each change. Short leaderships may be skipped. The watch needs no quorum, so on a partitioned node it
-  /// reports no changes. Fails with closed or limit.
+  /// after each change. A leader that is replaced quickly may not be reported. The watch needs no quorum, so on a
+  /// partitioned node it reports no changes. Fails with errc::closed or errc::limit.
   subscription watch(std::function<void(const std::optional<lock_info>&)>, executor = {});
 
   /// Returns the name of the election.

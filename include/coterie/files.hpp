@@ -17,16 +17,16 @@ namespace coterie {
 /// starts with a 32-byte header, so read it with atomic_read(). A symbolic link is replaced, not followed. The call
 /// blocks for as long as the file system does. A crash may leave a `.coterie-*.part` file, which is safe to delete.
 ///
-/// Fails with not_found if the directory is missing, limit if there is no space, and unavailable for other I/O errors;
-/// the old file is unchanged in these cases. Fails with indeterminate if the new file is in place but may not survive a
-/// power loss.
+/// Fails with errc::not_found if the directory is missing, errc::limit if there is no space, and errc::unavailable for
+/// other I/O errors; the old file is unchanged in these cases. Fails with errc::indeterminate if the new file is in
+/// place but may not survive a power loss.
 [[gnu::visibility("default")]] void atomic_write(const std::filesystem::path& path, std::span<const std::byte> content);
 [[gnu::visibility("default")]] void atomic_write(const std::filesystem::path& path, std::span<const std::byte> content,
                                                  std::error_code&);
 
-/// Returns the content of a file that atomic_write() wrote. Fails with not_found if the file does not exist,
-/// bad_argument if it is truncated, modified or was not written by atomic_write(), and unavailable for other I/O
-/// errors.
+/// Returns the content of a file that atomic_write() wrote. Fails with errc::not_found if the file does not exist,
+/// errc::bad_argument if it is truncated, modified or was not written by atomic_write(), and errc::unavailable for
+/// other I/O errors.
 [[gnu::visibility("default")]] std::vector<std::byte> atomic_read(const std::filesystem::path& path);
 [[gnu::visibility("default")]] std::vector<std::byte> atomic_read(const std::filesystem::path& path, std::error_code&);
 

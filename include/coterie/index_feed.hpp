@@ -19,7 +19,7 @@ namespace coterie {
 struct index_rebuild {
   /// The journal position to store with the rebuilt index.
   std::uint64_t position = 0;
-  /// Triggered when the feed stops. The rebuild should then return or throw promptly.
+  /// A stop token that is triggered when the feed stops. The rebuild should then return or throw promptly.
   std::stop_token stop{};
   /// Call this to report the rebuild's progress, which index_feed::progress() returns.
   std::function<void(std::uint64_t done, std::uint64_t total)> progress{};
@@ -76,8 +76,8 @@ struct index_progress {
 /// Applies a journal's entries to an index on a background thread until this object is destroyed. Thread-safe.
 class [[gnu::visibility("default")]] index_feed {
  public:
-  /// Starts the feed immediately, even if the node is not ready yet. Fails with bad_argument if a callback is missing
-  /// or an option is invalid.
+  /// Starts the feed immediately, even if the node is not ready yet. Fails with errc::bad_argument if a callback is
+  /// missing or an option is invalid.
   [[nodiscard("discarding the feed stops it")]] index_feed(const journal&, index_functions, index_feed_options = {});
   [[nodiscard("discarding the feed stops it")]] index_feed(const journal&, index_functions, index_feed_options,
                                                            std::error_code&);
@@ -91,7 +91,7 @@ class [[gnu::visibility("default")]] index_feed {
   /// Returns the feed's current status. Never blocks.
   index_progress progress() const;
   /// Blocks until the index contains every entry that was acknowledged on any node before this call. Returns false if
-  /// `timeout` elapses first. Needs a quorum. Fails with closed or in_callback.
+  /// `timeout` elapses first. Needs a quorum. Fails with errc::closed or errc::in_callback.
   [[nodiscard("false means that the wait timed out")]] bool wait_current(ms timeout);
   [[nodiscard("false means that the wait timed out")]] bool wait_current(ms timeout, std::error_code&);
   /// Stops the feed. Blocks until a running callback has returned, unless that callback is the caller.

@@ -33,7 +33,7 @@ enum class dst_gap {
 };
 /// How to handle a local time that occurs twice because the clocks move back at the end of daylight saving time.
 enum class dst_overlap {
-  automatic,  ///< Run twice if the second, minute or hour field contains `*`, `-` or `/`; otherwise like `first`.
+  automatic,  ///< Like `both` if the second, minute or hour field has `*`, `-` or `/`; otherwise like `first`.
   first,      ///< Run only at the first occurrence.
   both,       ///< Run at both occurrences.
 };
@@ -75,7 +75,8 @@ using schedule = std::variant<cron_schedule, interval, once>;
 
 /// Returns the first scheduled time strictly after `after`, or nullopt if there is none. A schedule without a start
 /// time starts at `after`. No node is needed; zones other than UTC are read from $TZDIR or /usr/share/zoneinfo. Throws
-/// cron_error for an invalid expression. Fails with bad_argument for other invalid values, such as an unknown zone.
+/// cron_error for an invalid expression. Fails with errc::bad_argument for other invalid values, such as an unknown
+/// zone.
 [[gnu::visibility("default")]] std::optional<wall_time> next_run(const schedule&, wall_time after);
 [[gnu::visibility("default")]] std::optional<wall_time> next_run(const schedule&, wall_time after, std::error_code&);
 
@@ -108,7 +109,8 @@ enum class outcome {
   success,  ///< The runner reported success.
   failed,   ///< The runner reported a failure or threw an exception.
   aborted,  ///< The run was cancelled, or the runner gave up.
-  /// No active node had the runner, or the assigned node could not start the run, in which case another node tries.
+  /// No active node had the runner, or the assigned node could not start the run. In the second case, another node
+  /// tries to run it.
   unavailable,
   skipped,  ///< The run was skipped because of the overlap policy or because the job was paused.
   lost,     ///< The node crashed, stopped, became passive or lost its lease before the run finished.
@@ -125,7 +127,7 @@ struct job_config {
   schedule when{};
   job_params params{};
   misfire on_misfire = misfire::fire_once;
-  ms catch_up = std::chrono::hours(1);  ///< Missed runs older than this are not made up for.
+  ms catch_up = std::chrono::hours(1);  ///< A missed run is dropped once it is this much overdue.
   overlap on_overlap = overlap::skip;
   /// If true, a lost run is restarted with the same scheduled time, the next attempt number and a larger fencing token.
   bool rerun_if_lost = false;
@@ -165,8 +167,8 @@ struct job_run {
   std::uint32_t coalesced = 0;  ///< The number of missed runs that were merged into this one.
   std::uint64_t fence = 0;      ///< The fencing token, which increases with every run of this job.
   job_params params;
-  /// Triggered when the run is cancelled, the node stops, or the node's lease expires. The runner should then return
-  /// promptly. After the lease expires, the cluster considers the run lost.
+  /// A stop token that is triggered when the run is cancelled, the node stops, or the node's lease expires. The runner
+  /// should then return promptly. After the lease expires, the cluster considers the run lost.
   std::stop_token stop;
   bool by_hand = false;  ///< True if run_now() started the run. `scheduled` is then the time of that call.
 };
@@ -227,16 +229,17 @@ enum class if_exists {
 
 /// Schedules, runs and inspects jobs. Obtain it from node::jobs(). Thread-safe.
 ///
-/// Blocking calls take up to node_options::call_timeout and can fail with no_quorum, timeout, indeterminate, closed or
-/// in_callback. After indeterminate it is safe to retry, except that run_now() and schedule_job() without an id may
-/// then take effect twice.
+/// Blocking calls take up to node_options::call_timeout and can fail with errc::no_quorum, errc::timeout,
+/// errc::indeterminate, errc::closed or errc::in_callback. After errc::indeterminate it is safe to retry, except that
+/// run_now() and schedule_job() without an id may then take effect twice.
 class [[gnu::visibility("default")]] job_service {
  public:
   /// A function that executes one run of a job. It may block.
   using runner = std::function<job_result(const job_run&)>;
   /// Registers a function that runs the jobs whose job_config::runner equals `key`. Destroying the subscription
-  /// unregisters it, asks its runs to stop and waits for them. Needs no quorum. Fails with exists if the node already
-  /// has a runner with this key, and with bad_name or limit.
+  /// unregisters it, asks its runs to stop and waits for them. Needs no quorum. Fails with errc::exists if the node
+  /// already has a runner with this key, with errc::bad_name if the key is invalid, and with errc::limit if the node
+  /// has too many runners.
   ///
   /// Runs execute on `on` if it is given, and otherwise on dedicated threads (see set_concurrency()). Runs of different
   /// jobs execute concurrently, as do runs of one job with overlap::allow. If the runner throws, the run is recorded as
@@ -245,7 +248,8 @@ class [[gnu::visibility("default")]] job_service {
   subscription register_runner(std::string_view key, runner, executor on, std::error_code&);
 
   /// Sets how many runs of cluster jobs this node executes at once, from 1 to 1,000 (default 16). Each run has its own
-  /// thread. Runners that have an executor do not count toward the limit. Fails with bad_argument or closed.
+  /// thread. Runners that have an executor do not count toward the limit. Fails with errc::bad_argument if
+  /// `concurrency` is out of range, or with errc::closed if the node has stopped.
   void set_concurrency(std::size_t concurrency) { set_places(concurrency); }
   void set_concurrency(std::size_t concurrency, std::error_code & ec) { set_places(concurrency, ec); }
   /// Older name of set_concurrency().
@@ -254,8 +258,9 @@ class [[gnu::visibility("default")]] job_service {
 
   /// Creates a job. If the id is in use, `if_exists` decides whether that job is kept or replaced. Returns true if
   /// anything changed. The call is atomic, so several nodes may make it at once, and replacing a job neither skips nor
-  /// duplicates a run. For a one-time job that is more than `catch_up` in the past, it logs a warning and returns
-  /// false. Fails with bad_name, bad_cron (thrown as cron_error), bad_argument or limit.
+  /// duplicates a run. For a one-time job that is more than job_config::catch_up in the past, it logs a warning and
+  /// returns false. Fails with errc::bad_name, errc::bad_cron (thrown as cron_error), errc::bad_argument or
+  /// errc::limit.
   bool schedule_job(std::string_view id, const job_config&, if_exists = if_exists::keep);
   bool schedule_job(std::string_view id, const job_config&, if_exists, std::error_code&);
   /// Schedules a job with additional options. The options are part of the job's definition, so replacing the job
@@ -272,19 +277,20 @@ class [[gnu::visibility("default")]] job_service {
   bool unschedule(std::string_view id, std::error_code&);
 
   /// Pauses a job's schedule. Runs in progress continue. Returns false if the job was already paused. Fails with
-  /// not_found if the job does not exist.
+  /// errc::not_found if the job does not exist.
   bool pause(std::string_view id);
   bool pause(std::string_view id, std::error_code&);
   /// Resumes a paused job. The times that passed during the pause are recorded as one skipped run. Returns false if the
-  /// job was not paused. Fails with not_found if the job does not exist.
+  /// job was not paused. Fails with errc::not_found if the job does not exist.
   bool resume(std::string_view id);
   bool resume(std::string_view id, std::error_code&);
   /// Triggers one extra run now, even if the job is paused, without changing its schedule. Returns false if the run was
-  /// skipped because of overlap::skip. Fails with not_found, or with no_runner if no active node has the job's runner.
+  /// skipped because of overlap::skip. Fails with errc::not_found if the job does not exist, or with errc::no_runner if
+  /// no active node has the job's runner.
   bool run_now(std::string_view id);
   bool run_now(std::string_view id, std::error_code&);
   /// Asks the job's active runs to stop and discards its waiting runs. Returns the number of runs affected. Fails with
-  /// not_found if the job does not exist.
+  /// errc::not_found if the job does not exist.
   std::size_t cancel(std::string_view id);
   std::size_t cancel(std::string_view id, std::error_code&);
 
@@ -292,22 +298,23 @@ class [[gnu::visibility("default")]] job_service {
   /// the same id. All reads except the `stale_` functions are linearizable.
   std::optional<job_details> details(std::string_view id) const;
   std::optional<job_details> details(std::string_view id, std::error_code&) const;
-  /// Returns when the job's last successful run finished, or nullopt if no run has succeeded. Fails with not_found if
-  /// the job does not exist.
+  /// Returns when the job's last successful run finished, or nullopt if no run has succeeded. Fails with
+  /// errc::not_found if the job does not exist.
   std::optional<wall_time> last_success(std::string_view id) const;
   std::optional<wall_time> last_success(std::string_view id, std::error_code&) const;
   /// Returns all jobs, or only those of the given runner, sorted by id.
   std::vector<job_details> jobs(std::string_view runner = {}) const;
   std::vector<job_details> jobs(std::string_view runner, std::error_code&) const;
-  /// Returns the job's latest `max` runs (1 to 1,000), newest first. Fails with not_found if the job does not exist.
+  /// Returns the job's latest `max` runs (1 to 1,000), newest first. Fails with errc::not_found if the job does not
+  /// exist.
   std::vector<run_details> history(std::string_view id, std::size_t max = 10) const;
   std::vector<run_details> history(std::string_view id, std::size_t max, std::error_code&) const;
   /// Returns the output of the run whose run_details::number is `run`, or an empty string if none is retained.
   std::string output(std::string_view id, std::uint64_t run) const;
   std::string output(std::string_view id, std::uint64_t run, std::error_code&) const;
 
-  /// Like jobs() and history(), but read this node's local replica and need no quorum. They fail with unavailable if
-  /// the replica may be more than `max_age` out of date.
+  /// Like jobs() and history(), but read this node's local replica and need no quorum. They fail with errc::unavailable
+  /// if the replica may be more than `max_age` out of date.
   stale<std::vector<job_details>> stale_jobs(std::string_view runner = {}, std::optional<ms> max_age = {}) const;
   stale<std::vector<job_details>> stale_jobs(std::string_view runner, std::optional<ms> max_age, std::error_code&)
       const;

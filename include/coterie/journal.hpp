@@ -83,15 +83,15 @@ class [[gnu::visibility("default")]] journal_batch {
 /// A handle to a named journal and to a read position (cursor) in it. The cursor belongs to this node or to one of its
 /// named consumers. The journal is created by its first entry. Thread-safe.
 ///
-/// Blocking calls can fail with closed or in_callback. Those that need a quorum can also fail with no_quorum, timeout
-/// or indeterminate within node_options::call_timeout.
+/// Blocking calls can fail with errc::closed or errc::in_callback. Those that need a quorum can also fail with
+/// errc::no_quorum, errc::timeout or errc::indeterminate within node_options::call_timeout.
 class [[gnu::visibility("default")]] journal {
  public:
   /// Appends an entry and returns its id once it is durable on a quorum. `type` can have up to 255 UTF-8 characters and
-  /// `message` up to 2,047 (see allow()); longer strings fail with limit.
+  /// `message` up to 2,047 (allow() raises this limit); longer strings fail with errc::limit.
   ///
-  /// `key` is an optional idempotency key, which makes it safe to retry after indeterminate. A duplicate is detected
-  /// while the original entry is retained and is among the last 4,096 entries with a key.
+  /// `key` is an optional idempotency key, which makes it safe to retry after errc::indeterminate. A duplicate is
+  /// detected while the original entry is retained and is among the last 4,096 entries with a key.
   std::uint64_t enqueue(std::string_view type, std::string_view message, std::string_view key = {});
   std::uint64_t enqueue(std::string_view type, std::string_view message, std::string_view key, std::error_code&);
   /// A batch of (type, message) pairs to append.
@@ -100,8 +100,8 @@ class [[gnu::visibility("default")]] journal {
   std::vector<std::uint64_t> enqueue(items, std::string_view key = {});
   std::vector<std::uint64_t> enqueue(items, std::string_view key, std::error_code&);
 
-  /// Appends an entry as a fenced write: it fails with lock_lost unless the lock is still held with this fencing token.
-  /// The entry is never appended after the next owner has acquired the lock, even if that owner is on this node.
+  /// Appends an entry as a fenced write: it fails with errc::lock_lost unless the lock is still held with this fencing
+  /// token. The entry is never appended after the next owner has acquired the lock, even if that owner is on this node.
   std::uint64_t enqueue(const held_lock&, std::string_view type, std::string_view message, std::string_view key = {});
   std::uint64_t enqueue(const held_lock&, std::string_view type, std::string_view message, std::string_view key,
                         std::error_code&);
@@ -114,8 +114,8 @@ class [[gnu::visibility("default")]] journal {
   /// without a timeout. Needs no quorum.
   ///
   /// An exception from the handler propagates to the caller, and a result with an id outside the batch fails with
-  /// bad_argument; the cursor does not move in either case. Handlers must be idempotent, because a crash before the
-  /// cursor is saved delivers the batch again. Throws retention_gap_error once if unprocessed entries were removed.
+  /// errc::bad_argument; the cursor does not move in either case. Handlers must be idempotent, because a crash before
+  /// the cursor is saved delivers the batch again. Throws retention_gap_error once if unprocessed entries were removed.
   std::size_t process(std::size_t max, const handler&);
   std::size_t process(std::size_t max, const handler&, std::error_code&);
 
@@ -158,22 +158,24 @@ class [[gnu::visibility("default")]] journal {
   void keep(ms retention);
   void keep(ms retention, std::error_code&);
   /// Sets the maximum message length for all nodes, from 2,047 to 1,048,576 characters. A message can never exceed 1
-  /// MiB. Existing entries are not affected. Needs a quorum. Fails with unavailable while a member runs version 0.1.0.
+  /// MiB. Existing entries are not affected. Needs a quorum. Fails with errc::unavailable while a member runs version
+  /// 0.1.0.
   void allow(std::size_t characters);
   void allow(std::size_t characters, std::error_code&);
 
   /// Returns a handle for a named consumer, which has its own durable cursor on this node. peek(), process(), count(),
   /// cursor(), reset() and on_ready() on that handle use this cursor. A new consumer starts at the oldest entry.
   ///
-  /// Fails with bad_name unless `name` is a valid journal name. A node can have 1,000 consumers across all journals;
-  /// process() fails with limit for any further one.
+  /// Fails with errc::bad_name unless `name` is a valid journal name. A node can have 1,000 consumers across all
+  /// journals; process() fails with errc::limit for a consumer beyond that number.
   [[nodiscard("only the returned handle uses the consumer")]] journal consumer(std::string_view name) const;
   [[nodiscard("only the returned handle uses the consumer")]] journal consumer(std::string_view name, std::error_code&)
       const;
   /// Returns the sorted names of the consumers that have a cursor in this journal on this node.
   std::vector<std::string> consumers() const;
   std::vector<std::string> consumers(std::error_code&) const;
-  /// Deletes a consumer's cursor. Fails with not_found if it does not exist, or unavailable while it is processing.
+  /// Deletes a consumer's cursor. Fails with errc::not_found if the consumer does not exist, or with errc::unavailable
+  /// while the consumer is processing entries.
   void remove_consumer(std::string_view name);
   void remove_consumer(std::string_view name, std::error_code&);
 

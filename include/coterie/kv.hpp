@@ -42,7 +42,7 @@ struct kv_options {
   /// session can also expire during a process pause or a loss of quorum. To restore the key afterwards, watch it and
   /// put it again from an application thread.
   bool ends_with_node = false;
-  /// Fences the write: it fails with lock_lost unless this lock is still held with this fencing token.
+  /// Fences the write: it fails with errc::lock_lost unless this lock is still held with this fencing token.
   std::optional<held_lock> only_with{};
 };
 
@@ -75,7 +75,7 @@ class kv_step {
     conditions_.push_back({std::string(key), revision});
     return *this;
   }
-  /// Fences the transaction: it fails with lock_lost unless the lock is still held with this fencing token.
+  /// Fences the transaction: it fails with errc::lock_lost unless the lock is still held with this fencing token.
   kv_transaction& only_with(held_lock lock) {
     lock_ = std::move(lock);
     return *this;
@@ -84,7 +84,7 @@ class kv_step {
   kv_transaction& put(std::string_view key, std::string_view value, ms ttl = {}) {
     return with({action::put, std::string(key), std::string(value), 0, ttl});
   }
-  /// Increments a counter, like kv_store::add(). `ttl` applies only if this creates the key.
+  /// Increments a counter, like kv_store::add(). `ttl` applies only if the operation creates the key.
   kv_transaction& add(std::string_view key, std::int64_t amount, ms ttl = {}) {
     return with({action::add, std::string(key), {}, amount, ttl});
   }
@@ -92,7 +92,8 @@ class kv_step {
   kv_transaction& touch(std::string_view key, ms ttl) { return with({action::touch, std::string(key), {}, 0, ttl}); }
   /// Deletes the key.
   kv_transaction& remove(std::string_view key) { return with({action::remove, std::string(key), {}, 0, {}}); }
-  /// Deletes all keys with the prefix. The transaction fails with limit if its prefixes match more than 10,000 keys.
+  /// Deletes all keys with the prefix. The transaction fails with errc::limit if its prefixes match more than 10,000
+  /// keys.
   kv_transaction& remove_all(std::string_view prefix) {
     return with({action::remove_all, std::string(prefix), {}, 0, {}});
   }
@@ -123,12 +124,12 @@ class kv_step {
 /// first page is read. Not thread-safe.
 class [[gnu::visibility("default")]] kv_pages {
  public:
-  /// Returns the next page, sorted by key, or an empty vector at the end. Fails with retention_gap if more than a
-  /// minute has passed since the previous page, and with limit if 32 listings are already open on this node.
+  /// Returns the next page, sorted by key, or an empty vector at the end. Fails with errc::retention_gap if more than a
+  /// minute has passed since the previous page, and with errc::limit if 32 listings are already open on this node.
   [[nodiscard("each page is returned only once")]] std::vector<kv_entry> next();
   [[nodiscard("each page is returned only once")]] std::vector<kv_entry> next(std::error_code&);
   /// The asynchronous form of next(). Only one call may be in progress at a time. After a cancellation, the next call
-  /// returns the cancelled page or fails with retention_gap.
+  /// returns the cancelled page or fails with errc::retention_gap.
   async_call<std::vector<kv_entry>> async_next();
   auto async_next(auto token) { return async_next()(std::move(token)); }
   /// Returns the snapshot's revision, at which a watch can start, or 0 before the first page is read.
@@ -142,13 +143,13 @@ class [[gnu::visibility("default")]] kv_pages {
 
 /// The key-value store. Obtain it from node::kv(). Thread-safe.
 ///
-/// Reads and writes block until a quorum responds, or fail with no_quorum, timeout or indeterminate within
-/// node_options::call_timeout. They can also fail with in_callback or closed; a write that was in progress when the
-/// node stopped may have been applied.
+/// Reads and writes block until a quorum responds, or fail with errc::no_quorum, errc::timeout or errc::indeterminate
+/// within node_options::call_timeout. They can also fail with errc::in_callback or errc::closed; a write that was in
+/// progress when the node stopped may have been applied.
 ///
-/// Keys must be 1 to 255 bytes of printable UTF-8, or the call fails with bad_name. Writes fail with limit beyond 1 MiB
-/// per value, 2 million keys or 8 GiB in total. Lower limits apply while the cluster has members of version 0.2.0; see
-/// docs/how-to/upgrade.md.
+/// Keys must be 1 to 255 bytes of printable UTF-8, or the call fails with errc::bad_name. Writes fail with errc::limit
+/// beyond 1 MiB per value, 2 million keys or 8 GiB in total. Lower limits apply while the cluster has members of
+/// version 0.2.0; see docs/how-to/upgrade.md.
 class [[gnu::visibility("default")]] kv_store {
  public:
   /// Returns the key's entry, or nullopt if the key does not exist. The read sees every write that was acknowledged on
@@ -156,23 +157,23 @@ class [[gnu::visibility("default")]] kv_store {
   std::optional<kv_entry> get(std::string_view key) const;
   std::optional<kv_entry> get(std::string_view key, std::error_code&) const;
   /// Returns all entries whose keys start with `prefix`. The whole result is held in memory; use pages() for large
-  /// ones.
+  /// results.
   kv_list list(std::string_view prefix = {}) const;
   kv_list list(std::string_view prefix, std::error_code&) const;
   /// Returns a reader that lists the keys with `prefix` in pages of up to `size` entries (1 to 1,000) or about 8 MiB.
   /// Does not block.
   [[nodiscard("call next() to read the pages")]] kv_pages pages(std::string_view prefix = {}, std::size_t size = 1'000)
       const;
-  /// Returns the key's remaining TTL, or nullopt if it has none. Fails with not_found if the key does not exist.
+  /// Returns the key's remaining TTL, or nullopt if it has none. Fails with errc::not_found if the key does not exist.
   std::optional<ms> time_left(std::string_view key) const;
   std::optional<ms> time_left(std::string_view key, std::error_code&) const;
 
-  /// Sets the key's value, removes any TTL, and returns the new revision. After indeterminate, the write may have been
-  /// applied or may still be applied later.
+  /// Sets the key's value, removes any TTL, and returns the new revision. After errc::indeterminate, the write may have
+  /// been applied or may still be applied later.
   std::uint64_t put(std::string_view key, std::string_view value, const kv_options& = {});
   std::uint64_t put(std::string_view key, std::string_view value, const kv_options&, std::error_code&);
   /// Sets the key's value, makes it expire after `ttl`, and returns the new revision. Every later put replaces the TTL.
-  /// Fails with bad_argument unless `ttl` is between 1 ms and ten years.
+  /// Fails with errc::bad_argument unless `ttl` is between 1 ms and ten years.
   std::uint64_t put_with_ttl(std::string_view key, std::string_view value, ms ttl, const kv_options& how = {}) {
     return put_for(key, value, ttl, how);
   }
@@ -188,8 +189,8 @@ class [[gnu::visibility("default")]] kv_store {
   bool touch(std::string_view key, ms ttl);
   bool touch(std::string_view key, ms ttl, std::error_code&);
   /// Atomically adds `amount` to a counter and returns the new value. A missing key counts as 0. `ttl` applies only if
-  /// this call creates the key (0 means no expiry); an existing key keeps its expiry. Fails with bad_argument if the
-  /// stored value is not a 64-bit decimal integer.
+  /// this call creates the key (0 means no expiry); an existing key keeps its expiry. Fails with errc::bad_argument if
+  /// the stored value is not a 64-bit decimal integer.
   std::int64_t add(std::string_view key, std::int64_t amount = 1, ms ttl = {});
   std::int64_t add(std::string_view key, std::int64_t amount, ms ttl, std::error_code&);
   /// Sets the value only if the key has the given revision; revision 0 requires that the key does not exist. Returns
@@ -199,8 +200,8 @@ class [[gnu::visibility("default")]] kv_store {
       std::string_view key, std::uint64_t revision, std::string_view value, const kv_options& = {});
   [[nodiscard("check whether the value was written")]] std::optional<std::uint64_t> compare_and_set(
       std::string_view key, std::uint64_t revision, std::string_view value, const kv_options&, std::error_code&);
-  /// Deletes the key. Returns false if it did not exist. If `only_with` is given, fails with lock_lost unless that lock
-  /// is still held.
+  /// Deletes the key. Returns false if it did not exist. If `only_with` is given, fails with errc::lock_lost unless
+  /// that lock is still held.
   bool remove(std::string_view key, const std::optional<held_lock>& only_with = {});
   bool remove(std::string_view key, const std::optional<held_lock>& only_with, std::error_code&);
   /// Deletes the key only if it has the given revision. Returns false if the revision differs or the key does not

@@ -111,12 +111,13 @@ class [[gnu::visibility("default"), nodiscard("discarding the lease releases the
 /// The lock is held only while the node can renew its lease (node_options::session_ttl). Long-running work should watch
 /// lost() or pass fence() to the resource that it writes to.
 ///
-/// All functions are thread-safe and refer to the calling thread's ownership. Blocking calls fail with no_quorum after
-/// node_options::call_timeout without a quorum, passive on a passive node, closed if the node stops, or in_callback.
+/// All functions are thread-safe and refer to the calling thread's ownership. Blocking calls fail with errc::no_quorum
+/// after node_options::call_timeout without a quorum, with errc::passive on a passive node, with errc::closed if the
+/// node stops, and with errc::in_callback on the node's callback thread.
 class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock: call lock()")]] cluster_mutex {
  public:
-  /// Blocks until this thread owns the lock. A recursive call needs no network traffic, and fails with lock_lost if the
-  /// thread has lost the lock in the meantime.
+  /// Blocks until this thread owns the lock. A recursive call needs no network traffic, and fails with errc::lock_lost
+  /// if the thread has lost the lock in the meantime.
   void lock();
   void lock(std::error_code&);
   /// Blocks until this thread owns the lock and returns true, or returns false if the token is triggered first. A lock
@@ -125,7 +126,7 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
   [[nodiscard("check whether the lock was acquired")]] bool lock(std::stop_token, std::error_code&);
 
   /// Tries to acquire the lock in one round trip. Returns false if another thread or node owns it. Fails with
-  /// indeterminate if the response is lost; if the lock was granted, it is then released automatically.
+  /// errc::indeterminate if the response is lost; if the lock was granted, it is then released automatically.
   [[nodiscard("check whether the lock was acquired")]] bool try_lock();
   [[nodiscard("check whether the lock was acquired")]] bool try_lock(std::error_code&);
   /// Waits up to `d` for the lock, with a precision of about 100 ms. Returns false if another owner still holds it.
@@ -154,13 +155,13 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
   /// already expired, use lost(), lock_service::on_event() or the error_code overload. Unlocking a lock that this
   /// thread does not own is a programming error and aborts the process.
   void unlock() noexcept;
-  /// Releases the lock, and sets lock_lost if its lease had already expired. If this thread does not own the lock, sets
-  /// not_owner and does nothing.
+  /// Releases the lock, and sets errc::lock_lost if its lease had already expired. If this thread does not own the
+  /// lock, sets errc::not_owner and does nothing.
   void unlock(std::error_code&) noexcept;
 
   /// Blocks until this thread holds the lock in shared (reader) mode, as SharedTimedMutex specifies. A waiting writer
   /// has priority over readers that arrive later. Each acquisition needs a quorum. A shared lock cannot be upgraded:
-  /// lock() then fails with bad_argument. A thread that holds the lock exclusively may also call lock_shared().
+  /// lock() then fails with errc::bad_argument. A thread that holds the lock exclusively may also call lock_shared().
   void lock_shared();
   void lock_shared(std::error_code&);
   /// The shared-mode forms of try_lock(), try_lock_for() and try_lock_until(). They return true if the lock was
@@ -194,7 +195,7 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
   /// even if the lock is lost. Returns 0 if this thread has not acquired the lock.
   std::uint64_t fence() const noexcept;
   /// Returns the lock's name and fencing token for use in fenced writes. journal::enqueue(), kv_options::only_with and
-  /// cache::invalidate_and_wait() accept it, and fail with lock_lost once the lock has been released or lost.
+  /// cache::invalidate_and_wait() accept it, and fail with errc::lock_lost once the lock has been released or lost.
   held_lock guard() const;
   /// Returns true if this thread owns the lock and its lease is still valid.
   bool held() const noexcept;
@@ -207,7 +208,8 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
   std::stop_token lost() const;
 
   /// Returns the lock's current owner, or nullopt if the lock is free. The call needs a quorum and then queries the
-  /// owner's node. If that node does not respond within 300 ms, the result shows the state when it acquired the lock.
+  /// owner's node. If that node does not respond within 300 ms, the result describes the lock as it was when that node
+  /// acquired it.
   std::optional<lock_info> info() const;
   std::optional<lock_info> info(std::error_code&) const;
 
@@ -243,8 +245,8 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
 };
 
 /// A handle to a cluster-wide counting semaphore. Each acquired permit is a lock_lease, which any thread may use.
-/// Concurrent users must specify the same permit count: acquiring fails with bad_argument if the count differs or the
-/// name is held as a lock. Other errors are the same as for cluster_mutex. Thread-safe.
+/// Concurrent users must specify the same permit count: acquiring fails with errc::bad_argument if the count differs or
+/// the name is held as a lock. Other errors are the same as for cluster_mutex. Thread-safe.
 class [[gnu::visibility("default"), nodiscard("the handle holds no permit: call acquire()")]] cluster_semaphore {
  public:
   /// Blocks until a permit is available and returns it. Waiters on all nodes are served in arrival order.
@@ -279,9 +281,9 @@ class [[gnu::visibility("default"), nodiscard("the handle holds no permit: call 
 /// Provides locks and semaphores. Obtain it from node::locks(). Thread-safe.
 class [[gnu::visibility("default")]] lock_service {
  public:
-  /// Returns a handle to the named lock without acquiring it or contacting the cluster. Fails with bad_name unless
-  /// `name` is 1 to 255 bytes of printable UTF-8. Unused locks are cleaned up automatically, so names can be generated
-  /// freely.
+  /// Returns a handle to the named lock without acquiring it or contacting the cluster. Fails with errc::bad_name
+  /// unless `name` is 1 to 255 bytes of printable UTF-8. Unused locks are cleaned up automatically, so names can be
+  /// generated freely.
   cluster_mutex get(std::string_view name, lock_options = {});
 
   /// Returns a handle to a semaphore with 1 to 1,000 permits, without acquiring one. Names follow the rules of get().
@@ -299,7 +301,7 @@ class [[gnu::visibility("default")]] lock_service {
   void async_acquire_shared(std::string_view name, lock_options, on_acquired, std::optional<ms> wait = {},
                             std::uint32_t permits = 0);
   /// Forcibly releases the lock or permit that is held with this fencing token, on any node. The next owner may acquire
-  /// it before the previous one is notified. Fails with not_found if there is no such holder.
+  /// it before the previous one is notified. Fails with errc::not_found if there is no such holder.
   void break_lock(std::string_view name, std::uint64_t fence);
   void break_lock(std::string_view name, std::uint64_t fence, std::error_code&);
 
@@ -307,8 +309,8 @@ class [[gnu::visibility("default")]] lock_service {
   std::vector<lock_info> list() const;
   std::vector<lock_info> list(std::error_code&) const;
   /// Returns the held locks according to this node's local replica, without a quorum. The result includes released
-  /// locks that a node has cached for its next caller. Fails with unavailable if the replica may be more than `max_age`
-  /// out of date.
+  /// locks that a node has cached for its next caller. Fails with errc::unavailable if the replica may be more than
+  /// `max_age` out of date.
   stale<std::vector<lock_info>> stale_list(std::optional<ms> max_age = {}) const;
   stale<std::vector<lock_info>> stale_list(std::optional<ms> max_age, std::error_code&) const;
 

@@ -53,46 +53,47 @@ struct node_answer {
 [[gnu::visibility("default")]] const char* to_string(node_answer::kind) noexcept;
 
 /// Publish/subscribe and request/reply messaging. Obtain it from node::messages(). Thread-safe. ask() and ask_all()
-/// block, and fail with in_callback on the node's callback thread. All other functions may be called on that thread.
+/// block, and fail with errc::in_callback on the node's callback thread. All other functions may be called on that
+/// thread.
 class [[gnu::visibility("default")]] messenger {
  public:
   /// Sends a message to every other live node, without blocking. Listeners on this node do not receive it. Messages
   /// from one node on one channel arrive in order.
   ///
-  /// Fails with limit if the message violates node_options::max_channel, max_body or message_profile. It also fails
-  /// with limit, and can be retried later, if node_options::messages_per_second is exceeded or 65,536 messages or 64
-  /// MiB are waiting to be sent. Fails with closed if the node has stopped.
+  /// Fails with errc::limit if the message violates node_options::max_channel, max_body or message_profile. It also
+  /// fails with errc::limit, and can be retried later, if node_options::messages_per_second is exceeded or 65,536
+  /// messages or 64 MiB are waiting to be sent. Fails with errc::closed if the node has stopped.
   void publish(std::string_view channel, std::string_view body);
   void publish(std::string_view channel, std::string_view body, std::error_code&);
 
   /// Subscribes to a channel. The callback receives, in order, the messages that arrive after this call returns. If it
   /// falls behind by 10,000 messages or 64 MiB, the oldest are dropped, which shows as a gap in message::seq. Fails
-  /// with limit if the channel name is invalid or there are too many listeners.
+  /// with errc::limit if the channel name is invalid or there are too many listeners.
   subscription listen(std::string_view channel, std::function<void(const message&)>, executor = {});
 
   /// Registers `f` to handle requests on the channel from all nodes, including this one. Its return value is the reply;
   /// if it throws, the requester receives the error. Requests are handled one at a time and in order, and are skipped
   /// if the requester has stopped waiting. message::boot_epoch and message::seq are 0 in requests.
   ///
-  /// Fails with limit if the channel name is invalid, and with exists if this node already has a handler for it.
-  /// Destroying the subscription blocks until the handler is unregistered; later requests get
+  /// Fails with errc::limit if the channel name is invalid, and with errc::exists if this node already has a handler
+  /// for it. Destroying the subscription blocks until the handler is unregistered; later requests get
   /// node_answer::kind::nobody.
   subscription answer(std::string_view channel, std::function<std::string(const message&)> f, executor = {});
 
   /// Sends a request to the named node, which may be this one, and returns the reply. `timeout` defaults to the current
   /// call_within or node_options::call_timeout.
   ///
-  /// Fails with indeterminate if no reply arrived but the handler may have run, and with timeout if the node was not
-  /// reached in time. Fails with not_found if the node does not exist or has no handler, and with unavailable if the
-  /// handler threw or the node is gone or too old. Fails with limit as publish() does, or if too many requests are
-  /// waiting.
+  /// Fails with errc::indeterminate if no reply arrived but the handler may have run, and with errc::timeout if the
+  /// node was not reached in time. Fails with errc::not_found if the node does not exist or has no handler, and with
+  /// errc::unavailable if the handler threw or the node is gone or too old. Fails with errc::limit if the request
+  /// exceeds the limits of publish(), or if too many requests are waiting.
   std::string ask(std::string_view node, std::string_view channel, std::string_view body,
                   std::optional<ms> timeout = {});
   std::string ask(std::string_view node, std::string_view channel, std::string_view body, std::optional<ms> timeout,
                   std::error_code&);
   /// Sends a request to all live nodes, including this one, and blocks until each has replied or failed, or until the
-  /// timeout. Returns one result per node, sorted by name. The call itself fails only if no request could be sent, with
-  /// limit, closed or in_callback.
+  /// timeout. Returns one result per node, sorted by name. The call itself fails only if no request could be sent; the
+  /// error is then errc::limit, errc::closed or errc::in_callback.
   std::vector<node_answer> ask_all(std::string_view channel, std::string_view body, std::optional<ms> timeout = {});
   std::vector<node_answer> ask_all(std::string_view channel, std::string_view body, std::optional<ms> timeout,
                                    std::error_code&);

@@ -69,7 +69,8 @@ struct node_options {
   /// The versions of the application's plugins or components, by name. Nodes whose versions differ are reported in the
   /// status warnings. Up to 1,000 entries; each name and version is 1 to 255 bytes of printable UTF-8.
   std::map<std::string, std::string> plugins{};
-  /// Keeps this node passive while any active node has different `plugins`, and activates it automatically afterwards.
+  /// Keeps this node passive while any active node has different `plugins`, and activates it automatically once no
+  /// active node differs.
   bool refuse_on_plugin_mismatch = false;
   /// Allows a node that has a cluster key to communicate with nodes that have none. Use it only while enabling
   /// encryption in a running cluster.
@@ -93,8 +94,8 @@ struct node_options {
 
   /// Makes every cache private to this node regardless of its settings, so no invalidations are sent or received.
   bool local_caches_only = false;
-  /// The default timeout of calls, from 10 ms to 10 min. When it elapses, a call fails with no_quorum, timeout or
-  /// indeterminate. Use call_within to override it for one thread.
+  /// The default timeout of calls, from 10 ms to 10 min. When it elapses, a call fails with errc::no_quorum,
+  /// errc::timeout or errc::indeterminate. Use call_within to override it for one thread.
   ms call_timeout{5'000};
 
   // Limits for published messages, requests and replies. Use the same values on all nodes.
@@ -133,10 +134,11 @@ struct [[gnu::abi_tag("since_0_4")]] start_terms {
   std::string api_socket_role = "write";  ///< The role of clients on api_socket: "read", "write" or "operate".
   bool api_audit = false;                 ///< If true, every change made through the API is logged.
 
-  /// The node never votes or leads, so stopping it cannot cost the cluster its quorum. Use it for short-lived nodes.
+  /// If true, the node never votes or leads, so stopping it cannot cost the cluster its quorum. Use it for short-lived
+  /// nodes.
   bool non_voter = false;
-  /// The memory, in MiB, that requests, responses and watches may occupy at once. Work beyond it waits or is refused.
-  /// 0 selects the default.
+  /// The memory, in MiB, that requests, responses and watches may occupy at once. Work that would exceed this budget
+  /// waits or is refused. 0 selects the default.
   std::size_t memory_budget_mib = 0;
 };
 
@@ -196,7 +198,7 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
  public:
   /// Opens the data directory, starts listening and returns the node. The node forms or joins the cluster in the
   /// background; use wait_ready() to wait for that. Throws coterie::error if an address is in use, the data directory
-  /// is in use or corrupt, or an option is invalid (bad_argument).
+  /// is in use or corrupt, or an option is invalid (errc::bad_argument).
   [[gnu::abi_tag("since_0_3")]] static node start(node_options);
   /// Starts a node and reports errors in the error_code. After an error, the returned node may only be destroyed.
   [[gnu::abi_tag("since_0_3")]] static node start(node_options, std::error_code&);
@@ -216,13 +218,13 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// stop, releases its locks, closes its session and transfers leadership. Steps that exceed `timeout` are aborted.
   /// Runs that ignore their stop token get another `timeout` and are then abandoned, still running.
   ///
-  /// Pending and later calls fail with closed, and no more callbacks run. Calling stop() again does nothing. Fails with
-  /// in_callback if called from a callback.
+  /// Pending and later calls fail with errc::closed, and no more callbacks run. Calling stop() again does nothing.
+  /// Fails with errc::in_callback if called from a callback.
   void stop(ms timeout = ms(5'000));
   void stop(ms timeout, std::error_code&);
-  /// Permanently removes this node from the cluster and then stops it. Fails with no_quorum or timeout, or with
-  /// unavailable if it is the last member; the node keeps running in these cases. After indeterminate, the removal may
-  /// still take effect later.
+  /// Permanently removes this node from the cluster and then stops it. Fails with errc::no_quorum or errc::timeout, or
+  /// with errc::unavailable if it is the last member; the node keeps running in these cases. After errc::indeterminate,
+  /// the removal may still take effect later.
   void leave(ms timeout = ms(10'000));
   void leave(ms timeout, std::error_code&);
 
@@ -230,33 +232,34 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// also waits until the on_state() callbacks have seen `activating` and `active`, unless it is made on the only
   /// thread that runs them. Does nothing if the node is active.
   ///
-  /// Fails with timeout, closed or in_callback, or with unavailable if node_options::refuse_on_plugin_mismatch prevents
-  /// activation. The node stays passive after an error.
+  /// Fails with errc::timeout, errc::closed or errc::in_callback, or with errc::unavailable if
+  /// node_options::refuse_on_plugin_mismatch prevents activation. The node stays passive after an error.
   void activate(ms timeout = ms(10'000));
   void activate(ms timeout, std::error_code&);
   /// Drains the node for maintenance, standby or shutdown, and blocks until it is passive. A passive node still
   /// replicates, votes and processes journals, but gets no locks, job runs or queue entries.
   ///
-  /// For node_options::gate_delay, the node keeps working but reports that it is not ready. Then accepting_requests()
-  /// becomes false, and job runs and bound_executor() tasks have `drain` to finish. After that, runs are asked to stop
-  /// and locks are lost. A run that continues for another 2 s is recorded as aborted, unless its job has rerun_if_lost.
-  /// The call also waits until the on_state() callbacks have seen `passivating` and `passive`, unless it is made on the
-  /// only thread that runs them.
+  /// During the drain delay (node_options::gate_delay), the node keeps working but reports that it is not ready. Then
+  /// accepting_requests() becomes false, and job runs and bound_executor() tasks get the duration `drain` to finish.
+  /// After that, runs are asked to stop and locks are lost. A run that continues for another 2 s is recorded as
+  /// aborted, unless its job has rerun_if_lost. The call also waits until the on_state() callbacks have seen
+  /// `passivating` and `passive`, unless it is made on the only thread that runs them.
   ///
   /// By default, the node is active again after a restart. Pass passive_until::activated to keep it passive, as
-  /// `coterie passivate` does. A node that is already passive is not drained again. Fails with closed or in_callback.
+  /// `coterie passivate` does. A node that is already passive is not drained again. Fails with errc::closed or
+  /// errc::in_callback.
   void passivate(ms drain = ms(30'000));
   void passivate(ms drain, std::error_code&);
   void passivate(ms drain, passive_until);
   void passivate(ms drain, std::error_code&, passive_until);
-  /// Returns true if the application should accept user requests: the node has been activated and is not stopping. It
-  /// becomes false node_options::gate_delay after passivate() is called. It stays true during a network partition.
-  /// Never blocks.
+  /// Returns true if the application should accept user requests: the node has been activated and is not stopping.
+  /// After passivate() is called, the result stays true until node_options::gate_delay has elapsed. A network partition
+  /// does not change the result. Never blocks.
   [[nodiscard("reject the request if this returns false")]] bool accepting_requests() const noexcept { return gate(); }
   /// Older name of accepting_requests().
   [[nodiscard("reject the request if this returns false")]] bool gate() const noexcept;
   /// Returns an executor that runs tasks on up to 16 threads of the node. While accepting_requests() is false,
-  /// submitting a task throws coterie::error with passive or closed.
+  /// submitting a task throws coterie::error with errc::passive or errc::closed.
   executor bound_executor() const;
 
   /// Return the node's services. The references are valid as long as this object exists.
@@ -266,16 +269,16 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   messenger& messages() noexcept;
   kv_store& kv() noexcept;
   /// Returns a handle to the named election without contacting the cluster. Elections and locks share one namespace, so
-  /// no lock may use the same name. Fails with bad_name unless `name` is a valid lock name.
+  /// no lock may use the same name. Fails with errc::bad_name unless `name` is a valid lock name.
   coterie::election election(std::string_view name);
   /// Returns a handle to the named journal. If `retention` is given, the call needs a quorum and sets how long all
-  /// nodes keep the entries (initially 48 hours). Fails with bad_name unless `name` is 1 to 255 characters from `a-z
-  /// 0-9 _ .`.
+  /// nodes keep the entries (initially 48 hours). Fails with errc::bad_name unless `name` is 1 to 255 characters from
+  /// `a-z 0-9 _ .`.
   journal open_journal(std::string_view name, std::optional<ms> retention = {});
   journal open_journal(std::string_view name, std::optional<ms> retention, std::error_code&);
   /// Returns a handle to the named queue, which is created by its first entry or worker. If options are given, the call
-  /// needs a quorum and sets them for all nodes; otherwise it does not contact the cluster. Fails with bad_name unless
-  /// `name` is 1 to 255 characters from `a-z 0-9 _ .`.
+  /// needs a quorum and sets them for all nodes; otherwise it does not contact the cluster. Fails with errc::bad_name
+  /// unless `name` is 1 to 255 characters from `a-z 0-9 _ .`.
   queue open_queue(std::string_view name, std::optional<queue_options> = {});
   queue open_queue(std::string_view name, std::optional<queue_options>, std::error_code&);
 
@@ -287,18 +290,18 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Calls the function with the current state and then with every state change, in order.
   subscription on_state(std::function<void(node_state)>, executor = {});
   /// Returns true if the node is active, can reach a quorum and has caught up with the replicated log. Blocks briefly
-  /// to query the node's event loop. Fails with in_callback on the node's callback thread.
+  /// to query the node's event loop. Fails with errc::in_callback on the node's callback thread.
   bool ready() const;
   /// Blocks until ready() is true. Returns false if `timeout` elapses or the node stops first; the log explains why it
-  /// is not ready. Fails with in_callback on the node's callback thread.
+  /// is not ready. Fails with errc::in_callback on the node's callback thread.
   bool wait_ready(ms timeout) const;
 
   /// Returns all members that this node knows, sorted by name. Needs no quorum.
   std::vector<member> members() const;
   std::vector<member> members(std::error_code&) const;
   /// Sets the tags in `set` on this node and deletes those in `remove`, ignoring any that do not exist. All members see
-  /// the update. The change is not persisted: after a restart, node_options::tags applies again. Fails with limit if
-  /// the tags exceed 512 bytes in total, and with bad_argument for an empty key.
+  /// the update. The change is not persisted: after a restart, node_options::tags applies again. Fails with errc::limit
+  /// if the tags exceed 512 bytes in total, and with errc::bad_argument for an empty key.
   void set_tags(const std::map<std::string, std::string>& set, const std::vector<std::string>& remove = {});
   void set_tags(const std::map<std::string, std::string>& set, const std::vector<std::string>& remove,
                 std::error_code&);
@@ -317,16 +320,17 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   std::filesystem::path local_home() const;
   /// Returns the absolute path of the shared directory, or an empty path if there is none. Does not access it.
   std::filesystem::path shared_home() const;
-  /// Returns a subdirectory of the shared directory, creating it if necessary. Fails with no_shared_home if no shared
-  /// directory is configured, timeout if the file system does not respond within 5 s, unavailable if the subdirectory
-  /// cannot be created, or closed.
+  /// Returns a subdirectory of the shared directory, creating it if necessary. Fails with errc::no_shared_home if no
+  /// shared directory is configured, with errc::timeout if the file system does not respond within 5 s, with
+  /// errc::unavailable if the subdirectory cannot be created, and with errc::closed if the node has stopped.
   std::filesystem::path shared_home(shared_folder) const;
   std::filesystem::path shared_home(shared_folder, std::error_code&) const;
   /// Returns the actual HOST:PORT of the node_options::http listener, or an empty string if it is disabled.
   std::string http_address() const;
 
   // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
-  /// The asynchronous form of wait_ready(). If the node stops first, it completes with false or fails with closed.
+  /// The asynchronous form of wait_ready(). If the node stops first, it completes with false or fails with
+  /// errc::closed.
   async_call<bool> async_wait_ready(ms timeout) const;
   /// Unlike their blocking forms, async_activate() and async_passivate() may be called from callbacks, and may complete
   /// before the on_state() callbacks have seen the new state.

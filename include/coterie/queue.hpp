@@ -96,7 +96,7 @@ struct [[nodiscard("return this result from the handler")]] work_result {
 using progress = std::function<void(std::string_view)>;
 
 /// Processes one queue entry. Throwing an exception is equivalent to returning work_result::retry(what()). The handler
-/// may make blocking calls, but stop(), leave(), activate() and passivate() on its node fail with in_callback.
+/// may make blocking calls, but stop(), leave(), activate() and passivate() on its node fail with errc::in_callback.
 ///
 /// The stop token is triggered when the node's lease expires (before another worker can receive the entry), when the
 /// node stops or is passivated, and when the subscription is destroyed. A std::stop_callback on the token must not
@@ -131,15 +131,15 @@ struct queue_info {
 
 /// A handle to a named queue, returned by node::open_queue(). Copies refer to the same queue. Thread-safe.
 ///
-/// Unless documented otherwise, calls block until a quorum responds, or fail with no_quorum, timeout or indeterminate
-/// within node_options::call_timeout. They can also fail with closed or in_callback, and with unavailable if the
-/// cluster is below feature level 4 (see docs/how-to/upgrade.md).
+/// Unless documented otherwise, calls block until a quorum responds, or fail with errc::no_quorum, errc::timeout or
+/// errc::indeterminate within node_options::call_timeout. They can also fail with errc::closed or errc::in_callback,
+/// and with errc::unavailable if the cluster is below feature level 4 (see docs/how-to/upgrade.md).
 class [[gnu::visibility("default")]] queue {
  public:
   /// Adds an item and returns its id once it is durable on a quorum. If the item's idempotency key was used within the
-  /// deduplication window, returns the original id instead, so a call with a key is safe to retry after indeterminate.
-  /// Fails with limit if the queue is full or a string is too long, bad_name for an invalid key or group, and
-  /// bad_argument for other invalid fields.
+  /// deduplication window, returns the original id instead, so a call with a key is safe to retry after
+  /// errc::indeterminate. Fails with errc::limit if the queue is full or a string is too long, errc::bad_name for an
+  /// invalid key or group, and errc::bad_argument for other invalid fields.
   std::uint64_t add(const queue_item&);
   std::uint64_t add(const queue_item&, std::error_code&);
   /// Atomically adds up to 10,000 items with a total size of up to 24 MiB. Returns one id per item.
@@ -150,9 +150,9 @@ class [[gnu::visibility("default")]] queue {
   /// if one is given, and otherwise on threads that the node creates on demand. This call needs no quorum, but the
   /// worker receives no entries while the node is passive, has no quorum, or is below feature level 4.
   ///
-  /// Destroying the subscription asks the handlers to stop, waits for those on other threads, and requeues unfinished
-  /// entries. Fails with bad_argument if the handler is empty or `concurrency` is 0, and with limit if this node's
-  /// total concurrency for the queue would exceed 1,000.
+  /// Destroying the subscription asks the handlers to stop, waits for the handlers that run on other threads, and
+  /// requeues unfinished entries. Fails with errc::bad_argument if the handler is empty or `concurrency` is 0, and with
+  /// errc::limit if this node's total concurrency for the queue would exceed 1,000.
   subscription work(work_handler, std::uint32_t concurrency = 1, executor = {});
   subscription work(work_handler, std::uint32_t concurrency, executor, std::error_code&);
 
@@ -174,12 +174,12 @@ class [[gnu::visibility("default")]] queue {
   /// letter with this id.
   bool retry(std::uint64_t id);
   bool retry(std::uint64_t id, std::error_code&);
-  /// Removes a waiting or dead-lettered entry. Returns false if it does not exist. Fails with held if a worker is
+  /// Removes a waiting or dead-lettered entry. Returns false if it does not exist. Fails with errc::held if a worker is
   /// processing it.
   bool remove(std::uint64_t id);
   bool remove(std::uint64_t id, std::error_code&);
   /// Deletes the queue with its entries and options. Returns false if it did not exist. The handle remains valid and
-  /// refers to a new, empty queue. Fails with held if the queue has workers or entries in progress.
+  /// refers to a new, empty queue. Fails with errc::held if the queue has workers or entries in progress.
   bool drop();
   bool drop(std::error_code&);
 

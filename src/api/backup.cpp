@@ -151,14 +151,16 @@ result<restored> from_snapshot(const std::filesystem::path& file, const new_home
   if (!home) return tl::unexpected(home.error());
   for (;;) {
     if (page->id != first.id || page->index != first.index || page->view != first.view)
-      return fail(errc::bad_argument, fmt::format("{} is made of parts of different snapshots", file.string()));
+      return fail(errc::bad_argument,
+                  fmt::format("{} is made of parts of different snapshots: use another copy", file.string()));
     if (auto ok = home->add(page->items); !ok) return tl::unexpected(ok.error());
     if (!page->more) break;
     page = read_page(in, file.string());
     if (!page) return tl::unexpected(page.error());
   }
   if (in.peek() != std::ifstream::traits_type::eof())
-    return fail(errc::bad_argument, fmt::format("{} has extra data after the end of the snapshot", file.string()));
+    return fail(errc::bad_argument,
+                fmt::format("{} has extra data after the end of the snapshot: use another copy", file.string()));
   return home->commit({first.cluster, first.index, first.term, {}}, home->memory(), {});
 }
 
@@ -178,7 +180,9 @@ result<restored> from_home_once(const std::filesystem::path& old, const new_home
                                                "start this node so that its peers can repair it",
                                                old.string(), r.damaged->what));
   if (!r.acceptor.committed)
-    return fail(errc::bad_argument, fmt::format("the node that used {} was never in a cluster", old.string()));
+    return fail(errc::bad_argument,
+                fmt::format("the node that used {} was never in a cluster: use the data directory of a former member",
+                            old.string()));
 
   auto home = building::begin(o);
   if (!home) return tl::unexpected(home.error());

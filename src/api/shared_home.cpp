@@ -160,9 +160,12 @@ void shared_home::work(const std::shared_ptr<state>& p, home_marker marker, cons
 
 result<fs::path> shared_home::folder(shared_folder f, milliseconds patience) {
   const auto* name = name_of(f);
-  if (name == nullptr) return fail(errc::bad_argument, "there is no such folder in a shared home");
+  if (name == nullptr)
+    return fail(errc::bad_argument,
+                "there is no such folder in a shared home: pass one of the values of coterie::shared_folder");
   const auto p = path_ / name;
-  const auto late = fail(errc::timeout, fmt::format("the shared home {} is not responding", path_.string()));
+  const auto late =
+      fail(errc::timeout, fmt::format("the shared home {} is not responding: check its mount", path_.string()));
   const auto closed = fail(errc::closed, "the node has stopped");
   auto made = std::make_shared<std::promise<result<void>>>();
   auto outcome = made->get_future();

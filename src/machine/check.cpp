@@ -113,7 +113,7 @@ result<void> check_token(const token_record& t, const limits& max) {
 /// One that was read from the disk.
 result<void> check_filed(const entry_card& c) {
   if (c.id != 0 && c.priority < priorities && c.place != entry_place::taken) return {};
-  return fail(errc::bad_argument, "no such card stands on a disk");
+  return fail(errc::bad_argument, "internal error: the stored metadata of a queue entry is invalid");
 }
 
 result<void> check_tags(const std::map<std::string, std::string>& tags, const limits& max) {
@@ -176,19 +176,20 @@ struct checker {
   const limits& max;
 
   result<void> operator()(const add_member& c) const {
-    if (!c.id) return fail(errc::bad_argument, "the node id is zero");
+    if (!c.id) return fail(errc::bad_argument, "internal error: the node id is zero");
     if (c.at.host.size() > 255) return fail(errc::bad_argument, "the host is longer than 255 bytes");
     return c.name.empty() ? result<void>{} : check_name("node", c.name);
   }
   result<void> operator()(const remove_member&) const { return {}; }
   result<void> operator()(const change_view& c) const {
     if (c.failed.size() + c.back.size() > max.members)
-      return fail(errc::bad_argument, fmt::format("a view of more than {} members", max.members));
+      return fail(errc::bad_argument,
+                  fmt::format("internal error: a membership update lists more than {} members", max.members));
     return {};
   }
   result<void> operator()(const set_read_lease& c) const {
     if (c.lease != milliseconds(0) && (c.lease < max.read_lease_min || c.lease > max.read_lease_max))
-      return fail(errc::bad_argument, fmt::format("a read lease is not between {} and {} ms, or 0 for none",
+      return fail(errc::bad_argument, fmt::format("a read lease must be between {} and {} ms, or 0 to disable it",
                                                   max.read_lease_min.count(), max.read_lease_max.count()));
     return {};
   }
@@ -196,14 +197,15 @@ struct checker {
     return c.zone.empty() ? result<void>{} : check_name("zone", c.zone);
   }
   result<void> operator()(const raise_level& c) const {
-    if (c.level < first_level) return fail(errc::bad_argument, "there is no such level");
+    if (c.level < first_level)
+      return fail(errc::bad_argument, "internal error: the requested feature level does not exist");
     return {};
   }
   result<void> operator()(const set_time&) const { return {}; }
   result<void> operator()(const correct_jobs&) const { return {}; }
   result<void> operator()(const retime_jobs&) const { return {}; }
   result<void> operator()(const open_session& c) const {
-    if (!c.node) return fail(errc::bad_argument, "the node id is zero");
+    if (!c.node) return fail(errc::bad_argument, "internal error: the node id is zero");
     if (c.ttl < max.session_ttl_min || c.ttl > max.session_ttl_max)
       return fail(errc::bad_argument, fmt::format("the session TTL is not between {} and {} ms",
                                                   max.session_ttl_min.count(), max.session_ttl_max.count()));
@@ -219,7 +221,7 @@ struct checker {
       return fail(errc::bad_argument,
                   fmt::format("a node's job concurrency must be 1 to {}, not {}", max.places, c.places));
     if (c.apart.size() > max.runners_per_session || !std::is_sorted(c.apart.begin(), c.apart.end()))
-      return fail(errc::bad_argument, "too many runners, or not in order");
+      return fail(errc::bad_argument, "internal error: the list of runners is too long or is not sorted");
     for (const auto& runner : c.apart)
       if (const auto r = check_name("runner", runner); !r) return r;
     return {};
@@ -242,14 +244,15 @@ struct checker {
 
   result<void> operator()(const schedule_job& c) const {
     if (const auto r = check_name("job", c.id); !r) return r;
-    if (c.due.size() > due_limit(max)) return fail_too_large(fmt::format("{} fires are due at once", c.due.size()));
+    if (c.due.size() > due_limit(max))
+      return fail_too_large(fmt::format("{} runs of the job are due at once, which is over the limit", c.due.size()));
     for (const auto& f : c.due)
-      if (f.id != c.id) return fail(errc::bad_argument, "a fire of another job");
+      if (f.id != c.id) return fail(errc::bad_argument, "internal error: a job update includes a run of another job");
     return check_config(c.config, max);
   }
   result<void> operator()(const unschedule_job& c) const { return check_name("job", c.id); }
   result<void> operator()(const order_job& c) const {
-    if (c.what > job_order::cancel) return fail(errc::bad_argument, "there is no such order");
+    if (c.what > job_order::cancel) return fail(errc::bad_argument, "internal error: the job operation is unknown");
     return check_name("job", c.id);
   }
   result<void> operator()(const assign_job& c) const { return check_name("job", c.id); }
@@ -350,17 +353,20 @@ struct checker {
   }
   result<void> operator()(const queue_load& c) const {
     if (c.lane.priority >= priorities || c.lane.place >= entry_place::aside || c.cards.size() > max.line_cards)
-      return fail(errc::bad_argument, "no such lane is loaded, or not so much of it");
+      return fail(errc::bad_argument,
+                  "internal error: a request to load queue entries has an invalid priority, state or size");
     std::set<std::uint64_t> ids;
     for (const auto& card : c.cards) {
       if (const auto r = check_filed(card); !r) return r;
       if (lane_of(card) != c.lane || !ids.insert(card.id).second)
-        return fail(errc::bad_argument, "a card of another lane, or one twice");
+        return fail(errc::bad_argument,
+                    "internal error: a loaded queue entry is a duplicate, or has the wrong priority or state");
     }
     return {};
   }
   result<void> operator()(const queue_order& c) const {
-    if (c.card && c.card->id != c.id) return fail(errc::bad_argument, "the card of another entry");
+    if (c.card && c.card->id != c.id)
+      return fail(errc::bad_argument, "internal error: the request contains the metadata of another queue entry");
     if (c.card)
       if (const auto r = check_filed(*c.card); !r) return r;
     return check_journal(c.queue, "queue");

@@ -117,7 +117,7 @@ std::optional<answer> job_table::too_early(const job_record& job, const turn& t)
 }
 
 answer job_table::none(const std::string& id) {
-  return refuse(errc::not_found, fmt::format("there is no job '{}': see the job list", id));
+  return refuse(errc::not_found, fmt::format("there is no job '{}': see coterie job list", id));
 }
 
 // ---- begins --------------------------------------------------------------------------------------------------------
@@ -135,8 +135,9 @@ answer job_table::fire(turn& t, const fire_job& f, const registry& who) {
   if (again ? !may_begin(job, *owed) : job.paused)
     return refuse(errc::held, fmt::format("the job '{}' is paused, or its previous run has not finished", f.id));
   if (!again && (f.attempt != 1 || !claimable(job, job.next, f, latest)))
-    return refuse(errc::not_found,
-                  fmt::format("the job '{}' has no such time to fire: claimed already or changed", f.id));
+    return refuse(
+        errc::not_found,
+        fmt::format("this run of the job '{}' is no longer due: it was claimed already, or the job has changed", f.id));
   // What only waits for the run before, or is skipped for it, needs no node.
   const bool goes_on = !owners_ && !job.running.empty() && job.config.on_overlap != overlap_policy::allow;
   if (!f.what && !goes_on && ((owners_ && job.owner != f.owner) || !who.may_own(f.owner, job.config.runner)))
@@ -152,7 +153,7 @@ answer job_table::start(turn& t, map::iterator it, const fire_job& f, const regi
   if (t.level >= level_with::job_claims && !owed && is_claimed(job, f.scheduled)) {
     change(it, [&](job_record& j) { set_next(j, f); });
     return refuse(errc::not_found,
-                  fmt::format("this time of the job '{}' was claimed before the time was set back", f.id));
+                  fmt::format("this run of the job '{}' was already claimed before the clock was set back", f.id));
   }
   if (!f.what && !owed && waits_for_end(job) && !job.running.empty()) return wait(t, it, f);
   auto run = run_of(f, t.stamp);
@@ -383,7 +384,7 @@ answer job_table::order(turn& t, const order_job& c, const registry& who) {
     case job_order::cancel:
       return cancel(t, it);
   }
-  return refuse(errc::bad_argument, "there is no such order");
+  return refuse(errc::bad_argument, "internal error: the job operation is unknown");
 }
 
 answer job_table::pause(turn& t, map::iterator it) {

@@ -242,7 +242,8 @@ void job_table::replace(turn& t, map::iterator it, const schedule_job& c, const 
 
 answer job_table::unschedule(turn& t, const unschedule_job& c) {
   const auto it = jobs_.find(c.id);
-  if (it == jobs_.end()) return refuse(errc::not_found, fmt::format("there is no job '{}': see the job list", c.id));
+  if (it == jobs_.end())
+    return refuse(errc::not_found, fmt::format("there is no job '{}': see coterie job list", c.id));
   if (auto wait = too_early(it->second, t)) return *wait;
   remove(t, it);
   return done();
@@ -304,7 +305,7 @@ answer job_table::assign(turn& t, const assign_job& c, const registry& who) {
   if (it == jobs_.end()) return none(c.id);
   const auto& job = it->second;
   if (c.owner == job.owner) return done();
-  if (!owners_) return refuse(errc::not_owner, "nobody owns a job between its times");
+  if (!owners_) return refuse(errc::not_owner, "a job cannot be assigned to a node between its runs");
   if (c.version != job.version || (c.owner && (!is_free(job, t, who) || !who.may_own(c.owner, job.config.runner))))
     return refuse(errc::not_owner, fmt::format("the job '{}' or the session changed meanwhile", c.id));
   set_owner(t, it, c.owner);

@@ -100,7 +100,7 @@ answer lock_table::release(turn& t, const lock_release& c, const registry& who) 
   const auto is_it = [&](const lock_holder& h) { return h.session == t.session && h.grant == c.grant; };
   if (it == locks_.end() || !it->second.holder || !is_it(*it->second.holder))
     return refuse(errc::not_owner,
-                  fmt::format("the lock '{}' is not held under this grant: it was lost or released", c.name));
+                  fmt::format("the lock '{}' is not held by the caller any more: it was lost or released", c.name));
   free(t, it, who, false, is_it);
   return done();
 }
@@ -133,7 +133,8 @@ answer lock_table::end(turn& t, const lock_end& c, const registry& who) {
     return refuse(errc::not_found, fmt::format("the lock '{}' is not held by fence {}: it was released, or another "
                                                "owner has it; see coterie lock show",
                                                c.name, c.fence));
-  if (!c.by_hand && (!h->until || *h->until > t.lived)) return refuse(errc::held, "its delay is not over");
+  if (!c.by_hand && (!h->until || *h->until > t.lived))
+    return refuse(errc::held, "the lock cannot be freed until its lock delay is over");
   if (c.by_hand && !h->until) t.happened.emplace_back(lock_broken{it->second.name, *h});
   const auto fence = fence_of(*h);
   free(t, it, who, false, [&](const lock_holder& x) { return fence_of(x) == fence; });

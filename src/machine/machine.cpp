@@ -28,8 +28,11 @@ bool is_past(const calendar::schedule& when, wall_time now) {
 answer refusal(const failure& f) { return {f.code, f.first, f.code == errc::limit ? 0 : f.second, f.message}; }
 
 answer acknowledged(request_seq seq) {
-  return refuse(errc::indeterminate,
-                fmt::format("request {} was answered and acknowledged before: its answer is gone", seq.value));
+  return refuse(
+      errc::indeterminate,
+      fmt::format(
+          "request {} was already completed, and its result is no longer stored: check its effect before you retry",
+          seq.value));
 }
 
 // Whether the entry holds for the header's session, which close_session may outlive.
@@ -183,12 +186,15 @@ applied machine::apply(log_index index, term_number term, command c) {
   if (c.session) {
     const auto* s = registry_.session(c.session);
     if (s == nullptr) {
-      out.result = closes_itself(c) ? done() : refuse(errc::indeterminate, "the session has ended: open another one");
+      out.result = closes_itself(c) ? done()
+                                    : refuse(errc::indeterminate,
+                                             "the session has ended, so the outcome is unknown: check whether the "
+                                             "change was made before you retry");
       stats_.add("dead_session");
       return out;
     }
     if (!c.seq) {
-      out.result = refuse(errc::bad_argument, "the request has no number");
+      out.result = refuse(errc::bad_argument, "internal error: the request has no sequence number");
       return out;
     }
     const auto used = s->used.find(c.seq);
@@ -207,7 +213,9 @@ applied machine::apply(log_index index, term_number term, command c) {
     if (c.seq.value - s->acked.value > max_.used_per_session) {
       stats_.add("beyond_window");
       out.result =
-          refuse(errc::indeterminate, fmt::format("more than {} requests are not acknowledged", max_.used_per_session));
+          refuse(errc::indeterminate,
+                 fmt::format("more than {} requests of this node are not acknowledged: make fewer concurrent calls",
+                             max_.used_per_session));
       return out;
     }
   }
@@ -356,7 +364,9 @@ answer machine::expire(turn& t, const expire_session& c) {
     free(t, c.epoch, true);  // also of what was closed: a delay too many does no harm
     return done();
   }
-  if (c.proposer != t.term) return refuse(errc::not_owner, "the leader that timed the session out leads no more");
+  if (c.proposer != t.term)
+    return refuse(errc::not_owner,
+                  "the session was not expired, because the node that requested its expiry is no longer the leader");
   end_session(t, c.epoch, true);
   return done();
 }
@@ -386,7 +396,7 @@ bool machine::owns(session_epoch epoch) const { return locks_.owns(epoch) || kv_
 
 answer machine::activity(turn& t, const set_activity& c) {
   auto* s = registry_.change(t.session);
-  if (s == nullptr) return refuse(errc::bad_argument, "the command needs a session: open one first");
+  if (s == nullptr) return refuse(errc::bad_argument, "internal error: the command needs a session");
   s->active = c.active;
   s->stopping = c.stopping;
   t.happened.emplace_back(activity_changed{s->node});
@@ -434,7 +444,7 @@ std::optional<answer> machine::forbids(const std::optional<lock_guard>& g) {
 answer machine::cancel(turn& t, const lock_cancel& c) {
   if (const auto result = locks_.cancel(t, c, registry_)) return *result;
   auto* s = registry_.change(t.session);
-  if (s == nullptr) return refuse(errc::bad_argument, "the command needs a session: open one first");
+  if (s == nullptr) return refuse(errc::bad_argument, "internal error: the command needs a session");
   if (c.request != t.seq && c.request > s->acked && c.request.value - s->acked.value <= max_.used_per_session)
     s->used.emplace(c.request, refuse(errc::timeout, "the request was cancelled before it was executed"));
   return done();

@@ -143,7 +143,7 @@ answer queue_table::add(turn& t, queue_add&& c, const registry& who, std::uint64
 }
 
 answer queue_table::apply(turn& t, const queue_work& c, const registry& who) {
-  if (!t.session) return refuse(errc::bad_argument, "the command needs a session: open one first");
+  if (!t.session) return refuse(errc::bad_argument, "internal error: the command needs a session");
   if (c.places == 0 && !queues_.contains(c.queue)) return done();
   if (auto no = no_room_for(t, c.queue)) return *no;
   auto& q = find_or_make(t, c.queue);
@@ -158,7 +158,9 @@ answer queue_table::apply(turn& t, queue_end&& c, const registry& who) {
   if (it != queues_.end())
     for (auto& e : c.ends)
       if (it->second.end(t, std::move(e))) ++ended;
-  if (ended == 0) return refuse(errc::lock_lost, "the session does not have these entries by these fences");
+  if (ended == 0)
+    return refuse(errc::lock_lost,
+                  "this node no longer holds the queue entries with these fencing tokens: they may be delivered again");
   settle(t, it->second, who);
   return done(ended);
 }

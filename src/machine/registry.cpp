@@ -36,7 +36,7 @@ auto* lookup(Map& map, const Key& key) {
   return it == map.end() ? nullptr : &it->second;
 }
 
-answer no_session() { return refuse(errc::bad_argument, "the command needs a session: open one first"); }
+answer no_session() { return refuse(errc::bad_argument, "internal error: the command needs a session"); }
 
 }  // namespace
 
@@ -107,7 +107,7 @@ answer registry::add(turn& t, const add_member& c, std::uint64_t& view) {
 answer registry::remove(turn& t, const remove_member& c, std::uint64_t& view) {
   auto* known = lookup(members_, c.id);
   if (known == nullptr)
-    return refuse(errc::not_found, fmt::format("no member has the id {}: see the member list", c.id.str()));
+    return refuse(errc::not_found, fmt::format("no member has the id {}: see coterie members", c.id.str()));
   if (known->removed) return done(view);
   known->removed = true;
   known->left = c.by_itself;

@@ -20,7 +20,7 @@ answer token_table::add(turn& t, const token_add& c) {
 
 answer token_table::remove(turn& t, const token_remove& c) {
   if (tokens_.erase(c.id) == 0)
-    return refuse(errc::not_found, fmt::format("there is no token '{}': see the list of tokens", c.id));
+    return refuse(errc::not_found, fmt::format("there is no token '{}': see coterie token list", c.id));
   changed_.mark(c.id);
   t.happened.emplace_back(token_changed{c.id, true});
   return done();

@@ -146,7 +146,7 @@ result<log_index> core::propose(std::vector<shared_bytes> commands, instant now,
   observe(now);
   if (role_ != role::leader) return fail(errc::unavailable, "this node is not the leader: ask the leader");
   if (lead_->handover) return fail(errc::unavailable, "leadership is being handed over: ask the next leader");
-  if (commands.empty()) return fail(errc::bad_argument, "a proposal needs at least one command");
+  if (commands.empty()) return fail(errc::bad_argument, "internal error: a Raft proposal needs at least one command");
   auto bytes = lead_->uncommitted_bytes;
   for (const auto& c : commands) bytes += cost(c.size());
   if (bytes > options_.max_uncommitted_bytes) {

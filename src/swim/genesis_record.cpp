@@ -75,7 +75,9 @@ result<std::vector<address>> genesis::validate(const genesis_options& o) {
     return fail(errc::bad_argument, "no seeds: give the seed list, or --bootstrap single for a cluster of one node");
   }
   if (o.redial <= 0s || o.stable_margin <= o.redial || o.rank_delay <= 0s || o.ballot_timeout <= 0s || o.settle < 0s) {
-    return fail(errc::bad_argument, "genesis times must be positive, and stable_margin longer than redial");
+    return fail(
+        errc::bad_argument,
+        "internal error: the timeouts for forming a cluster must be positive, and stable_margin longer than redial");
   }
   std::vector<address> list = o.seeds;
   for (address& a : list) {

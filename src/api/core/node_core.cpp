@@ -125,7 +125,9 @@ void node_core::on_exit_of_process() {
 
 result<void> node_core::stop(ms timeout) {
   if (abandoned()) return {};
-  if (host->is_calling()) return fail(errc::in_callback, "a node cannot be stopped from one of its own callbacks");
+  if (host->is_calling())
+    return fail(errc::in_callback,
+                "a node cannot be stopped from one of its own callbacks: make the call on another thread");
   const std::scoped_lock lock(end_mutex_);
   if (ended_) return {};
   const auto until = std::chrono::steady_clock::now() + bounded(timeout);
@@ -141,7 +143,8 @@ result<void> node_core::stop(ms timeout) {
 result<void> node_core::leave(ms timeout) {
   if (!calls.here()) return tl::unexpected(node_closed(false));
   if (host->is_calling())
-    return fail(errc::in_callback, "a node cannot leave the cluster from one of its own callbacks");
+    return fail(errc::in_callback,
+                "a node cannot leave the cluster from one of its own callbacks: make the call on another thread");
   const std::scoped_lock lock(end_mutex_);
   if (ended_) return tl::unexpected(node_closed(true));
   if (auto left = calls.ask(wire::leave_cluster{}, timeout); !left)

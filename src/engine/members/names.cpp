@@ -36,7 +36,10 @@ result<node_id> names::find(std::string_view wanted) const {
   if (found) return *found;
   for (const auto& [id, name] : known) {
     if (wanted.empty() || !id.str().starts_with(wanted)) continue;
-    if (found) return fail(errc::bad_argument, fmt::format("more than one member's id begins with {}", wanted));
+    if (found)
+      return fail(
+          errc::bad_argument,
+          fmt::format("more than one member's id begins with {}: give more digits, or the member's name", wanted));
     found = id;
   }
   if (found) return *found;

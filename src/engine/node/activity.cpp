@@ -41,13 +41,15 @@ activity::activity(context& c, disk_queue& d, outbox& o, session& s, lock_calls&
 
 void activity::activate(call_id id, instant deadline) {
   if (next_.size() >= max_changes)
-    return ctx_.refuse(id, errc::limit, "too many activate or passivate requests are pending on this node");
+    return ctx_.refuse(id, errc::limit,
+                       "too many activate or passivate requests are pending on this node: try again later");
   next_.push_back({.call = id, .active = true, .deadline = deadline});
 }
 
 void activity::passivate(call_id id, const wire::passivate_node& p) {
   if (next_.size() >= max_changes)
-    return ctx_.refuse(id, errc::limit, "too many activate or passivate requests are pending on this node");
+    return ctx_.refuse(id, errc::limit,
+                       "too many activate or passivate requests are pending on this node: try again later");
   const auto drain = std::clamp<duration>(p.drain, duration::zero(), 24h);
   next_.push_back({.call = id, .drain = drain, .keeps = !p.until_restart});
 }

@@ -240,7 +240,9 @@ void journal_calls::on_read(const read_done& d, replica& rep) {
       return;
     }
   if (r.asked && r.asked->max_bytes != 0 && wire::response_size(r.found) > r.asked->max_bytes)
-    return ctx_.reply(r.call, limit_failure(limit_kind::response_too_large, "the entries exceed max_bytes"));
+    return ctx_.reply(r.call,
+                      limit_failure(limit_kind::response_too_large,
+                                    "the entries exceed the response size limit (max_bytes): request fewer entries"));
   if (!r.found.empty()) r.from = r.found.back().id + 1;
   // What was removed since the first blocks were read is a gap to be told: it begins the next batch.
   const auto* j = record_of(r.journal, rep.machine());

@@ -260,9 +260,11 @@ void control_server::impl::reserve(std::uint64_t id, client& c, wire::decoded_re
     const auto self = weak.lock();
     if (!self || ec) return;
     ++self->opt_.budget->refused;
-    self->on_answer(id, call,
-                    failure{errc::limit, "the node's memory budget is in use: retry later, or raise --memory-budget"},
-                    true);
+    self->on_answer(
+        id, call,
+        failure{errc::limit,
+                "the node's memory budget is in use by other requests: retry later, or raise --memory-budget"},
+        true);
   });
   read.memory.wait_for(size, [this, id, &c, &read, waiting = std::move(r)]() mutable {
     read.deadline.reset();

@@ -202,7 +202,10 @@ void client::write(byte_view b, deadline until) {
     if (n > 0) {
       b = b.subspan(static_cast<std::size_t>(n));
     } else if (n < 0 && errno == EAGAIN) {
-      if (!wait_for(fd_, POLLOUT, until)) throw command_error(timed_out, "the node does not read its control socket");
+      if (!wait_for(fd_, POLLOUT, until))
+        throw command_error(
+            timed_out,
+            "the node does not read its control socket: it may be hung or overloaded, so run coterie doctor");
     } else if (errno != EINTR) {
       throw command_error(no_node,
                           "the connection to the node ended: the node stopped or crashed, or this client read its "

@@ -63,7 +63,7 @@ class bench_words : word_group {
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
     auto* job = add_bench("job", "Measure how late jobs start, both singly and when many are due at once");
-    add_lasts(job, bench_.lasts, "Measure single jobs for this long [default: 5s]");
+    add_lasts(job, bench_.lasts, "Set how long to measure jobs that are due one at a time [default: 5s]");
     job->add_option("--jobs", bench_.jobs, "Schedule this many jobs for the same time")
         ->check(CLI::Range(1, 90'000))
         ->capture_default_str();
@@ -82,7 +82,8 @@ class bench_words : word_group {
     m->add_option("--nodes", membership_.nodes, "Start this many nodes")
         ->check(CLI::Range(2, 500))
         ->capture_default_str();
-    m->add_option("--peer", membership_.peer, "Measure this system too, with the same number of nodes")
+    m->add_option("--peer", membership_.peer,
+                  "Also benchmark the named membership system (Serf) with the same number of nodes, for comparison")
         ->type_name("NAME")
         ->check(CLI::IsMember({"serf"}));
     m->add_flag("--key", membership_.keyed, "Measure an encrypted cluster too, for comparison");
@@ -100,7 +101,8 @@ class bench_words : word_group {
         ->delimiter(',')
         ->check(CLI::Range(1, 1'024))
         ->capture_default_str();
-    k->add_option("--peer", cache_.peer, "Measure this library too, with the same keys")
+    k->add_option("--peer", cache_.peer,
+                  "Also benchmark the named cache library (Caffeine, for Java) with the same keys, for comparison")
         ->type_name("NAME")
         ->check(CLI::IsMember({"caffeine"}));
     k->add_option("--rounds", cache_.rounds, "Repeat each measurement this many times, and report the median")

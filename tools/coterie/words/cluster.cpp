@@ -47,7 +47,9 @@ class cluster_words : word_group {
         ->add_option("NODE", name_, "The member's name, or a prefix of its ID")
         ->required();
     add(&app, "rtt", "Show the network round-trip time between two members", [this] { return rtt(c, names_); })
-        ->add_option("NODES", names_, "Two members, or one member to show the time from this node")
+        ->add_option(
+            "NODES", names_,
+            "The names of two members. If you name only one, the other is the node that the CLI is connected to")
         ->expected(1, 2)
         ->required();
     add(&app, "remove", "Remove a dead member from the cluster permanently", [this] { return remove_member(c, name_); })
@@ -95,16 +97,18 @@ class cluster_words : word_group {
                   [this] { return cluster_init(c, init_); });
     i->add_option("--without", init_.without,
                   "Form the cluster without these seeds. This is safe only if they will never return with their data "
-                  "and no other seed has lost its data. Run it on one of the remaining seeds")
+                  "and no other seed has lost its data. Run the command on one of the remaining seeds")
         ->type_name("SEED,...")
         ->delimiter(',')
         ->allow_extra_args(false);
-    i->add_option("--discard", init_.discard,
-                  "Erase the record of an unfinished attempt to form the cluster, as named by coterie status. This is "
-                  "safe only if no cluster was formed from it. Run it on each node that holds the record")
+    i->add_option(
+         "--discard", init_.discard,
+         "Erase the record of an unfinished attempt to form the cluster; coterie status shows the record's ID. This is "
+         "safe only if no cluster was formed from the record. Run the command on each node that holds the record")
         ->type_name("RECORD");
     add(g, "voters", "List the Raft voters and the nodes that can become voters", [this] { return cluster_voters(c); });
-    add(g, "transfer", "Transfer Raft leadership to another voter, and prefer it for an hour",
+    add(g, "transfer",
+        "Transfer Raft leadership to another voter, and keep that voter as the preferred leader for an hour",
         [this] { return cluster_transfer(c, name_); })
         ->add_option("NODE", name_, "The name of the voter that should become the leader")
         ->required();
@@ -132,14 +136,15 @@ class cluster_words : word_group {
         [this] { return cluster_level(c, hold_level_); })
         ->add_option_function<std::string>(
             "CHANGE", [this](const std::string& s) { hold_level_ = s == "hold"; },
-            "Use hold to keep the current level, or release to let it rise again")
+            "Use 'hold' to keep the current feature level, or 'release' to let it rise again")
         ->check(CLI::IsMember({"hold", "release"}));
     auto* s = add(g, "snapshot", "Back up the cluster's replicated state to a snapshot file",
                   [this] { return cluster_snapshot(c, backup_); });
     s->add_option("FILE", backup_.file, "The snapshot file to create")->required();
-    s->add_flag("--stale", backup_.stale, "Back up this node's copy, which needs no quorum but may be out of date");
+    s->add_flag("--stale", backup_.stale,
+                "Back up the node's local copy of the state, which needs no quorum but may be out of date");
     const auto add_new_home = [&](CLI::App* r) {
-      r->add_option("--data", backup_.data, "Create the data directory of the new cluster's first node here")
+      r->add_option("--data", backup_.data, "Create the data directory of the new cluster's first node at DIR")
           ->type_name("DIR")
           ->required();
       r->add_option("--name", backup_.name, "Set the name of the new node")->type_name("NAME")->required();
@@ -169,7 +174,8 @@ class cluster_words : word_group {
     auto* k = add(l, "check", "Report invalid plugin manifests and differences between nodes",
                   [this] { return plugin_check(c, text_); });
     k->add_option("SHARED_HOME", text_,
-                  "A shared directory. If given, only its manifests are checked, and no running node is needed");
+                  "The directory that the nodes use as --shared-home. If you specify it, the command checks only the "
+                  "plugin manifests in that directory and works without a running node");
   }
 
   backup_options backup_;

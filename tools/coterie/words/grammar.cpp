@@ -67,7 +67,7 @@ grammar::grammar(const std::vector<std::string>& words) {
   app.set_version_flag("--version", std::string("coterie ") + coterie_version)->description("Print the version");
   app.formatter(std::make_shared<help_formatter>(false));
   app.add_option("--node", c.node,
-                 "Connect to this node, given by name, address, data directory or control socket [default: "
+                 "Choose the node to connect to, by name, address, data directory or control socket [default: "
                  "$COTERIE_NODE, or the only node on this machine]")
       ->type_name("NODE");
   app.add_option_function<std::string>(
@@ -119,10 +119,10 @@ CLI::App* word_group::add_group(const std::string& name, const std::string& help
 
 void word_group::add_stale(CLI::App* to) {
   to->add_flag("--stale", stale_.stale,
-               "Read this node's local copy, which needs no quorum, and report how old it may be");
+               "Read the node's local copy of the data, which needs no quorum, and report how old it may be");
   add_duration(
       to, "--max-age", [this](ms d) { stale_.max_age = d; },
-      "Read as with --stale, but fail if the copy may be older than this");
+      "Read the node's local copy of the data (implies --stale), but fail if it may be older than DURATION");
 }
 
 std::vector<std::string> word_group::command_of(const char* what) const {

@@ -21,7 +21,7 @@ class job_words : word_group {
         ->check(CLI::IsMember({"shift", "skip", "at_transition"}))
         ->capture_default_str();
     to->add_option("--dst-overlap", o.overlap,
-                   "Choose how to handle a time that occurs twice because daylight saving time ends. With automatic, "
+                   "Choose how to handle a time that occurs twice because daylight saving time ends. With 'automatic', "
                    "the job runs both times only if its schedule repeats within a day")
         ->type_name("POLICY")
         ->check(CLI::IsMember({"automatic", "first", "both"}))
@@ -41,7 +41,8 @@ class job_words : word_group {
         ->type_name("JOB")
         ->check(not_empty());
     a->add_option("--runner", job_.runner,
-                  "Execute the job with this runner, which a node's configuration file or an application provides")
+                  "Name the runner that executes the job: a command defined in a node's configuration file, or a "
+                  "function that an application registers")
         ->type_name("NAME")
         ->required();
     add_zone(a, job_.cron);
@@ -103,18 +104,22 @@ class job_words : word_group {
                   "A Quartz cron expression: 'second minute hour day-of-month month day-of-week [year]'")
         ->required();
     add_zone(n, job_.cron);
-    n->add_option("--count", count_, "Print this many times")->check(CLI::Range(1, 100'000))->capture_default_str();
+    n->add_option("--count", count_, "Set how many upcoming run times to print")
+        ->check(CLI::Range(1, 100'000))
+        ->capture_default_str();
     auto* i = add(g, "import", "Create jobs from a crontab, and print the runner configuration that they need",
                   [this] { return job_import(c, import_); });
     i->add_option("CRONTAB", import_.file, "The crontab file, or - for standard input")->required();
     i->add_flag("--system", import_.of_system,
                 "Expect a user name on each line; this is automatic for /etc/crontab and files in /etc/cron.d");
-    i->add_option("--runner", import_.runner,
-                  "Execute the jobs with this runner; a system crontab uses NAME-USER for each user")
+    i->add_option(
+         "--runner", import_.runner,
+         "Name the runner that executes the imported jobs; a system crontab gets one runner per user, called NAME-USER")
         ->type_name("NAME")
         ->capture_default_str();
     i->add_option("--zone", import_.zone,
-                  "Use this time zone for lines that no CRON_TZ precedes [default: this machine's time zone]")
+                  "Set the time zone of crontab lines that have no CRON_TZ setting above them [default: this machine's "
+                  "time zone]")
         ->type_name("ZONE");
     i->add_flag("--replace", import_.replace, "Replace existing jobs that have the same IDs but different settings");
     i->add_flag("--dry-run", import_.dry_run, "Print the jobs without adding them; needs no running node");

@@ -46,7 +46,9 @@ class lock_words : word_group {
                   [this] { return lead(c, name_, label_, command_of("lead")); });
     show_command_argument(l);
     l->add_option("NAME", name_, "The name of the election")->required();
-    l->add_option("--label", label_, "Publish this string while elected, e.g. the address of your service");
+    l->add_option(
+        "--label", label_,
+        "Set a label that coterie leader shows while this candidate is the leader, e.g. the address of your service");
     add(&app, "leader", "Show the current leader of an election", [this] { return show_leader(c, name_); })
         ->add_option("NAME", name_, "The name of the election")
         ->check(not_empty())

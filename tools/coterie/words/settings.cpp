@@ -73,9 +73,9 @@ struct option_maker {
 }  // namespace
 
 void add_settings(CLI::App* app, run_options& to) {
-  app->add_option(
-         "--config", to.config,
-         "Read settings and job runners from this TOML file. Its keys are named like the options, which override them")
+  app->add_option("--config", to.config,
+                  "Read settings and job runners from this TOML file. Its keys have the same names as the command-line "
+                  "options, which take precedence")
       ->type_name("FILE");
   for (const auto& s : settings::table()) {
     with_value(s, to, option_maker{app, s, to});

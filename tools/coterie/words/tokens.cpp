@@ -13,7 +13,8 @@ class token_words : word_group {
         add(g, "add", "Create a token and print it; it cannot be shown again", [this] { return token_add(c, token_); });
     a->add_option("NAME", token_.id, "The name of the token, made of lowercase letters, digits, dots and hyphens")
         ->required();
-    a->add_option("--role", token_.role, "Grant this role; operate also allows managing nodes and tokens")
+    a->add_option("--role", token_.role,
+                  "Set the token's role; 'operate' allows reading, writing and managing nodes and tokens")
         ->type_name("ROLE")
         ->check(CLI::IsMember({"read", "write", "operate"}))
         ->capture_default_str();

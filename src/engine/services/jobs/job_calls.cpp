@@ -31,7 +31,8 @@ void job_calls::add_runner(call_id id, const wire::add_runner& r) {
         fmt::format("runner '{}' is already registered on this node: each runner can be registered only once per node",
                     r.runner));
   if (runners_.size() >= max_runners)
-    return ctx_.refuse(id, errc::limit, fmt::format("this node has reached its limit of {} runners", max_runners));
+    return ctx_.refuse(id, errc::limit,
+                       fmt::format("this node has reached its limit of {} runners: unregister some", max_runners));
   if (auto ok = outbox_.may_submit(); !ok) return ctx_.reply(id, ok.error());
   runners_[r.runner] = {id, r.apart};
   places_are_news_ = true;

@@ -76,7 +76,9 @@ void kv_reads::serve(call_id id, const wire::get_kv& g, const std::optional<wire
   } else if (const auto it = all.find(g.key); it != all.end()) {
     a.add(it->first, it->second);
   }
-  if (!fits()) return ctx_.reply(id, limit_failure(limit_kind::response_too_large, "the values exceed max_bytes"));
+  if (!fits())
+    return ctx_.reply(id, limit_failure(limit_kind::response_too_large,
+                                        "the values exceed the response size limit (max_bytes): request fewer keys"));
   texts_.reply(id, std::move(a));
 }
 

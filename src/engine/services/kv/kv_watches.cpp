@@ -20,8 +20,10 @@ std::size_t size_of(const wire::kv_out& c) { return c.key.size() + (c.value ? c.
 
 void kv_watches::watch(call_id id, const wire::watch_kv& w, const machine::machine& m) {
   if (watchers_.size() >= wire::max_kv_watches)
-    return ctx_.refuse(id, errc::limit,
-                       fmt::format("this node has reached its limit of {} key-value watches", wire::max_kv_watches));
+    return ctx_.refuse(
+        id, errc::limit,
+        fmt::format("this node has reached its limit of {} key-value watches: close some, or use another node",
+                    wire::max_kv_watches));
   const auto now = m.globals().revision;
   const auto first = (last_changes_.empty() ? now : forgotten_) + 1;  // that is known here
   const auto after = w.after.value_or(now);

@@ -30,7 +30,8 @@ void lock_calls::acquire(call_id id, const wire::acquire_lock& a, duration patie
       return ctx_.reply(id, ok.error());
   if (closed_) return ctx_.refuse(id, closed_->code, closed_->message + ": use another node");
   if (callers_.waiting().size() + callers_.holding().size() + shares_.size() >= ctx_.opt->max_calls)
-    return ctx_.refuse(id, errc::limit, "too many locks are held or requested on this node");
+    return ctx_.refuse(id, errc::limit,
+                       "too many locks are held or requested on this node: release some, or use another node");
   if (a.delay > 0ms) uses_delays_ = true;
   if (a.shared) return shares_.acquire(id, a, patience);
   const auto it = lines_.open(a.name);
