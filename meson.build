@@ -21,6 +21,11 @@ add_project_arguments('-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wno-
 debug_containers = cpp.get_id() == 'gcc' and get_option('cpp_debugstl') ? ['-DCOTERIE_DEBUG_CONTAINERS'] : []
 add_project_arguments(debug_containers, language: 'cpp')
 
+# With -Og, g++ cannot inline the functions that xxHash 0.8.2 and later force it to inline.
+if get_option('optimization') == 'g'
+  add_project_arguments('-DXXH_NO_INLINE_HINTS=1', language: 'cpp')
+endif
+
 # Beside what g++ on Debian does by itself: position-independent programs, and no executable stack.
 add_project_arguments('-fstack-protector-strong', language: 'cpp')
 add_project_link_arguments('-Wl,-z,relro', '-Wl,-z,now', language: 'cpp')
