@@ -2,6 +2,7 @@
 scripts = [
   'api_doors.py',
   'api_holds.py',
+  'api_journals.py',
   'api_limits.py',
   'api_proxies.py',
   'api_routes.py',

@@ -80,14 +80,9 @@ std::optional<wall_time> bound_of(const char* option, const std::string& s, cons
 }
 
 calendar::day_off day_of(const std::string& s) {
-  const auto year = s.size() == 5 ? std::string("2024-") : std::string();  // one with all days
-  const auto t = parse_rfc3339(year + s + "T00:00:00Z");
-  if (!t || (year.empty() && s.size() != 10))
-    throw command_error(wrong_usage,
-                        fmt::format("--except {}: expected a date such as 2026-12-24, or 12-24 for every year", s));
-  const std::chrono::year_month_day d(std::chrono::floor<std::chrono::days>(*t));
-  if (year.empty()) return d;
-  return d.month() / d.day();
+  if (const auto day = http::parse_day(s)) return *day;
+  throw command_error(wrong_usage,
+                      fmt::format("--except {}: expected a date such as 2026-12-24, or 12-24 for every year", s));
 }
 
 ms duration_of(const char* option, const std::string& s, ms usual) {
