@@ -225,7 +225,7 @@ std::optional<milliseconds> arguments::span(const char* name) const {
 
 std::optional<wall_time> arguments::time(const char* name) const {
   if (!has(name)) return std::nullopt;
-  const auto t = http::parse_rfc3339(text(name));
+  const auto t = render::parse_rfc3339(text(name));
   constexpr std::chrono::sys_days last(std::chrono::year(2200) / 1 / 1);
   if (!t || *t < wall_time() || *t >= last)
     is_not(name, "an RFC 3339 time in the years 1970 to 2199, e.g. 2026-11-21T02:30:00Z");

@@ -19,7 +19,7 @@
 
 #include "base/time.hpp"
 #include "gateway/problems.hpp"
-#include "http/fields.hpp"
+#include "render/fields.hpp"
 
 namespace coterie::gateway {
 
@@ -64,7 +64,7 @@ class arguments {
   const json* find(const char* name) const;
   /// Returns `to` with the fields that the client specified. The other members keep their values.
   template <class Struct, std::size_t N>
-  Struct parse(const http::field<Struct> (&fields)[N], Struct to = {}) const {
+  Struct parse(const render::field<Struct> (&fields)[N], Struct to = {}) const {
     for (const auto& f : fields)
       if (has(f.key)) std::visit([&](auto member) { this->assign(to.*member, f.key, f.max); }, f.member);
     return to;

@@ -10,7 +10,7 @@
 #include "gateway/connection.hpp"
 #include "gateway/page.hpp"
 #include "gateway/shapes.hpp"
-#include "http/items.hpp"
+#include "render/items.hpp"
 #include "wire/response_size.hpp"
 
 namespace coterie::gateway {
@@ -128,7 +128,7 @@ void exchange::let_in() {
     throw problem{"other_method", "the method is not allowed: this path supports " + other_methods_};
   if (route_->needs && who.may < *route_->needs)
     throw problem{"not_allowed", fmt::format("permission denied: this route requires the role {}",
-                                             http::role_names.at(static_cast<std::size_t>(*route_->needs)))};
+                                             render::role_names.at(static_cast<std::size_t>(*route_->needs)))};
   const auto path = asked.path();
   if (const auto rest = std::string_view(asked.target).substr(path.size()); rest.size() > 1) {
     std::string allowed = route_->has_name() ? "timeout_ms name" : "timeout_ms";
@@ -442,7 +442,7 @@ void exchange::on_gone(bool in_order) {
 }
 
 json with_age(json j, const std::optional<wire::as_of>& as_of) {
-  if (as_of) j["as_of"] = http::to_json(*as_of);
+  if (as_of) j["as_of"] = render::to_json(*as_of);
   return j;
 }
 

@@ -24,5 +24,5 @@ sources = files(
   'routes/work.cpp',
   'routes/work_kinds.cpp',
 )
-uses = [http_dep, secure_dep, wire_dep, base_dep]
+uses = [render_dep, secure_dep, wire_dep, base_dep]
 uses_privately = [beast_dep]

@@ -7,9 +7,9 @@
 
 #include "gateway/exchange.hpp"
 #include "gateway/page.hpp"
-#include "http/cluster.hpp"
-#include "http/documents.hpp"
-#include "http/metrics.hpp"
+#include "render/cluster.hpp"
+#include "render/documents.hpp"
+#include "render/metrics.hpp"
 
 namespace coterie::gateway {
 
@@ -55,9 +55,9 @@ void reply_readiness(exchange& x, bool is_good, const wire::status_info& s) {
 void reply_overview(exchange& x, const wire::status_info& s, bool as_metrics) {
   query_loop(x, wire::get_members{}, [&x, s, as_metrics](const wire::member_list& m) {
     query_loop(x, wire::get_services{}, [&x, s, m, as_metrics](const wire::services_info& all) {
-      if (!as_metrics) return reply_indented(x, http::cluster(s, m, all));
+      if (!as_metrics) return reply_indented(x, render::cluster(s, m, all));
       const auto reply = [&x, s, m, queues = all.queues](const wire::job_successes& successes) {
-        x.reply(http::metrics_type, http::metrics(s, m, queues, successes.jobs), "");
+        x.reply(render::metrics_type, render::metrics(s, m, queues, successes.jobs), "");
       };
       query_loop(x, wire::get_successes{}, reply);
     });
@@ -80,9 +80,9 @@ void serve_monitoring(exchange& x) {
     return query_loop(
         x, wire::get_replaceable{},
         [&x](const auto& r) { reply_plain(x, r.is ? 200 : 503, r.is ? "replaceable" : r.why); }, replaceable_timeout);
-  if (path == "/status") return with_status([&x](const auto& s) { reply_indented(x, http::to_json(s)); });
+  if (path == "/status") return with_status([&x](const auto& s) { reply_indented(x, render::to_json(s)); });
   if (path == "/members")
-    return query_loop(x, wire::get_members{}, [&x](const auto& m) { reply_indented(x, http::to_json(m)); });
+    return query_loop(x, wire::get_members{}, [&x](const auto& m) { reply_indented(x, render::to_json(m)); });
   if (path == "/cluster" || path == "/metrics")
     return with_status([&x, as_metrics = path == "/metrics"](const auto& s) { reply_overview(x, s, as_metrics); });
   reply_plain(x, 404,

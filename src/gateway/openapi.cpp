@@ -9,7 +9,7 @@
 #include "gateway/request.hpp"
 #include "gateway/routes.hpp"
 #include "gateway/shapes.hpp"
-#include "http/items.hpp"
+#include "render/items.hpp"
 
 namespace coterie::gateway {
 
@@ -111,7 +111,7 @@ json operation_of(const route& r) {
   json j{{"operationId", id}, {"summary", r.help}, {"parameters", parameters_of(r)}};
   j["security"] = json::array();
   if (r.needs)
-    j["security"].push_back(member("token", json::array({http::role_names.at(static_cast<std::size_t>(*r.needs))})));
+    j["security"].push_back(member("token", json::array({render::role_names.at(static_cast<std::size_t>(*r.needs))})));
   if (!r.body.empty())
     j["requestBody"] =
         member("content", content_of(r.body, r.body_goes_on ? "application/x-ndjson" : "application/json"));

@@ -2,17 +2,17 @@
 
 #include <fmt/format.h>
 
-#include "http/cluster.hpp"
+#include "render/cluster.hpp"
 #include "secure/tokens.hpp"
 
 namespace coterie::gateway {
 
 void serve_page(exchange& x) {
   constexpr std::string_view opens = "<script>";
-  const auto first = http::page.find(opens) + opens.size();
-  const auto script = http::page.substr(first, http::page.rfind("</script>") - first);
+  const auto first = render::page.find(opens) + opens.size();
+  const auto script = render::page.substr(first, render::page.rfind("</script>") - first);
   x.reply(
-      "text/html; charset=utf-8", http::page,
+      "text/html; charset=utf-8", render::page,
       fmt::format("Content-Security-Policy: default-src 'none'; style-src 'unsafe-inline'; script-src '{}'; "
                   "connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'\r\n"
                   "Referrer-Policy: no-referrer\r\n",

@@ -6,11 +6,11 @@
 #include <string_view>
 
 #include "base/result.hpp"
-#include "http/documents.hpp"
+#include "render/documents.hpp"
 
 namespace coterie::gateway {
 
-using http::json;
+using render::json;
 
 struct problem_kind {
   std::string_view code;

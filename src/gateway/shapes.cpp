@@ -4,14 +4,14 @@
 #include <array>
 
 #include "base/assert.hpp"
-#include "http/queue_fields.hpp"
+#include "render/queue_fields.hpp"
 
 namespace coterie::gateway {
 
 namespace {
 
 template <class Struct>
-shape_member member_for(const http::field<Struct>& f) {
+shape_member member_for(const render::field<Struct>& f) {
   return {f.key, std::holds_alternative<std::string Struct::*>(f.member) ? "string" : "integer", f.required, f.help};
 }
 
@@ -89,10 +89,10 @@ constexpr auto all_shapes = std::to_array<shape>({
      "type:(put|removed) key:string revision:integer value?:string value_hex?:string ended?:boolean after?:integer"},
 
     // Queues and journals
-    {.name = "new_queue_entry", .help = "An entry to add.", .fields = members_from<http::queue_item_fields>},
+    {.name = "new_queue_entry", .help = "An entry to add.", .fields = members_from<render::queue_item_fields>},
     {"queue_batch", "Entries to add atomically.", "entries:[new_queue_entry]"},
     {"added", "The IDs of the entries, in request order.", "ids:[integer]"},
-    {.name = "queue_options", .help = "A queue's options.", .fields = members_from<http::queue_option_fields>},
+    {.name = "queue_options", .help = "A queue's options.", .fields = members_from<render::queue_option_fields>},
     {"queue",
      "A queue's statistics. Entries are ready (`due`), blocked by their group (`behind`), delayed (`later`), active "
      "(`taken`) or dead-lettered (`aside`). `length` is the sum of the first three, and `places` is the combined "

@@ -19,7 +19,7 @@ struct shape_member {
 struct shape {
   std::string_view name, help;
   std::string_view members{};  ///< `name:type` with blanks between; `name?:type` may be missing
-  /// It replaces `members` for a struct that has a field list (http/fields.hpp).
+  /// It replaces `members` for a struct that has a field list (render/fields.hpp).
   std::vector<shape_member> (*fields)() = nullptr;
 };
 std::span<const shape> shapes();

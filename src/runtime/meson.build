@@ -16,4 +16,4 @@ sources = files(
   'doors/control_doors.cpp',
   'doors/control_names.cpp',
 )
-uses = [threads_dep, gateway_dep, http_dep, net_dep, secure_dep, store_dep, engine_dep, wire_dep, zones_dep, base_dep, asio_dep]
+uses = [threads_dep, gateway_dep, render_dep, net_dep, secure_dep, store_dep, engine_dep, wire_dep, zones_dep, base_dep, asio_dep]

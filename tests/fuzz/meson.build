@@ -13,7 +13,7 @@ if get_option('fuzz')
   # Nor do decoders run Raft or gossip, so they get only the types of these layers.
   objects = []
   foreach library : layer_libraries
-    if library.name().split('_')[1] in ['machine', 'schemas', 'wire', 'secure', 'http', 'gateway']
+    if library.name().split('_')[1] in ['machine', 'schemas', 'wire', 'secure', 'render', 'gateway']
       objects += library.extract_all_objects(recursive: false)
     endif
   endforeach

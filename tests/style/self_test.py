@@ -97,7 +97,7 @@ CLEAN = {
     "docs/examples/a.cpp": HEAD + "#include <unistd.h>\n#include <coterie/coterie.hpp>\n",
     "docs/page.md": "# A page\n\n[here](#a-page), [there](../README.md#another-one)\n",
     "README.md": "# Another one\n\n```cpp\nint f() { return 1; }\n```\n",
-    "src/http/counter_names.hpp": HEADER + 'const char* names[] = {"bad", "worse"};\n',
+    "src/render/counter_names.hpp": HEADER + 'const char* names[] = {"bad", "worse"};\n',
     "src/net/b.cpp": HEAD + 'void f(bool x) { stats_.add(x ? "bad" : "worse"); }\n',
     "docs/reference/events.md": "| Kind | |\n|---|---|\n| `a.came`, `.went` | `b.no` |\n",
     "src/engine/b.cpp": HEAD + 'void f(bool x) { say(x ? "a.came" : "a.went"); }\n',

@@ -86,7 +86,7 @@ if sources.length() > 0 and have_libcoterie
   coterie_command = executable('coterie', sources,
     include_directories: include_directories('.'),
     cpp_args: get_option('optimization') in ['0', 'g'] ? ['-DCOTERIE_QUICK_BUILD'] : [],
-    dependencies: [api_dep, settings_dep, http_dep, net_dep, secure_dep, wire_dep, zones_dep, base_dep, cli11_dep, tomlplusplus_dep, nlohmann_json_dep,
+    dependencies: [api_dep, settings_dep, render_dep, net_dep, secure_dep, wire_dep, zones_dep, base_dep, cli11_dep, tomlplusplus_dep, nlohmann_json_dep,
       jemalloc_dep, cpp.find_library('dl', required: false)],
     override_options: merged,
     install: true,

@@ -3,8 +3,8 @@
 
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
-#include "http/cluster.hpp"
-#include "http/items.hpp"
+#include "render/cluster.hpp"
+#include "render/items.hpp"
 #include "secure/tokens.hpp"
 
 namespace coterie::gateway {
@@ -20,7 +20,7 @@ class event_lines final : public activity {
     x.follow(wire::follow_events{after, true}, [this](const wire::response& r, bool) {
       if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
       const auto& e = std::get<wire::event_out>(r);
-      if (!x.is_slow()) x.say({{"type", "event"}, {"after", e.index}, {"event", http::to_json(e)}});
+      if (!x.is_slow()) x.say({{"type", "event"}, {"after", e.index}, {"event", render::to_json(e)}});
     });
   }
 };
@@ -28,7 +28,7 @@ class event_lines final : public activity {
 void show_status(exchange& x) {
   x.ask(wire::get_status{}, [&x](wire::status_info s) {
     if (!x.who.names.empty()) s.warnings.clear();  // they name jobs and queues
-    x.reply(http::to_json(s));
+    x.reply(render::to_json(s));
   });
 }
 
@@ -47,7 +47,7 @@ void carry_out(exchange& x, std::vector<node_order> orders) {
 }
 
 void list_members(exchange& x) {
-  x.ask(wire::get_members{}, [&x](const wire::member_list& l) { x.reply(page_of(http::to_json(l))); });
+  x.ask(wire::get_members{}, [&x](const wire::member_list& l) { x.reply(page_of(render::to_json(l))); });
 }
 
 void list_events(exchange& x) {
@@ -55,7 +55,7 @@ void list_events(exchange& x) {
   x.follow(wire::follow_events{x.query.number("after"), false},
            [&x, items = json()](const wire::response& r, bool last) mutable {
              if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
-             if (const auto* e = std::get_if<wire::event_out>(&r)) items.push_back(http::to_json(*e));
+             if (const auto* e = std::get_if<wire::event_out>(&r)) items.push_back(render::to_json(*e));
              if (last) x.reply(page_of(std::move(items)));
            });
 }
@@ -64,8 +64,8 @@ void show_cluster(exchange& x) {
   x.ask(wire::get_status{}, [&x](const wire::status_info& s) {
     x.ask(wire::get_members{}, [&x, s](const wire::member_list& m) {
       x.ask(wire::get_services{}, [&x, s, m](const wire::services_info& all) {
-        auto document = http::cluster(s, m, all);
-        document["caller_role"] = http::role_names.at(static_cast<std::size_t>(x.who.may));
+        auto document = render::cluster(s, m, all);
+        document["caller_role"] = render::role_names.at(static_cast<std::size_t>(x.who.may));
         x.reply(document);
       });
     });
@@ -105,7 +105,7 @@ void remove_member(exchange& x) {
 void list_tokens(exchange& x) {
   x.ask(wire::list_tokens{}, [&x](const wire::token_list& l) {
     json items;
-    for (const auto& t : l.tokens) items.push_back(http::to_json(t));
+    for (const auto& t : l.tokens) items.push_back(render::to_json(t));
     x.reply(page_of(std::move(items)));
   });
 }
@@ -119,7 +119,7 @@ void add_token(exchange& x) {
                                      a.time("ends").value_or(wall_time())};
   if (a.has("ends") && record.ends <= x.all.node.now().wall)
     refuse(errc::bad_argument, "'ends' is in the past: specify a future expiry time, or omit it");
-  auto shown = http::to_json(record);
+  auto shown = render::to_json(record);
   shown["token"] = token;
   x.ask(wire::add_token{record}, [&x, shown = std::move(shown)](const wire::done&) { x.reply(shown); });
 }

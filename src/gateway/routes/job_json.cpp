@@ -38,7 +38,7 @@ machine::job_params params_from(const json* all) {
 std::vector<calendar::day_off> excluded_days(const arguments& a) {
   std::vector<calendar::day_off> days;
   for (const auto& text : a.texts("except")) {
-    const auto day = http::parse_day(text);
+    const auto day = render::parse_day(text);
     if (!day)
       refuse(errc::bad_argument,
              fmt::format("invalid date '{:.64}' in 'except': use 2026-12-24, or 12-24 for every year", text));

@@ -7,8 +7,8 @@
 #include "gateway/routes/job_json.hpp"
 #include "gateway/routes/listing.hpp"
 #include "gateway/routes/table.hpp"
-#include "http/items.hpp"
 #include "machine/limits.hpp"
+#include "render/items.hpp"
 
 namespace coterie::gateway {
 
@@ -32,16 +32,16 @@ void list_jobs(exchange& x) {
   reply_page(
       x, wire::list_jobs{"", x.query.text("runner"), x.staleness(), {x.query.text("after"), x.limit()}},
       &wire::job_list::jobs, [](const wire::job_info& j) { return j.job.id; },
-      [](const wire::job_info& j) { return http::to_json(j); });
+      [](const wire::job_info& j) { return render::to_json(j); });
 }
 
 void show_job(exchange& x) {
   x.ask(wire::list_jobs{x.name, "", x.staleness()}, [&x](const wire::job_list& l) {
     if (l.jobs.empty()) refuse(errc::not_found, fmt::format("there is no job '{}'", x.name));
-    auto j = http::to_json(l.jobs.front());
+    auto j = render::to_json(l.jobs.front());
     j["params"] = json_of_params(l.jobs.front().job.config.params);
     for (const auto& day : calendar::bounds_of(l.jobs.front().job.config.when).except)
-      j["except"].push_back(http::format_day(day));
+      j["except"].push_back(render::format_day(day));
     x.reply(with_age(std::move(j), l.as_of));
   });
 }
@@ -55,7 +55,7 @@ void put_job(exchange& x) {
   for (const auto* other : {&a.job.config.runner, &a.job.config.after, &a.job.config.on_failure})
     if (!other->empty()) x.check_reach(*other);
   x.ask(std::move(a), [&x](const wire::job_added& j) {
-    x.reply({{"id", j.id}, {"version", j.version}, {"changed", j.changed}, {"next", http::json_of(j.next)}});
+    x.reply({{"id", j.id}, {"version", j.version}, {"changed", j.changed}, {"next", render::json_of(j.next)}});
   });
 }
 
@@ -72,7 +72,7 @@ void remove_job(exchange& x) {
 void list_runs(exchange& x) {
   x.ask(wire::job_history{x.name, x.limit(), x.staleness()}, [&x](const wire::run_list& l) {
     json items;
-    for (const auto& run : l.runs) items.push_back(http::to_json(run));
+    for (const auto& run : l.runs) items.push_back(render::to_json(run));
     x.reply(page_of(std::move(items), nullptr, l.as_of));
   });
 }
@@ -82,8 +82,8 @@ void reply_output(exchange& x, const wire::run_out& r) {
     if (output.text.empty() && r.run.output > 0)
       refuse(errc::not_found, fmt::format("the output of this run of '{}' is no longer retained", x.name));
     json j;
-    j["run"] = http::to_json(r);
-    http::put_bytes(j, "output", output.text);
+    j["run"] = render::to_json(r);
+    render::put_bytes(j, "output", output.text);
     x.reply(j);
   });
 }

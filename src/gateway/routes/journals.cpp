@@ -3,7 +3,7 @@
 
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
-#include "http/items.hpp"
+#include "render/items.hpp"
 
 namespace coterie::gateway {
 
@@ -32,7 +32,7 @@ class journal_lines final : public activity {
   void tell(const wire::entries& all) {
     const auto upto = all.list.empty() ? all.next : all.list.front().id - 1;
     if (all.gap) x.say({{"type", "gap"}, {"first", std::min(after_, upto) + 1}, {"last", std::max(after_, upto)}});
-    for (const auto& e : all.list) x.say({{"type", "entry"}, {"after", e.id}, {"entry", http::to_json(x.name, e)}});
+    for (const auto& e : all.list) x.say({{"type", "entry"}, {"after", e.id}, {"entry", render::to_json(x.name, e)}});
     after_ = all.next;
     if (all.list.empty()) beat();
   }
@@ -63,7 +63,7 @@ void read_journal(exchange& x) {
   if (x.query.flag("watch")) return void(x.start<journal_lines>());
   x.ask(wire::read_journal{x.name, position_in(x.query), x.limit()}, [&x](const wire::entries& all) {
     json items;
-    for (const auto& e : all.list) items.push_back(http::to_json(x.name, e));
+    for (const auto& e : all.list) items.push_back(render::to_json(x.name, e));
     auto page = page_of(std::move(items), all.behind > 0 ? json(all.next) : json());
     page["after"] = all.next;
     page["gap"] = all.gap;
@@ -101,7 +101,7 @@ void peek_journal(exchange& x) {
   const wire::peek_journal peek{x.name, x.limit(), stale.value_or(wire::staleness{}), consumer_in(x.query)};
   read_locally(x, peek, [&x, stale](const wire::entries& all) {
     json items;
-    for (const auto& e : all.list) items.push_back(http::to_json(x.name, e));
+    for (const auto& e : all.list) items.push_back(render::to_json(x.name, e));
     x.reply(page_of(std::move(items), nullptr, stale ? all.as_of : std::nullopt));
   });
 }

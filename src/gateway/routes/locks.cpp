@@ -7,7 +7,7 @@
 #include "gateway/exchange.hpp"
 #include "gateway/routes/listing.hpp"
 #include "gateway/routes/table.hpp"
-#include "http/items.hpp"
+#include "render/items.hpp"
 
 namespace coterie::gateway {
 
@@ -120,7 +120,7 @@ class leader_lines final : public activity {
     is_looking_ = true;
     x.ask(wire::list_locks{x.name, wire::staleness{}}, [this](const wire::lock_list& l) {
       is_looking_ = false;
-      auto leader = http::leader_in(x.name, l.locks);
+      auto leader = render::leader_in(x.name, l.locks);
       const auto fence = leader.value("fence", "");
       if (std::exchange(told_, fence) != fence) x.say({{"type", "leader"}, {"leader", std::move(leader)}});
       if (is_outdated_) look();
@@ -140,12 +140,12 @@ std::string label_or_caller(const exchange& x, std::string label) {
 
 void list_locks(exchange& x) {
   reply_page(x, wire::list_locks{"", x.staleness(), {x.query.text("after"), x.limit()}}, &wire::lock_list::locks,
-             &wire::lock_info::name, [](const wire::lock_info& l) { return http::to_json(l); });
+             &wire::lock_info::name, [](const wire::lock_info& l) { return render::to_json(l); });
 }
 
 void show_lock(exchange& x) {
   x.ask(wire::list_locks{x.name, x.staleness()},
-        [&x](const auto& l) { x.reply(with_age(http::lock_in(x.name, l.locks), l.as_of)); });
+        [&x](const auto& l) { x.reply(with_age(render::lock_in(x.name, l.locks), l.as_of)); });
 }
 
 void own_lock(exchange& x) {
@@ -183,7 +183,7 @@ void free_lock(exchange& x) {
 void show_leader(exchange& x) {
   if (x.query.flag("watch")) return void(x.start<leader_lines>());
   x.ask(wire::list_locks{x.name, x.staleness()},
-        [&x](const auto& l) { x.reply(with_age(http::leader_in(x.name, l.locks), l.as_of)); });
+        [&x](const auto& l) { x.reply(with_age(render::leader_in(x.name, l.locks), l.as_of)); });
 }
 
 }  // namespace

@@ -5,7 +5,7 @@
 
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
-#include "http/items.hpp"
+#include "render/items.hpp"
 
 namespace coterie::gateway {
 
@@ -25,7 +25,7 @@ class message_lines final : public activity {
                 {"sender", m->sender},
                 {"boot", fmt::to_string(m->boot)},
                 {"seq", m->seq}};
-      http::put_bytes(line, "body", m->body);
+      render::put_bytes(line, "body", m->body);
       x.say(line);
     });
   }
@@ -44,7 +44,7 @@ class cache_lines final : public activity {
       const auto* i = std::get_if<wire::invalidation_out>(&r);
       if (is_behind_ || i == nullptr || (!i->key && i->mark.empty())) return reset();
       json line{{"type", "invalidated"}};
-      http::put_bytes(line, i->key ? "key" : "mark", i->key.value_or(i->mark));
+      render::put_bytes(line, i->key ? "key" : "mark", i->key.value_or(i->mark));
       x.say(line);
     });
   }
@@ -72,9 +72,9 @@ void ask(exchange& x) {
              std::ranges::sort(all, {}, &wire::node_answer::node);
              json items;
              for (const auto& one : all) {
-               auto j = http::to_json(one);
+               auto j = render::to_json(one);
                j.erase("body");
-               http::put_bytes(j, "body", one.body);
+               render::put_bytes(j, "body", one.body);
                items.push_back(std::move(j));
              }
              x.reply(page_of(std::move(items)));

@@ -3,8 +3,8 @@
 
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
-#include "http/items.hpp"
-#include "http/queue_fields.hpp"
+#include "render/items.hpp"
+#include "render/queue_fields.hpp"
 
 namespace coterie::gateway {
 
@@ -12,12 +12,12 @@ namespace {
 
 /// `message` and `key` apply unless the arguments specify them.
 machine::queue_item item_of(const arguments& a, std::string message, std::string key) {
-  return a.parse(http::queue_item_fields, {.message = std::move(message), .key = std::move(key)});
+  return a.parse(render::queue_item_fields, {.message = std::move(message), .key = std::move(key)});
 }
 
 /// The key of the request is one for each entry that has none.
 std::vector<machine::queue_item> batch_of(const exchange& x) {
-  for (const auto& f : http::queue_item_fields)
+  for (const auto& f : render::queue_item_fields)
     if (x.query.has(f.key))
       refuse(errc::bad_argument,
              fmt::format("the query parameter '{}' cannot be combined with batch=true: set it on each entry", f.key));
@@ -45,7 +45,7 @@ void list_queues(exchange& x) {
   x.ask(wire::list_queues{}, [&x](const wire::queue_list& l) {
     json items;
     for (const auto& q : l.queues)
-      if (reaches(x.who, q.name)) items.push_back(http::to_json(q));
+      if (reaches(x.who, q.name)) items.push_back(render::to_json(q));
     x.reply(page_of(std::move(items)));
   });
 }
@@ -53,7 +53,7 @@ void list_queues(exchange& x) {
 void show_queue(exchange& x) {
   x.ask(wire::list_queues{x.name}, [&x](const wire::queue_list& l) {
     if (l.queues.empty()) has_no_queue(x.name);
-    x.reply(http::to_json(l.queues.front()));
+    x.reply(render::to_json(l.queues.front()));
   });
 }
 
@@ -67,8 +67,8 @@ void add_entries(exchange& x) {
 void set_queue(exchange& x) {
   if (x.asked.body.empty())
     refuse(errc::bad_argument, "the body is empty: send the options, or {} to reset all of them");
-  const auto o = x.body("queue_options").parse(http::queue_option_fields);
-  x.ask(wire::set_queue{x.name, o}, [&x, o](const wire::done&) { x.reply(http::to_json(o)); });
+  const auto o = x.body("queue_options").parse(render::queue_option_fields);
+  x.ask(wire::set_queue{x.name, o}, [&x, o](const wire::done&) { x.reply(render::to_json(o)); });
 }
 
 void drop_queue(exchange& x) {
@@ -81,7 +81,7 @@ void drop_queue(exchange& x) {
 void list_aside(exchange& x) {
   x.ask(wire::list_aside{x.name, x.query.number("after"), x.limit()}, [&x](const auto& l) {
     json items;
-    for (const auto& e : l.entries) items.push_back(http::to_json(x.name, e));
+    for (const auto& e : l.entries) items.push_back(render::to_json(x.name, e));
     x.reply(page_of(std::move(items), l.more ? json(l.next) : json()));
   });
 }

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "http/items.hpp"
+#include "render/items.hpp"
 
 namespace coterie::gateway {
 
@@ -66,7 +66,7 @@ class value_watch final : public activity {
   void on_values(const wire::kv_list& l) {
     for (const auto& v : l.values) {
       json line{{"type", "value"}, {"key", v.key}, {"revision", v.revision}};
-      http::put_bytes(line, "value", v.value);
+      render::put_bytes(line, "value", v.value);
       x.say(line);
     }
     if (l.more) return when_taken([this, last = l.values.back().key] { list_from(last); });
@@ -100,7 +100,7 @@ class value_watch final : public activity {
     x.release_response();
     is_in_revision_ = c.more;
     json line{{"type", c.value ? "put" : "removed"}, {"key", c.key}, {"revision", c.revision}};
-    if (c.value) http::put_bytes(line, "value", *c.value);
+    if (c.value) render::put_bytes(line, "value", *c.value);
     if (c.ended) line["ended"] = true;
     if (!c.more) line["after"] = *(after_ = c.revision);
     x.say(line);

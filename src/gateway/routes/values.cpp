@@ -6,7 +6,7 @@
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
 #include "gateway/routes/value_watch.hpp"
-#include "http/items.hpp"
+#include "render/items.hpp"
 
 namespace coterie::gateway {
 
@@ -110,7 +110,7 @@ void list_values(exchange& x) {
   x.ask(wire::get_kv{prefix, true, keys_only, x.staleness(), {x.query.text("after"), x.limit()}},
         [&x, keys_only](const wire::kv_list& l) {
           json items;
-          for (const auto& v : l.values) items.push_back(http::to_json(v, !keys_only));
+          for (const auto& v : l.values) items.push_back(render::to_json(v, !keys_only));
           auto page = page_of(std::move(items), l.more ? json(l.values.back().key) : json(), l.as_of);
           page["revision"] = l.revision;
           x.reply(page);

@@ -5,7 +5,7 @@
 #include "gateway/routes/job_json.hpp"
 #include "gateway/routes/table.hpp"
 #include "gateway/routes/work.hpp"
-#include "http/items.hpp"
+#include "render/items.hpp"
 
 namespace coterie::gateway {
 
@@ -49,7 +49,7 @@ class queue_worker final : public work {
     const auto* given = std::get_if<wire::entry_given>(&r);
     if (given == nullptr) return;
     if (!x.has_client()) return x.all.tell(ended(given->entry.fence, machine::work_outcome::handed_back));
-    give(given->entry.fence, {}, "entry", http::to_json(x.name, given->entry), given->epoch);
+    give(given->entry.fence, {}, "entry", render::to_json(x.name, given->entry), given->epoch);
     unacknowledged_ += given->entry.item.message.size();
     if (!x.is_slow()) on_drained();
   }
@@ -164,7 +164,7 @@ class answerer final : public work {
           wire::answer_question{q.question, true, "the handler on this node is overloaded or shutting down"});
     if (out_.size() >= most_unanswered) out_.erase(out_.begin());
     json what{{"channel", q.channel}, {"sender", q.sender}, {"patience_ms", q.patience.count()}};
-    http::put_bytes(what, "body", q.body);
+    render::put_bytes(what, "body", q.body);
     give(q.question, {}, "question", std::move(what));
   }
 
@@ -216,7 +216,7 @@ class journal_consumer final : public work {
 
   void on_batch(const wire::entries& batch) {
     auto all = json::array();
-    for (const auto& e : batch.list) all.push_back(http::to_json(x.name, e));
+    for (const auto& e : batch.list) all.push_back(render::to_json(x.name, e));
     give(batch.token, {.upto = batch.list.back().id}, "entries", std::move(all));
   }
 

@@ -13,7 +13,7 @@ import sys
 import threading
 import time
 
-PAGE = pathlib.Path(__file__).resolve().parents[3] / "src/http/page/index.html"
+PAGE = pathlib.Path(__file__).resolve().parents[3] / "src/render/page/index.html"
 POLICY = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'; img-src data:"
 EVIL = "<img src=x onerror=document.title='broken'>"
 

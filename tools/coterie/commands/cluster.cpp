@@ -7,9 +7,9 @@
 #include <fmt/ranges.h>
 
 #include "commands.hpp"
-#include "http/documents.hpp"
 #include "node/answers.hpp"
 #include "node/restarts.hpp"
+#include "render/documents.hpp"
 #include "shell/output.hpp"
 
 namespace coterie::command {
@@ -40,7 +40,7 @@ std::string to_text(const wire::member_list& l) {
 
 void show(const common& c, const wire::member_list& l) {
   if (c.as_json)
-    print(http::to_json(l));
+    print(render::to_json(l));
   else
     print_text(to_text(l));
 }
@@ -99,7 +99,7 @@ int watch_members(const common& c) {
   for (std::string shown;;) {
     const auto l = node.ask(wire::get_members{}, c.patience());
     if (c.as_json) {
-      print_line(http::to_json(l));
+      print_line(render::to_json(l));
     } else if (stdout_is_terminal()) {
       print_text(fmt::format("\x1b[H\x1b[2J{}", to_text(l)));
     } else {
@@ -119,7 +119,7 @@ std::string text(const wire::event_out& e) {
 }  // namespace
 
 json to_json(const wire::explanation& e) {
-  auto j = http::to_json(e.who);
+  auto j = render::to_json(e.who);
   j["incarnation"] = {{"epoch", e.epoch}, {"counter", e.counter}};
   j["local_health"] = e.local_health;
   j["transitions"] = json::array();
@@ -200,7 +200,7 @@ int show_status(const common& c) {
   auto node = c.connect();
   const auto s = node.ask(wire::get_status{}, c.patience());
   if (c.as_json) {
-    print(http::to_json(s));
+    print(render::to_json(s));
     return ok;
   }
   print_text(fmt::format("node {} ({})  {}{}        cluster {}{}  view {}\n", s.node, s.self.short_str(),
@@ -340,7 +340,7 @@ int cluster_voters(const common& c) {
   });
   std::ranges::stable_sort(l.members, {}, [](const auto& m) { return std::pair(m.role, m.depth); });
   if (c.as_json) {
-    print(http::to_json(l));
+    print(render::to_json(l));
     return ok;
   }
   table t({"NODE", "ROLE", "ZONE", "STATE", "LOG", "FED BY", "ADDRESS"});
@@ -369,7 +369,7 @@ int cluster_level(const common& c, std::optional<bool> hold) {
   const auto l =
       (hold ? node.read_back(wire::get_status{}, c.patience()) : node.ask(wire::get_status{}, c.patience())).level;
   if (c.as_json)
-    print(http::to_json(l));
+    print(render::to_json(l));
   else
     print_text(level_text(l));
   return ok;
@@ -469,7 +469,7 @@ int tag(const common& c, const tag_options& o) {
   for (const auto& m : all.members) {
     if (!m.self) continue;
     if (c.as_json)
-      print(json{{"node", m.name}, {"tags", http::to_json(m).at("tags")}});
+      print(json{{"node", m.name}, {"tags", render::to_json(m).at("tags")}});
     else
       for (const auto& [k, v] : m.tags) print_text(fmt::format("{}={}\n", k, v));
   }

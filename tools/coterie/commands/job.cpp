@@ -80,7 +80,7 @@ std::optional<wall_time> bound_of(const char* option, const std::string& s, cons
 }
 
 calendar::day_off day_of(const std::string& s) {
-  if (const auto day = http::parse_day(s)) return *day;
+  if (const auto day = render::parse_day(s)) return *day;
   throw command_error(wrong_usage,
                       fmt::format("--except {}: expected a date such as 2026-12-24, or 12-24 for every year", s));
 }
@@ -264,7 +264,7 @@ int job_list(const common& c, const std::string& id, const stale_options& o) {
     const auto& zone = calendar::zone_of(i.job.config.when);
     const auto& times = zones.in(zone);
     const std::string outcome = i.job.last_outcome ? machine::to_string(*i.job.last_outcome) : "-";
-    t.add({i.job.id, i.job.config.runner, http::words_of(i.job.config) + (zone == "UTC" ? "" : " " + zone),
+    t.add({i.job.id, i.job.config.runner, render::words_of(i.job.config) + (zone == "UTC" ? "" : " " + zone),
            !i.owner.empty() ? i.owner
            : i.runnable     ? "-"
                             : table::cell("no runner", colour::yellow),

@@ -36,7 +36,7 @@ int lock_list(const common& c, const std::string& name, const stale_options& o) 
       print_list("locks", std::move(r), l.as_of);
       return ok;
     }
-    auto one = http::lock_in(name, l.locks);
+    auto one = render::lock_in(name, l.locks);
     if (l.as_of) one["as_of"] = to_json(*l.as_of);
     print(one);
     return ok;
@@ -377,7 +377,7 @@ int lead(const common& c, const std::string& name, const std::string& label, con
 int show_leader(const common& c, const std::string& name) {
   const auto all = c.connect().ask(wire::list_locks{name}, c.patience()).locks;
   const bool is_led = !all.empty() && !all.front().idle;
-  if (c.as_json) print(http::leader_in(name, all));
+  if (c.as_json) print(render::leader_in(name, all));
   if (!is_led && !c.as_json) print_text(fmt::format("nobody leads {}\n", name));
   if (!is_led) return failed;
   if (const auto& l = all.front(); !c.as_json)

@@ -42,7 +42,7 @@ std::string token_in_file(const token_options& o) {
 
 int token_add(const common& c, const token_options& o) {
   const auto token = o.from.empty() ? secure::new_token(o.id) : token_in_file(o);
-  const auto role = std::ranges::find(http::role_names, o.role) - http::role_names.begin();
+  const auto role = std::ranges::find(render::role_names, o.role) - render::role_names.begin();
   const machine::token_record record{o.id, secure::hash_of_token(token), static_cast<machine::role>(role), o.names,
                                      o.lasts ? wall_now() + *o.lasts : wall_time()};
   node_that_knows_tokens(c).ask(wire::add_token{record}, c.patience());

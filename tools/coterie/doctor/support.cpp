@@ -129,10 +129,10 @@ void ask_node(const fs::path& socket, folder& f, ms patience) {
   try {
     client node(socket);
     questions q(node, f, patience);
-    q.ask("status", wire::get_status{}, [&](const auto& s) { f.add("status.json", http::to_json(s)); });
+    q.ask("status", wire::get_status{}, [&](const auto& s) { f.add("status.json", render::to_json(s)); });
     std::vector<std::string> unwell;
     q.ask("members", wire::get_members{}, [&](const wire::member_list& l) {
-      f.add("members.json", http::to_json(l));
+      f.add("members.json", render::to_json(l));
       for (const auto& m : l.members)
         if (m.state != wire::member_standing::alive && unwell.size() < most_explained) unwell.push_back(m.id.str());
     });

@@ -1,4 +1,4 @@
-// Answers of a node as JSON documents, beside those that HTTP gives as well (http/documents.hpp). Keys stay for ever.
+// Answers of a node as JSON documents, beside those that HTTP gives as well (render/documents.hpp). Keys stay for ever.
 #pragma once
 
 #include "shell/output.hpp"

@@ -19,7 +19,7 @@ std::string local_times::rfc3339(wall_time t) const {
 }
 
 std::string local_times::human(wall_time t) const {
-  if (is_utc_) return http::human(t);
+  if (is_utc_) return render::human(t);
   auto text = rfc3339(t);
   text[10] = ' ';
   text.insert(text.size() - 6, " ");

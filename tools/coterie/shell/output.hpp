@@ -10,19 +10,19 @@
 #include <vector>
 
 #include "base/time.hpp"
-#include "http/items.hpp"
+#include "render/items.hpp"
 #include "shell/errors.hpp"
 #include "wire/request.hpp"
 
 namespace coterie::command {
 
-using http::human;
-using http::json;
-using http::json_of;
-using http::or_null;
-using http::parse_rfc3339;
-using http::put_bytes;
-using http::to_json;
+using render::human;
+using render::json;
+using render::json_of;
+using render::or_null;
+using render::parse_rfc3339;
+using render::put_bytes;
+using render::to_json;
 using milliseconds = std::chrono::milliseconds;
 
 /// Now, UTC.

@@ -12,7 +12,7 @@
 #include "base/time_text.hpp"
 #include "wire/request.hpp"
 
-namespace coterie::http {
+namespace coterie::render {
 
 using json = nlohmann::ordered_json;
 
@@ -46,4 +46,4 @@ std::string words_of(const machine::job_config&);
 /// the first releases, if that was another one.
 std::vector<std::string> names_of_counter(std::string_view counted);
 
-}  // namespace coterie::http
+}  // namespace coterie::render

@@ -14,7 +14,7 @@
 
 #include "base/overloaded.hpp"
 
-namespace coterie::http {
+namespace coterie::render {
 
 template <class Struct>
 struct field {
@@ -40,4 +40,4 @@ nlohmann::ordered_json object_of(const field<Struct> (&fields)[N], const Struct&
   return out;
 }
 
-}  // namespace coterie::http
+}  // namespace coterie::render

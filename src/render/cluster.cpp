@@ -1,11 +1,11 @@
-#include "http/cluster.hpp"
+#include "render/cluster.hpp"
 
 #include <algorithm>
 #include <map>
 #include <tuple>
 #include <utility>
 
-namespace coterie::http {
+namespace coterie::render {
 
 namespace {
 
@@ -91,4 +91,4 @@ json cluster(const wire::status_info& s, const wire::member_list& all, const wir
   return j;
 }
 
-}  // namespace coterie::http
+}  // namespace coterie::render

@@ -1,4 +1,4 @@
-#include "http/documents.hpp"
+#include "render/documents.hpp"
 
 #include <algorithm>
 #include <cctype>
@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
-#include "http/counter_names.hpp"
-#include "http/queue_fields.hpp"
+#include "render/counter_names.hpp"
+#include "render/queue_fields.hpp"
 
-namespace coterie::http {
+namespace coterie::render {
 
 std::optional<wall_time> parse_rfc3339(std::string_view s) {
   const auto number = [&](std::size_t at, std::size_t n) -> int {
@@ -240,4 +240,4 @@ json to_json(const wire::event_out& e) {
   return j;
 }
 
-}  // namespace coterie::http
+}  // namespace coterie::render

@@ -1,4 +1,4 @@
-#include "http/metrics.hpp"
+#include "render/metrics.hpp"
 
 #include <map>
 #include <sstream>
@@ -9,10 +9,10 @@
 #include <prometheus/metric_family.h>
 #include <prometheus/text_serializer.h>
 
-#include "http/counter_names.hpp"
-#include "http/documents.hpp"
+#include "render/counter_names.hpp"
+#include "render/documents.hpp"
 
-namespace coterie::http {
+namespace coterie::render {
 
 namespace {
 
@@ -170,4 +170,4 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all,
   return f.text();
 }
 
-}  // namespace coterie::http
+}  // namespace coterie::render

@@ -6,11 +6,11 @@
 
 #include "wire/request.hpp"
 
-namespace coterie::http {
+namespace coterie::render {
 
 inline constexpr const char* metrics_type = "text/plain; version=0.0.4; charset=utf-8";
 
 std::string metrics(const wire::status_info&, const wire::member_list&, const std::vector<wire::queue_info>& = {},
                     const std::vector<wire::job_success>& = {});
 
-}  // namespace coterie::http
+}  // namespace coterie::render

@@ -1,10 +1,10 @@
 // The JSON fields of the queue structs. Released keys must not change.
 #pragma once
 
-#include "http/fields.hpp"
+#include "render/fields.hpp"
 #include "wire/queue_requests.hpp"
 
-namespace coterie::http {
+namespace coterie::render {
 
 inline constexpr field<machine::queue_options> queue_option_fields[] = {
     {"attempts", &machine::queue_options::attempts, "the number of attempts before an entry is dead-lettered"},
@@ -31,4 +31,4 @@ inline constexpr field<machine::queue_item> queue_item_fields[] = {
     {"expires_ms", &machine::queue_item::expires, "the time after which an undelivered entry is dropped"},
 };
 
-}  // namespace coterie::http
+}  // namespace coterie::render

@@ -6,9 +6,9 @@
 #include <string_view>
 #include <vector>
 
-#include "http/documents.hpp"
+#include "render/documents.hpp"
 
-namespace coterie::http {
+namespace coterie::render {
 
 /// Under `name`. What is not UTF-8 stands under `name_hex`, in hexadecimal digits.
 void put_bytes(json& to, const std::string& name, const std::string& bytes);
@@ -27,4 +27,4 @@ json leader_in(const std::string& election, const std::vector<wire::lock_info>& 
 /// By machine::role.
 inline constexpr std::array<std::string_view, 3> role_names{"read", "write", "operate"};
 
-}  // namespace coterie::http
+}  // namespace coterie::render

@@ -2,13 +2,13 @@
 // callers alone (parameters, messages, keys of caches).
 #pragma once
 
-#include "http/documents.hpp"
+#include "render/documents.hpp"
 
-namespace coterie::http {
+namespace coterie::render {
 
 json cluster(const wire::status_info&, const wire::member_list&, const wire::services_info&);
 
 /// The page: HTML with all that it needs in it.
 extern const std::string_view page;
 
-}  // namespace coterie::http
+}  // namespace coterie::render

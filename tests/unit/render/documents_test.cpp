@@ -1,12 +1,12 @@
 // What HTTP clients and `--json` read of a node.
-#include "http/documents.hpp"
+#include "render/documents.hpp"
 
 #include <set>
 #include <sstream>
 
 #include "catch.hpp"
-#include "http/cluster.hpp"
-#include "http/metrics.hpp"
+#include "render/cluster.hpp"
+#include "render/metrics.hpp"
 
 using namespace coterie;
 using Catch::Matchers::Contains;
@@ -37,7 +37,7 @@ TEST_CASE("times are RFC 3339, with milliseconds when there are any") {
 }
 
 TEST_CASE("counters have names that say their part, beside those of the first releases") {
-  const auto j = http::to_json(status());
+  const auto j = render::to_json(status());
   CHECK(j["state"] == "passive");
   CHECK(j["counters"]["datagram.undecodable"] == 3);
   CHECK(j["counters"]["datagram_undecodable"] == 3);
@@ -50,11 +50,11 @@ TEST_CASE("counters have names that say their part, beside those of the first re
 TEST_CASE("who is passive is named, and beside the state, which programs compare") {
   wire::member_info m;
   m.state = wire::member_standing::alive;
-  CHECK_FALSE(http::to_json(m)["passive"]);
+  CHECK_FALSE(render::to_json(m)["passive"]);
   m.activity = wire::member_activity::passive;
-  CHECK(http::to_json(m)["passive"]);
-  CHECK(http::to_json(m)["state"] == "alive");
-  CHECK(http::to_json(status())["passive"] == std::vector<std::string>{"c"});
+  CHECK(render::to_json(m)["passive"]);
+  CHECK(render::to_json(m)["state"] == "alive");
+  CHECK(render::to_json(status())["passive"] == std::vector<std::string>{"c"});
 }
 
 TEST_CASE("metrics have Prometheus' names and units, and texts stay texts") {
@@ -63,7 +63,7 @@ TEST_CASE("metrics have Prometheus' names and units, and texts stay texts") {
   all.members[0].state = all.members[1].state = wire::member_standing::alive;
   all.members[1].name = "b\\";
   all.members[1].rtt_ms = 0.25;
-  const auto text = http::metrics(status(), all);
+  const auto text = render::metrics(status(), all);
   CHECK_THAT(text, Contains("# TYPE coterie_raft_elections_won_total counter\ncoterie_raft_elections_won_total 2\n"));
   CHECK_THAT(text, Contains("coterie_datagram_undecodable_total 3\n"));
   CHECK_THAT(text, Contains("coterie_genesis_promises_not_used_total 4\n"));
@@ -78,7 +78,7 @@ TEST_CASE("metrics have Prometheus' names and units, and texts stay texts") {
 }
 
 TEST_CASE("an alert sees the first event: what is counted is there before, as 0") {
-  const auto text = http::metrics({}, {});
+  const auto text = render::metrics({}, {});
   CHECK_THAT(text, Contains("\ncoterie_job_runs_failed_total 0\n"));
   CHECK_THAT(text, Contains("\ncoterie_control_closed_total 0\n"));
   CHECK_THAT(text, Contains("\ncoterie_gossip_probes_total 0\n"));
@@ -92,7 +92,7 @@ TEST_CASE("every metric has a help text that no other metric shares") {
   s.may_fail = 1;
   wire::member_list all;
   all.members.emplace_back().rtt_ms = 1;
-  const auto text = http::metrics(s, all, std::vector<wire::queue_info>(1), std::vector<wire::job_success>(1));
+  const auto text = render::metrics(s, all, std::vector<wire::queue_info>(1), std::vector<wire::job_success>(1));
   CHECK_THAT(text, Contains("# HELP coterie_raft_elections_won_total Raft elections that this node won\n"));
   CHECK_THAT(text, Contains("# HELP coterie_probes_total Alias of coterie_gossip_probes_total\n"));
 
@@ -114,7 +114,7 @@ TEST_CASE("a dead member and its successor of the same name are one series, by t
   for (auto& m : all.members) m.name = "c", m.state = wire::member_standing::failed, m.rtt_ms = 9;
   all.members[1].state = wire::member_standing::alive;
   all.members[1].rtt_ms = 0.5;
-  const auto text = http::metrics(status(), all);
+  const auto text = render::metrics(status(), all);
   const std::string series = "coterie_round_trip_seconds{member=\"c\"}";
   CHECK_THAT(text, Contains(series + " 0.0005\n"));
   CHECK(text.find(series) == text.rfind(series));
@@ -123,7 +123,7 @@ TEST_CASE("a dead member and its successor of the same name are one series, by t
 TEST_CASE("each queue has its metrics, in seconds, and its totals as counters") {
   const wire::queue_info q{
       .name = "mail", .due = 1, .behind = 2, .later = 4, .oldest = std::chrono::milliseconds(1'500), .totals = {9, 2}};
-  const auto text = http::metrics({}, {}, {q, {.name = "a\""}});
+  const auto text = render::metrics({}, {}, {q, {.name = "a\""}});
   CHECK_THAT(text, Contains("coterie_queue_length{queue=\"mail\"} 7\ncoterie_queue_length{queue=\"a\\\"\"} 0\n"));
   CHECK_THAT(text, Contains("coterie_queue_oldest_seconds{queue=\"mail\"} 1.5\n"));
   CHECK_THAT(text, Contains("# TYPE coterie_queue_done_total counter\ncoterie_queue_done_total{queue=\"mail\"} 2\n"));
@@ -135,7 +135,7 @@ TEST_CASE("of many queues the page has those that need a person") {
   all.queues[700] = {.name = "long", .due = 6};
   all.queues[800] = {.name = "failing", .aside = 1};
   all.queues[900] = {.name = "old", .warning = "it is old"};
-  const auto j = http::cluster({}, {}, all)["queues"];
+  const auto j = render::cluster({}, {}, all)["queues"];
   CHECK(j["total"] == 1'000);
   REQUIRE(j["shown"].size() == 200);
   CHECK(j["shown"][0]["name"] == "old");

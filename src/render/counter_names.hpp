@@ -6,7 +6,7 @@
 #include <array>
 #include <string_view>
 
-namespace coterie::http {
+namespace coterie::render {
 
 struct counter_info {
   std::string_view name;  ///< The name at the call site. Name new counters `component.event`.
@@ -264,4 +264,4 @@ static_assert(std::ranges::all_of(known_counters, [](const counter_info& c) {
   return !c.help.empty() && names_component == c.prefix.empty();
 }));
 
-}  // namespace coterie::http
+}  // namespace coterie::render

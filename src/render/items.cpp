@@ -1,10 +1,10 @@
-#include "http/items.hpp"
+#include "render/items.hpp"
 
 #include <fmt/format.h>
 
 #include "base/utf8.hpp"
 
-namespace coterie::http {
+namespace coterie::render {
 
 void put_bytes(json& to, const std::string& name, const std::string& bytes) {
   if (points_of(bytes))
@@ -87,4 +87,4 @@ json leader_in(const std::string& election, const std::vector<wire::lock_info>& 
           {"candidates", l.waiters}};
 }
 
-}  // namespace coterie::http
+}  // namespace coterie::render
