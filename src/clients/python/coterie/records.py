@@ -376,7 +376,7 @@ class Job:
     """A scheduled job and its state.
 
     `next` and `last` are the times of its next and last runs. `runnable` is True if an active node
-    has its runner, and `waiting` if a due run is waiting to start. Only `Jobs.get` fills in
+    has its runner, and `waiting` is True if a due run is waiting to start. Only `Jobs.get` fills in
     `params`.
     """
 
@@ -426,7 +426,8 @@ class PastRun:
     """One run in a job's history.
 
     `outcome` is None while the run is in progress. `took` is its duration in seconds, `coalesced`
-    counts the missed times that it replaces, and `by_hand` is True if it was started manually.
+    counts the missed runs that were merged into it, and `by_hand` is True if it was started
+    manually.
     """
 
     scheduled: datetime
@@ -474,7 +475,7 @@ class Status:
 
 @dataclass(frozen=True)
 class Member:
-    """A cluster member. `address` is its address for other nodes, not that of its HTTP API."""
+    """A cluster member. Other nodes connect to `address`, which is not the HTTP API address."""
 
     name: str
     id: str

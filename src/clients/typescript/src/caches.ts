@@ -45,7 +45,10 @@ export class Cache {
     this.#transport = transport;
   }
 
-  /** Tells all followers of this cache to evict one key, all entries with a tag, or everything. */
+  /**
+   * Notifies all users of this cache, cluster-wide, to evict one key, all entries with a tag, or
+   * everything.
+   */
   async invalidate(options: InvalidateOptions = {}): Promise<void> {
     const { name } = this;
     const query = { key: options.key, mark: options.tag ?? options.mark, wait: options.wait };

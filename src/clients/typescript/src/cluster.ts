@@ -35,7 +35,7 @@ export interface ConnectOptions {
   signal?: AbortSignal | undefined;
 }
 
-/** A cluster member. `address` is its address for other nodes, not that of its HTTP API. */
+/** A cluster member. Other nodes connect to `address`, which is not the HTTP API address. */
 export interface Member {
   name: string;
   id: string;
@@ -82,8 +82,9 @@ async function addressesOf({ addresses, signal }: ConnectOptions): Promise<reado
 /**
  * Connects to a cluster, and resolves to a client once a node has responded.
  *
- * Throws `unavailable` if no node responds, and `bad_argument` if an option is invalid or the local
- * nodes belong to several clusters. An invalid token or an untrusted certificate also fails here.
+ * Throws a `CoterieError` with the code `unavailable` if no node responds, and with `bad_argument`
+ * if an option is invalid or the local nodes belong to several clusters. An invalid token or an
+ * untrusted certificate also fails here.
  */
 export async function connect(options: ConnectOptions = {}): Promise<Cluster> {
   const credentials = await credentialsOf(options);
@@ -118,8 +119,8 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Waits for a distributed lock and resolves to its `Hold`. The lock is not reentrant. Throws
-   * `held` if the lock is not acquired within `waitMs`.
+   * Waits for a distributed lock and resolves to its `Hold`. The lock is not reentrant. Throws a
+   * `CoterieError` with the code `held` if the lock is not acquired within `waitMs`.
    */
   lock(name: string, options: LockOptions = {}): Promise<Hold> {
     const { shared, permits, label, delayMs } = options;

@@ -69,9 +69,9 @@ export class Hold implements Guard, AsyncDisposable {
   }
 
   /**
-   * Releases the lock and resolves once it is free. Throws `lock_lost` if it had already been lost.
-   * Any other error means that the node did not confirm the release; the lock is then freed
-   * automatically.
+   * Releases the lock and resolves once it is free. Throws a `CoterieError` with the code
+   * `lock_lost` if it had already been lost. Any other error means that the node did not confirm
+   * the release; the lock is then freed automatically.
    */
   release(): Promise<void> {
     this.#validity.check();

@@ -33,7 +33,7 @@ export interface JobOrder {
   params?: JobParams;
   /** How to handle scheduled times missed during an outage. Defaults to "fire_once". */
   onMisfire?: "fire_once" | "skip" | "fire_all";
-  /** Missed runs older than this are skipped. Defaults to one hour. */
+  /** Missed runs that are overdue by more than this duration are skipped. Defaults to one hour. */
   catchUpMs?: number;
   /** What to do if a run is due while the previous one is in progress. Defaults to "skip". */
   onOverlap?: "skip" | "allow" | "queue_one" | "cancel_running";
@@ -122,7 +122,8 @@ export class Jobs {
 
   /**
    * Creates or replaces a job, and returns its version and next run time. With `replace: false`, an
-   * existing job is left unchanged. Throws `bad_cron` for an invalid cron expression.
+   * existing job is left unchanged. Throws a `CoterieError` with the code `bad_cron` for an invalid
+   * cron expression.
    */
   async put(
     id: string,
@@ -144,29 +145,41 @@ export class Jobs {
     return this.#transport.list({ path: "jobs", query: { runner: options.runner } }, options);
   }
 
-  /** Skips the job's scheduled runs until `resume`. Throws `not_found` for an unknown job. */
+  /**
+   * Skips the job's scheduled runs until `resume`. Throws a `CoterieError` with the code
+   * `not_found` for an unknown job.
+   */
   pause(id: string, options: CallOptions = {}): Promise<void> {
     const body = toJson({ paused: true });
     return this.#order({ method: "PATCH", path: "jobs", name: id, body }, options);
   }
 
-  /** Resumes a paused job. Throws `not_found` for an unknown job. */
+  /** Resumes a paused job. Throws a `CoterieError` with the code `not_found` for an unknown job. */
   resume(id: string, options: CallOptions = {}): Promise<void> {
     const body = toJson({ paused: false });
     return this.#order({ method: "PATCH", path: "jobs", name: id, body }, options);
   }
 
-  /** Triggers one extra run without waiting for it. Throws `not_found` for an unknown job. */
+  /**
+   * Triggers one extra run without waiting for it. Throws a `CoterieError` with the code
+   * `not_found` for an unknown job.
+   */
   run(id: string, options: CallOptions = {}): Promise<void> {
     return this.#order({ method: "POST", path: "runs", name: id }, options);
   }
 
-  /** Asks the job's current runs to stop. Throws `not_found` for an unknown job. */
+  /**
+   * Asks the job's current runs to stop. Throws a `CoterieError` with the code `not_found` for an
+   * unknown job.
+   */
   cancel(id: string, options: CallOptions = {}): Promise<void> {
     return this.#order({ method: "DELETE", path: "runs", name: id }, options);
   }
 
-  /** Removes the job and its run history. Throws `not_found` for an unknown job. */
+  /**
+   * Removes the job and its run history. Throws a `CoterieError` with the code `not_found` for an
+   * unknown job.
+   */
   remove(id: string, options: CallOptions = {}): Promise<void> {
     return this.#order({ method: "DELETE", path: "jobs", name: id }, options);
   }
@@ -181,8 +194,8 @@ export class Jobs {
    * Registers `handler` as a job runner and resolves to its worker. A run succeeds if the handler
    * returns and fails if it throws. A returned string is stored in the job's history.
    *
-   * Each node accepts one runner per name. Throws `exists` if every node known to the client
-   * already has a runner with this name.
+   * Each node accepts one runner per name. Throws a `CoterieError` with the code `exists` if every
+   * node known to the client already has a runner with this name.
    */
   runner(
     name: string,

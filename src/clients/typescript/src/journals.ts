@@ -69,7 +69,8 @@ export interface ProcessOptions extends WorkerOptions {
 export interface BatchContext extends WorkContext {
   /**
    * Marks the entries up to and including `id` as processed, so that they are not redelivered if
-   * the handler throws later. Throws `bad_argument` if `id` is not in the batch.
+   * the handler throws later. Throws a `CoterieError` with the code `bad_argument` if `id` is not
+   * in the batch.
    */
   readonly doneUpTo: (id: number) => void;
 }

@@ -10,11 +10,14 @@ import type { Request } from "./wire.js";
 export interface WaitOptions extends CallOptions {
   /** Cancels the wait. It has no effect once the lock or leadership has been acquired. */
   signal?: AbortSignal | undefined;
-  /** How long to retry while no node is available. Waiting for the holder does not count. */
+  /**
+   * How long to retry while no node is available. Time spent waiting for the current holder does
+   * not count toward this limit.
+   */
   timeoutMs?: number | undefined;
   /**
-   * How long to wait for the current holder before throwing the error `held`. By default, `lock`
-   * and `campaign` wait indefinitely.
+   * How long to wait for the current holder before failing with the error code `held`. By default,
+   * `lock` and `campaign` wait indefinitely.
    */
   waitMs?: number | undefined;
   /** A description of the holder that other clients can see, e.g. its address. */
@@ -118,7 +121,8 @@ export class Election {
 
   /**
    * Joins the election and resolves to a `Hold` once the caller is elected. Release the `Hold` to
-   * resign. Throws `held` if the caller is not elected within `waitMs`.
+   * resign. Throws a `CoterieError` with the code `held` if the caller is not elected within
+   * `waitMs`.
    */
   campaign(options: WaitOptions = {}): Promise<Hold> {
     const { name } = this;

@@ -107,11 +107,11 @@ export class Channel {
   }
 
   /**
-   * Starts a worker that replies to the requests that `ask` sends to one node. The handler returns
-   * the reply, and handles up to 100 requests concurrently.
+   * Starts a worker that registers on one node and replies to the requests that `ask` sends there.
+   * The handler returns the reply, and handles up to 100 requests concurrently.
    *
-   * Each node accepts one responder per channel. Throws `exists` if every node known to the client
-   * already has one.
+   * Each node accepts one responder per channel. Throws a `CoterieError` with the code `exists` if
+   * every node known to the client already has one.
    */
   answer(
     handler: (question: Question, context: WorkContext) => Data | Promise<Data>,

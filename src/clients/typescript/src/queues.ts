@@ -55,9 +55,14 @@ export interface QueueSettings {
   mostEntries: number;
   /** The maximum total size of the entries, including dead letters. Defaults to 1 GiB. */
   mostBytes: number;
-  /** The cluster reports a warning if the queue is longer than this. Defaults to 100,000. */
+  /**
+   * The cluster reports a warning if more than this many entries are waiting. Defaults to 100,000.
+   */
   warnLength: number;
-  /** The cluster reports a warning if a ready entry waits longer than this. Defaults to 1 hour. */
+  /**
+   * The cluster reports a warning if a ready entry waits longer than this duration. Defaults to 1
+   * hour.
+   */
   warnAgeMs: number;
 }
 
@@ -104,14 +109,20 @@ export class Queue {
     this.#transport = transport;
   }
 
-  /** Adds an entry and returns its id once it is durable. Throws `limit` if the queue is full. */
+  /**
+   * Adds an entry and returns its id once it is durable. Throws a `CoterieError` with the code
+   * `limit` if the queue is full.
+   */
   async add(entry: string | NewQueueEntry, options: CallOptions = {}): Promise<number> {
     const [id] = await this.addAll([entry], options);
     if (id === undefined) throw new CoterieError("bad_answer", "the response has no entry id");
     return id;
   }
 
-  /** Adds the entries atomically and returns their ids. Throws `limit` if they do not fit. */
+  /**
+   * Adds the entries atomically and returns their ids. Throws a `CoterieError` with the code
+   * `limit` if they do not fit.
+   */
   async addAll(all: (string | NewQueueEntry)[], options: CallOptions = {}): Promise<number[]> {
     const entries = all.map((one) => (typeof one === "string" ? { message: one } : one));
     const { ids } = await this.#transport.json<{ ids: number[] }>({
@@ -146,7 +157,10 @@ export class Queue {
     });
   }
 
-  /** Returns the queue's statistics and settings. Throws `not_found` if it does not exist. */
+  /**
+   * Returns the queue's statistics and settings. Throws a `CoterieError` with the code `not_found`
+   * if it does not exist.
+   */
   info(options: CallOptions = {}): Promise<QueueInfo> {
     return this.#transport.json({ method: "GET", path: "queues", name: this.name }, options);
   }
@@ -182,8 +196,8 @@ export class Queue {
   }
 
   /**
-   * Removes a waiting or dead-lettered entry, and returns whether it existed. Throws `held` if a
-   * worker is processing the entry.
+   * Removes a waiting or dead-lettered entry, and returns whether it existed. Throws a
+   * `CoterieError` with the code `held` if a worker is processing the entry.
    */
   remove(id: number, options: CallOptions = {}): Promise<boolean> {
     return this.#order("DELETE", id, options);

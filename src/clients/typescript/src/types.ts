@@ -22,7 +22,10 @@ export interface CallOptions {
 export interface ReadOptions extends CallOptions {
   /** If true, reads the node's local copy, which needs no quorum but may be out of date. */
   stale?: boolean | undefined;
-  /** Reads the node's local copy, but fails if that copy may be older than this. */
+  /**
+   * Reads the node's local copy, but fails if that copy may be more than this many milliseconds
+   * old.
+   */
   maxAgeMs?: number | undefined;
 }
 

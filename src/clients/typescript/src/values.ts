@@ -115,8 +115,9 @@ export class Values {
   }
 
   /**
-   * Sets the key and returns its new revision. Throws `other_revision` if `ifRevision` does not
-   * match, and `lock_lost` if the lock in `guard` is no longer held.
+   * Sets the key and returns its new revision. Throws a `CoterieError` with the code
+   * `other_revision` if `ifRevision` does not match, and with `lock_lost` if the lock in `guard` is
+   * no longer held.
    */
   async put(key: string, value: Data, options: PutOptions = {}): Promise<number> {
     const query = { ttlMs: options.ttlMs, ...guardQuery(options.guard) };
@@ -166,9 +167,9 @@ export class Values {
   }
 
   /**
-   * Commits a transaction atomically. If a condition fails, it throws `other_revision` and changes
-   * nothing. Returns the new revision and the `result` of the last operation: the counter's new
-   * value for `add`, and otherwise the number of keys affected.
+   * Commits a transaction atomically. If a condition fails, it throws a `CoterieError` with the
+   * code `other_revision` and changes nothing. Returns the new revision and the `result` of the
+   * last operation: the counter's new value for `add`, and otherwise the number of keys affected.
    */
   async transact(
     transaction: Transaction,

@@ -51,7 +51,7 @@ class Watch(Generic[T]):
             self._feed.put_back(item)
 
     def close(self) -> None:
-        """Closes the stream, which makes all loops over it exit. Any thread may call this."""
+        """Closes the stream, which makes all loops over it exit. This method is thread-safe."""
         self._thread.end(self._feed.close)
 
     def __iter__(self) -> Iterator[T]:
@@ -77,8 +77,8 @@ class Worker(Watch[T]):
     """A stream of work items that several threads may share. Process each item in `with`.
 
     Closing the worker stops new deliveries, requeues items that have not started, and waits for
-    running handlers (unless it is called from one). Handlers that are still running after the
-    client's timeout have their `stop` event set.
+    running handlers (unless a handler itself closes the worker). Handlers that are still running
+    after the client's timeout have their `stop` event set.
     """
 
     _feed: WorkFeed

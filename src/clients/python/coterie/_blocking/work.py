@@ -18,16 +18,22 @@ S = TypeVar("S", bound="Work")
 
 
 class Work(Facade[aio.Work]):
-    """A work item, to be processed in a `with` block that reports its outcome.
+    """A work item: a queue entry, job run, journal batch or request that a worker has received.
 
-    If the block completes, the item is reported as done. If it raises an exception, the exception
-    is logged and suppressed, and the item is reported as by `retry`. To choose the outcome
-    yourself, call `done`, `retry`, `reject` or `requeue`. These raise LockLost if the item already
-    has an outcome or no longer belongs to this worker.
+    Process the item in a `with` block, which reports the outcome to the cluster. If the block
+    completes, the item is reported as done. If the block raises an exception, the exception is
+    logged and suppressed, and the attempt fails as if you had called `retry`. To choose the outcome
+    yourself, call `done`, `retry`, `reject` or `requeue`. These methods raise LockLost if the item
+    already has an outcome or no longer belongs to this worker.
 
-    When the `stop` event is set, leave the block early; the item is then requeued. An interrupted
-    job run is recorded as lost or aborted instead. A block that completes without ever reading
-    `stop` is reported as done.
+    The client sets the item's `stop` event when processing must end early, e.g. because the lease
+    is expiring. Check `stop` regularly, and leave the block once it is set.
+
+    After `stop` is set, the outcome depends on whether your code has ever accessed that attribute.
+    If it has, or if the block raises an exception, the item counts as interrupted. Otherwise, the
+    client assumes that the block finished its work and reports the item as done. An interrupted
+    item is requeued, except that a job run is recorded as lost or aborted and a request gets an
+    error reply.
     """
 
     def __init__(self, thread: LoopThread, piece: Piece) -> None:

@@ -81,7 +81,7 @@ class Signal:
         self._then: Callable[[], None] | None = None
 
     def is_set(self) -> bool:
-        """Returns whether the event is set. Any thread may call this."""
+        """Returns whether the event is set. This method is thread-safe."""
         return self.for_threads.is_set()
 
     async def wait(self, timeout: float | None = None) -> bool:

@@ -45,11 +45,11 @@ class Jobs:
         the maximum start delay used to spread jobs out. `dst_gap` and `dst_overlap` handle local
         times that daylight saving time skips or repeats.
 
-        `on_misfire` handles missed times no older than `catch_up`. `on_overlap` applies if the
-        previous run is still in progress. A failed run is retried up to `retries` times, with a
-        backoff that starts at `retry_pause`. `rerun_if_lost` restarts an interrupted run.
-        `on_failure` names a runner to call after the final failure. `keep` is how long a finished
-        job is retained.
+        `on_misfire` is the policy for runs that were missed within the last `catch_up` seconds.
+        `on_overlap` is the policy for a run that is due while the previous run is still in
+        progress. A failed run is retried up to `retries` times, with a backoff that starts at
+        `retry_pause`. `rerun_if_lost` restarts an interrupted run. `on_failure` names a runner to
+        call after the final failure. `keep` is how long a finished job is retained.
 
         Durations are in seconds. Raises BadArgument if the schedule is invalid.
         """

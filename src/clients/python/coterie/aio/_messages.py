@@ -44,7 +44,8 @@ class Channel:
         return [parse(Answer, one) for one in reply.json["items"]]
 
     def questions(self) -> Worker[Question]:
-        """Returns a worker that yields the requests that `ask` sends to one node.
+        """Returns a worker that registers on one node and yields the requests that `ask` sends
+        there.
 
         Each node accepts one responder per channel. Raises Exists if every node known to the client
         already has one.

@@ -64,8 +64,8 @@ class Worker(Watch[T]):
     """A stream of work items that several tasks may share. Process each item in `async with`.
 
     Closing the worker stops new deliveries, requeues items that have not started, and waits for
-    running handlers (unless it is called from one). Handlers that are still running after the
-    client's timeout have their `stop` event set.
+    running handlers (unless a handler itself closes the worker). Handlers that are still running
+    after the client's timeout have their `stop` event set.
     """
 
     _feed: WorkFeed

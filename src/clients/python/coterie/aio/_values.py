@@ -26,7 +26,7 @@ class Values:
         """Returns the key's value and revision, or None if the key does not exist.
 
         `stale` reads the node's local copy, which needs no quorum but may be out of date. `max_age`
-        does the same, but fails if that copy may be more than `max_age` seconds old.
+        also reads the local copy, but fails if that copy may be more than `max_age` seconds old.
         """
         request = Request("GET", "values", key, {"stale": stale, "max_age_ms": ms(max_age)})
         try:

@@ -13,15 +13,18 @@ S = TypeVar("S", bound="Work")
 
 
 class Work:
-    """A work item, to be processed in an `async with` block that reports its outcome.
+    """A work item: a queue entry, job run, journal batch or request that a worker has received.
 
-    If the block completes, the item is reported as done. If it raises an exception, the exception
-    is logged and suppressed, and the item is reported as by `retry`. To choose the outcome
-    yourself, call `done`, `retry`, `reject` or `requeue`. These raise LockLost if the item already
-    has an outcome or no longer belongs to this worker.
+    Process the item in an `async with` block, which reports the outcome to the cluster. If the
+    block completes, the item is reported as done. If the block raises an exception, the exception
+    is logged and suppressed, and the attempt fails as if you had called `retry`. To choose the
+    outcome yourself, call `done`, `retry`, `reject` or `requeue`. These methods raise LockLost if
+    the item already has an outcome or no longer belongs to this worker.
 
-    When the `stop` event is set, the block is cancelled and the item is requeued. An interrupted
-    job run is not requeued; it is recorded as lost or aborted.
+    The client sets the item's `stop` event when processing must end early, e.g. because the lease
+    is expiring. It then interrupts the item by cancelling the block. An interrupted item is
+    requeued, except that a job run is recorded as lost or aborted and a request gets an error
+    reply.
     """
 
     def __init__(self, piece: Piece) -> None:

@@ -12,7 +12,10 @@ public final class CacheSettings {
   private long afterAccess = Long.MAX_VALUE;
   private long afterWrite = Long.MAX_VALUE;
 
-  /** Sets the maximum number of entries (at least 1). The least recently used is evicted first. */
+  /**
+   * Sets the maximum number of entries (at least 1). The least recently used entry is evicted
+   * first.
+   */
   public CacheSettings maxEntries(int count) {
     if (count < 1) {
       throw new IllegalArgumentException("maxEntries must be at least 1, but is " + count);

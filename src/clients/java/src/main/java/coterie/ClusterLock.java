@@ -15,7 +15,7 @@ public interface ClusterLock extends Lock {
 
   /**
    * Returns the current thread's {@link Hold}, which provides the fencing token and the loss
-   * signal. {@code unlock()} closes it.
+   * signal. {@code unlock()} closes the hold.
    *
    * @throws IllegalMonitorStateException if the current thread has not acquired the lock
    */

@@ -225,15 +225,18 @@ public final class Coterie implements AutoCloseable {
       return this;
     }
 
-    /** How long closing waits for callbacks before it interrupts them. The default is 10 s. */
+    /**
+     * Sets how long {@code close()} waits for running callbacks before it interrupts them. The
+     * default is 10 s.
+     */
     public Builder drain(Duration span) {
       toFinish = span;
       return this;
     }
 
     /**
-     * Creates the client. Configured addresses are not contacted until the first call. Without any,
-     * this method discovers the nodes running on this machine.
+     * Creates the client. Configured addresses are not contacted until the first call. If no
+     * addresses are configured, this method discovers the nodes running on this machine.
      *
      * @throws IllegalArgumentException if an address, the token or the CA file is malformed
      * @throws CoterieException with the code {@code no_node} or {@code several_clusters} if

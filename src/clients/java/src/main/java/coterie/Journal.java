@@ -116,9 +116,9 @@ public final class Journal {
    * Delivers batches to the processor, at least once each, until the returned subscription is
    * closed.
    *
-   * <p>Each node stores its own consumer positions, so this always uses the client's first node and
-   * waits while that node is down. Clients that use the same node and consumer name split the
-   * entries between them.
+   * <p>Each node stores its own consumer positions, so the consumer always uses the client's first
+   * node and waits while that node is down. Clients that use the same node and consumer name split
+   * the entries between them.
    */
   public Subscription process(String consumer, int batchSize, Processor processor) {
     Objects.requireNonNull(processor);

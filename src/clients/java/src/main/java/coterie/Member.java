@@ -3,7 +3,7 @@ package coterie;
 import coterie.internal.Json;
 import java.util.Map;
 
-/** A cluster member. {@code address} is its address for other nodes, not that of its HTTP API. */
+/** A cluster member. Other nodes connect to {@code address}, which is not the HTTP API address. */
 public record Member(String name, String id, String address, String state, String role,
     boolean leader, boolean passive, String version, Map<String, String> tags) {
   static Member of(Json j) {

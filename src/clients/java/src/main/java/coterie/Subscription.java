@@ -14,8 +14,8 @@ public interface Subscription extends AutoCloseable {
   Optional<CoterieException> failure();
 
   /**
-   * Stops the subscription and waits for running callbacks, unless it is called from one. A worker
-   * stops accepting work and requeues items that have not started.
+   * Stops the subscription and waits for running callbacks, unless a callback itself is the caller.
+   * A worker stops accepting work and requeues items that have not started.
    *
    * <p>Callbacks that outlast {@link Coterie.Builder#drain} are asked to stop and are interrupted.
    * For a listener, this method then waits up to one more drain period. For a worker, it waits

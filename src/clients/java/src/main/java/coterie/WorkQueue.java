@@ -152,7 +152,10 @@ public final class WorkQueue {
     return order("DELETE", id);
   }
 
-  /** Deletes the queue and its entries, and returns whether it existed. Fails if it has workers. */
+  /**
+   * Deletes the queue and its entries, and returns whether it existed. Fails if the queue still has
+   * workers.
+   */
   public boolean drop() {
     return transport.callUnless("not_found", new Request("DELETE", "queues", name)) != null;
   }
