@@ -156,12 +156,12 @@ struct wait_visible {
   static constexpr operation traits() { return {.access = access_mode::read}; }
 };
 
-/// Streams journal_ready whenever there are entries after the cursor.
+/// Subscribes, and then streams journal_ready whenever there are entries after the cursor.
 struct watch_journal {
   std::string journal;
   std::string consumer{};
 
-  using response_type = journal_ready;
+  using response_type = done;
   static constexpr operation traits() {
     return {.access = access_mode::privileged_read, .needs = prerequisite::formed_cluster};
   }
