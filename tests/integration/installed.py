@@ -133,11 +133,11 @@ def host_programs(root, where=""):
     (home / "CMakeLists.txt").write_text("cmake_minimum_required(VERSION 3.16)\nproject(shop CXX)\nfind_package(coterie 0.2 REQUIRED)\n"
                                          "add_executable(shop main.cpp)\ntarget_link_libraries(shop coterie::coterie)\n")
     status, out = root.run("sh", "-c", "cd /home/user && g++ -std=c++20 main.cpp $(pkg-config --cflags --libs coterie) -o main && ./main")
-    check("the README's program, by pkg-config", status == 0 and re.search(r"^fence \d+\n1 entries$", out, re.M), out)
+    check("the README's program, by pkg-config", status == 0 and re.search(r"^import number 1$", out, re.M), out)
     if not shutil.which("cmake"):
         return skip("cmake", "it is not installed")
-    status, out = root.run("sh", "-c", "cd /home/user && rm -rf shop-home && cmake -S . -B cmake && cmake --build cmake && cmake/shop")
-    check("and by CMake's find_package", status == 0 and re.search(r"^fence \d+\n1 entries$", out, re.M), out)
+    status, out = root.run("sh", "-c", "cd /home/user && rm -rf shop-data && cmake -S . -B cmake && cmake --build cmake && cmake/shop")
+    check("and by CMake's find_package", status == 0 and re.search(r"^import number 1$", out, re.M), out)
     package = next(root.path.glob("usr/lib/*/cmake/coterie")).relative_to(root.path / "usr")
     status, out = root.run("sh", "-c", f"cd /home/user && cmake -S . -B by-link -Dcoterie_DIR=/{package}")
     check("also when CMake comes by the link /lib", status == 0, out)
@@ -302,7 +302,7 @@ def installed_by_meson(root):
     check("meson install: the command starts", status == 0 and out.startswith("coterie "), out)
     script = "ldconfig && cd /home/user && g++ -std=c++20 main.cpp $(pkg-config --cflags --libs coterie) -o local && ./local"
     status, out = root.run("sh", "-c", script)
-    check("and programs are built with what is there", status == 0 and "1 entries" in out, out)
+    check("and programs are built with what is there", status == 0 and "import number 1" in out, out)
     (root.path / "usr/local").rename(root.path / "home/user/.local")
     status, out = root.run("/home/user/.local/bin/coterie", "--version")
     check("it starts in a home, too", status == 0 and out.startswith("coterie "), out)
