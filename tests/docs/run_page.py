@@ -1,0 +1,133 @@
+#!/usr/bin/env python3
+"""Follows a tutorial or the README as a reader would, and compares the output with the page.
+
+usage: COTERIE=build/tools/coterie/coterie [LIBCOTERIE=build/src/libcoterie.so] run_page.py PAGE
+
+- The `sh` blocks run in one Bash session, with free ports in place of the page's, and must succeed.
+- A `text` block is the whole standard output of the block before it. `...` matches any text within a line.
+- A block that is introduced by "as `NAME`:" is saved under that name.
+- A block that starts with `tools/up` is not run, because the programs are built already. If it would leave a cluster
+  running, nodes with the same names stand in for it: `coterie dev` would compete with other tests for its ports.
+
+tests/integration/installed.py runs the README's C++ program.
+"""
+
+import contextlib
+import dataclasses
+import os
+import pathlib
+import re
+import shlex
+import signal
+import subprocess
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "tests/integration"))
+from nodes import COTERIE, check, cluster, finish  # noqa: E402
+from ports import free_ports  # noqa: E402
+
+PORT = re.compile(r"(?<=127\.0\.0\.1:)[1-9]\d+")
+BLOCK = re.compile(r"(?:\bas\s`(?P<file>[\w.]+)`:\n\n)?^```(?P<language>\w+)\n(?P<body>.*?)^```", re.M | re.S)
+TIMEOUT = 300
+
+
+@dataclasses.dataclass
+class Step:
+    line: int
+    commands: str
+    expected: str | None = None
+
+
+def with_free_ports(text: str) -> str:
+    used = set(PORT.findall(text))
+    ports = dict(zip(used, free_ports(len(used))))
+    return PORT.sub(lambda found: str(ports[found[0]]), text)
+
+
+def steps_of(text: str) -> list[Step]:
+    steps = []
+    for block in BLOCK.finditer(text):
+        line, body = text.count("\n", 0, block.start("body")), block["body"]
+        if block["file"]:
+            steps.append(Step(line, f"printf %s {shlex.quote(body)} >{block['file']}\n"))
+        elif block["language"] == "sh" and not body.startswith("tools/up"):
+            steps.append(Step(line, body))
+        elif block["language"] == "text":
+            steps[-1].expected = body
+    return steps
+
+
+def matches(expected: str, output: str) -> bool:
+    """Ignores the width of table columns."""
+    expected, output = ("\n".join(" ".join(line.split()) for line in text.splitlines()) for text in (expected, output))
+    return re.fullmatch(".*".join(map(re.escape, expected.split("..."))), output) is not None
+
+
+def built_clone(folder: pathlib.Path) -> pathlib.Path:
+    """Creates a directory that looks like the repository after a build."""
+    links = {"include": ROOT / "include", "src": ROOT / "src", "build/tools/coterie/coterie": pathlib.Path(COTERIE),
+             "build/src": pathlib.Path(os.environ.get("LIBCOTERIE", ROOT / "build/src/libcoterie.so")).parent}
+    for name, target in links.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).symlink_to(target.resolve())
+    return folder
+
+
+def run(steps: list[Step], folder: pathlib.Path) -> None:
+    """Writes each step's output to LINE.out and LINE.err, and creates LINE.done if the step succeeds."""
+    script = ""
+    for step in steps:
+        result = shlex.quote(str(folder / str(step.line)))
+        script += f"{{\n{step.commands}}} >{result}.out 2>{result}.err\n: >{result}.done\n"
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("COTERIE_")}
+    environment |= {"TMPDIR": str(folder), "PYTHONDONTWRITEBYTECODE": "1"}
+    with subprocess.Popen(["bash", "-ec", script], cwd=built_clone(folder / "clone"), env=environment, stdin=subprocess.DEVNULL,
+                          start_new_session=True) as shell:
+        try:
+            shell.wait(TIMEOUT)
+        except subprocess.TimeoutExpired:
+            check("the commands finish", False, f"they were still running after {TIMEOUT} s")
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(shell.pid, signal.SIGKILL)
+
+
+def report(page: str, steps: list[Step], folder: pathlib.Path) -> None:
+    check(f"{page} shows expected output", any(step.expected for step in steps))
+    for step in steps:
+        output, errors = (path.read_text() if path.exists() else "" for path in (folder / f"{step.line}.{kind}" for kind in ("out", "err")))
+        if not check(f"{page}:{step.line} succeeds", (folder / f"{step.line}.done").exists(), output + errors):
+            for log in sorted(folder.glob("tmp.*/*.log")):
+                print(f"the end of {log.name}:", log.read_text()[-1000:], file=sys.stderr)
+            return
+        if step.expected is not None:
+            check(f"{page}:{step.line} prints the expected output", matches(step.expected, output), f"{output!r} instead of {step.expected!r}")
+
+
+def main(page: pathlib.Path) -> None:
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # Unwinds, so that the shell's process group is stopped too.
+    text = with_free_ports(page.read_text(encoding="utf-8"))
+    steps = steps_of(text)
+    with tempfile.TemporaryDirectory(prefix="coterie-docs-", ignore_cleanup_errors=True) as name:
+        folder = pathlib.Path(name)
+        demo = cluster(folder)  # Also gives the page's own nodes a private XDG_RUNTIME_DIR.
+        try:
+            if re.search(r"^tools/up(?! --once)", text, re.M):
+                for node in "abc":
+                    demo.start(node)
+                # Without these nodes, discovery by name could find another cluster on this machine.
+                if not check("the demo cluster is ready", demo.all_ready(seconds=120)):
+                    return
+            run(steps, folder)
+            report(page.name, steps, folder)
+        finally:
+            demo.end()
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    main(pathlib.Path(sys.argv[1]))
+    finish()
