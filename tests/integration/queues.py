@@ -72,7 +72,7 @@ def slips(c: cluster) -> None:
         ("work mail --at-a-time 0 -- cat", 2, "--concurrency"), ("wok mail", 2, "did you mean work"),
         ("show none", 1, "there is no queue"), ("retry none --all", 1, "there is no queue"), ("remove none --whole-queue", 1, "there is no queue"),
         ("retry mail", 2, "--all"), ("retry mail 1 --all", 2, "excludes"), ("retry mail 1x", 2, "not a whole number"),
-        ("retry mail 0999", 1, "no entry 999 aside"), ("remove mail", 2, "--whole-queue"),
+        ("retry mail 0999", 1, "no entry 999 among its dead letters"), ("remove mail", 2, "--whole-queue"),
         ("set mail --attempts 0", 1, "attempts"), ("set mail --most-entries=-1", 2, "not a whole number"),
     ]:
         done = queue(c, *words.split())

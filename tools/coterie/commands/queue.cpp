@@ -47,7 +47,7 @@ void each_aside(const common& c, client& node, const std::string& name, std::uin
 
 std::string text_of_options(const machine::queue_options& o) {
   return fmt::format(
-      "attempts  {}, with pauses from {} to {}\n"
+      "attempts  {}, with backoff from {} to {}\n"
       "keys      are remembered for {}\n"
       "limits    {} entries, {} bytes\n"
       "warns     beyond {} entries, or {}\n",
@@ -59,7 +59,7 @@ std::string text_of_numbers(const wire::queue_info& q) {
   return fmt::format(
       "queue     {}\n"
       "length    {}: {} due{}, {} behind others of their group, {} later\n"
-      "taken     {}, of {} places\n"
+      "taken     {}, of {} slots\n"
       "aside     {}\n"
       "bytes     {}\n"
       "so far    {} added, {} done, {} failed, {} expired; {:.1f} done a second\n",
@@ -186,12 +186,12 @@ int queue_order(const common& c, const std::string& name, machine::entry_order w
     print(json{{"queue", name}, {retries ? "retried" : "removed", done}});
   else
     print_text(fmt::format("{} {} {}\n", done.size(), done.size() == 1 ? "entry is" : "entries are",
-                           retries ? "due again" : "removed"));
+                           retries ? "ready again" : "removed"));
   if (ids.empty()) return ok;  // somebody else was sooner with the others
   if (!missing.empty())
     throw command_error(failed,
                         fmt::format("{} has no entry {}{}: see coterie queue show {}", name, fmt::join(missing, ", "),
-                                    retries ? " aside" : "", name),
+                                    retries ? " among its dead letters" : "", name),
                         errc::not_found);
   if (!taken.empty())
     throw command_error(held,
