@@ -58,7 +58,7 @@ using cron = cron_schedule;
 /// A fixed-rate schedule that runs at `first + k * every`. The times do not drift, even after a failover.
 struct interval {
   ms every{};                        ///< The period, at least 100 ms.
-  std::optional<wall_time> first{};  ///< The time of the first run. Defaults to when the job is scheduled.
+  std::optional<wall_time> first{};  ///< The time of the first run. Defaults to one period after scheduling.
   std::optional<wall_time> end{};    ///< No run is scheduled at or after this time.
   std::vector<day_off> except{};     ///< Days to skip, in UTC.
   friend bool operator==(const interval&, const interval&) = default;
@@ -66,7 +66,7 @@ struct interval {
 
 /// A schedule with a single run.
 struct once {
-  std::optional<wall_time> at{};  ///< The time of the run. Defaults to when the job is scheduled.
+  std::optional<wall_time> at{};  ///< The time of the run. Defaults to one period after scheduling.
   friend bool operator==(const once&, const once&) = default;
 };
 
