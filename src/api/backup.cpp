@@ -48,7 +48,9 @@ class building {
     auto at = address::parse(o.advertise);
     if (!at) return tl::unexpected(at.error());
     if (o.name.empty() || o.local_home.empty())
-      return fail(errc::bad_argument, "the first node of the new cluster needs a name and a data directory");
+      return fail(errc::bad_argument,
+                  "restoring or recovering creates a new cluster, whose first node needs a name and a data directory: "
+                  "set both");
     const runtime::signals_blocked deaf;  // the store starts threads
     auto s = store::open(o.local_home);
     if (!s) return tl::unexpected(s.error());

@@ -540,10 +540,13 @@ struct cache_manager::impl {
     const std::scoped_lock lock(mutex);
     if (const auto it = caches.find(name); it != caches.end()) {
       if (it->second->types.type != types.type)
-        return fail(errc::exists,
-                    fmt::format("cache {} already exists in this process with different key or value types", name));
+        return fail(errc::exists, fmt::format("cache {} already exists in this process with different key or value "
+                                              "types: use the same types, or another cache name",
+                                              name));
       if (it->second->settings != s || (terms && !it->second->terms_of))
-        return fail(errc::exists, fmt::format("cache {} already exists in this process with different settings", name));
+        return fail(errc::exists, fmt::format("cache {} already exists in this process with different settings: use "
+                                              "the same settings, or another cache name",
+                                              name));
       return it->second;
     }
     std::optional<node_id> copies_as;

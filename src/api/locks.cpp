@@ -257,7 +257,10 @@ failure lock_core::refusal_within(const std::string& name, failure f, std::optio
 
 result<void> lock_core::release_here(const std::string& name) {
   auto* h = holds_->find(name);
-  if (h == nullptr) return fail(errc::not_owner, fmt::format("this thread does not hold {}", name));
+  if (h == nullptr)
+    return fail(
+        errc::not_owner,
+        fmt::format("this thread does not hold {}: a lock must be unlocked by the thread that locked it", name));
   const auto grant = h->grant;
   const bool was_valid = valid(*grant);
   if (--h->depth == 0) {
@@ -265,7 +268,9 @@ result<void> lock_core::release_here(const std::string& name) {
     release(*grant);
   }
   if (!was_valid)
-    return fail(errc::lock_lost, fmt::format("the lease of {} expired before the lock was released", name));
+    return fail(errc::lock_lost, fmt::format("the lease of {} expired before the lock was released: another owner may "
+                                             "have acquired the lock in the meantime",
+                                             name));
   return {};
 }
 

@@ -265,7 +265,8 @@ class queue_worker final : public subscription_state, public std::enable_shared_
 
 result<subscription> start_worker(std::shared_ptr<node_core> n, std::string queue_name, work_handler f,
                                   std::uint32_t at_a_time, executor e) {
-  if (!f) return fail(errc::bad_argument, "a worker needs a handler");
+  if (!f)
+    return fail(errc::bad_argument, "a worker needs a handler: pass the function that processes the queue's entries");
   if (const auto most = machine::limits{}.queue_places; at_a_time < 1 || at_a_time > most)
     return fail(at_a_time < 1 ? errc::bad_argument : errc::limit,
                 fmt::format("a worker's concurrency must be 1 to {}, not {}", most, at_a_time));

@@ -29,7 +29,7 @@ std::optional<day_off> day_of(std::uint32_t n) {
 
 result<void> validate(const bounds& b) {
   if (b.begin && b.end && *b.end <= *b.begin)
-    return fail(errc::bad_argument, "the schedule ends before it begins: give a later end");
+    return fail(errc::bad_argument, "the schedule ends before it begins: give a later end time");
   if (b.except.size() > bounds::most_days)
     return fail_too_large(
         fmt::format("{} days are excluded, at most {} are allowed", b.except.size(), bounds::most_days));

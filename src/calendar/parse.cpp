@@ -225,9 +225,10 @@ std::optional<failure> check_days(std::string_view text, const std::vector<piece
 
 result<fields> parse_fields(std::string_view text) {
   if (text.size() > max_expression_length) {
-    return fail(errc::bad_cron,
-                fmt::format("the expression has {} bytes, at most {} are allowed", text.size(), max_expression_length),
-                max_expression_length, text.size() - max_expression_length);
+    return fail(
+        errc::bad_cron,
+        fmt::format("the cron expression has {} bytes, at most {} are allowed", text.size(), max_expression_length),
+        max_expression_length, text.size() - max_expression_length);
   }
   const std::vector<piece> parts = split(text);
   if (auto wrong = check_count(text, parts)) return tl::unexpected(std::move(*wrong));

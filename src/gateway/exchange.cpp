@@ -142,7 +142,8 @@ void exchange::let_in() {
     if (!name.empty() && query.has("name"))
       refuse(errc::bad_argument, "the name is specified in both the path and the query: remove one of them");
     name = query.text("name", name);
-    if (name.empty()) refuse(errc::bad_name, "the name is empty: append it to the path, or pass it as ?name=");
+    if (name.empty())
+      refuse(errc::bad_name, "the resource name is empty: append it to the URL path, or pass it as ?name=");
   }
   // A condition or a key that is passed over would make a change that was not meant.
   for (const auto& [header, said] : {std::pair("If-Match", &asked.if_match),

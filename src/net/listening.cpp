@@ -28,7 +28,7 @@ result<void> bind_failed(const address& at, const std::error_code& ec) {
                 fmt::format("{} is in use by another process: stop it or bind to another port", at.str()));
   if (ec == std::errc::address_not_available)
     return fail(errc::bad_argument,
-                fmt::format("{} is not an address of this machine: bind to one of its own", at.host));
+                fmt::format("{} is not an address of this machine: bind to one of its own addresses", at.host));
   if (ec == asio::error::access_denied)
     return fail(errc::bad_argument,
                 fmt::format("{} may not be bound by this user: choose a port from 1024 up", at.str()));

@@ -19,9 +19,10 @@ result<void> core::may_change_configuration() const {
   if (role_ != role::leader) return fail(errc::unavailable, "this node is not the leader: ask the leader");
   // Before an own-term entry is committed, a configuration of an older term could still win (raft-dev 2015).
   if (!leader_ready()) return fail(errc::unavailable, "the leader is not ready: try again later");
-  if (lead_->handover) return fail(errc::unavailable, "leadership is being handed over: ask the next leader");
+  if (lead_->handover)
+    return fail(errc::unavailable, "leadership is being transferred to another node: retry on the new leader");
   if (!conf_committed() || log_.conf().joint()) {
-    return fail(errc::unavailable, "a configuration change is pending: try again when it is done");
+    return fail(errc::unavailable, "another Raft configuration change is pending: try again when it is done");
   }
   return {};
 }
@@ -39,7 +40,8 @@ result<log_index> core::propose_configuration(std::vector<node_id> voters, std::
     return fail(errc::bad_argument, "internal error: every member needs an id and is a voter or a learner, not both");
   }
   configuration next{std::move(voters), {}, std::move(learners), log_.conf().read_lease};
-  if (next == log_.conf()) return fail(errc::bad_argument, "the configuration is unchanged");
+  if (next == log_.conf())
+    return fail(errc::bad_argument, "the requested Raft configuration is already in effect: nothing was changed");
   if (next.voters != log_.conf().voters) next.outgoing = log_.conf().voters;
   append_configuration(std::move(next));
   return log_.conf_index();
@@ -50,7 +52,8 @@ result<log_index> core::propose_read_lease(std::chrono::milliseconds lease, inst
   if (auto ok = may_change_configuration(); !ok) return tl::unexpected(std::move(ok.error()));
   if (lease < lease.zero()) return fail(errc::bad_argument, "a read lease must be positive, or zero to disable it");
   auto next = log_.conf();
-  if (next.read_lease == lease) return fail(errc::bad_argument, "the read lease is unchanged");
+  if (next.read_lease == lease)
+    return fail(errc::bad_argument, "the read lease already has the requested duration: nothing was changed");
   next.read_lease = lease;
   append_configuration(std::move(next));
   return log_.conf_index();

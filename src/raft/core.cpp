@@ -145,7 +145,8 @@ instant core::next_wake() const {
 result<log_index> core::propose(std::vector<shared_bytes> commands, instant now, entry_kind kind) {
   observe(now);
   if (role_ != role::leader) return fail(errc::unavailable, "this node is not the leader: ask the leader");
-  if (lead_->handover) return fail(errc::unavailable, "leadership is being handed over: ask the next leader");
+  if (lead_->handover)
+    return fail(errc::unavailable, "leadership is being transferred to another node: retry on the new leader");
   if (commands.empty()) return fail(errc::bad_argument, "internal error: a Raft proposal needs at least one command");
   auto bytes = lead_->uncommitted_bytes;
   for (const auto& c : commands) bytes += cost(c.size());

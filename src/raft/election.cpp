@@ -303,7 +303,9 @@ result<void> core::transfer_leadership(node_id to, instant now, std::uint8_t mot
   if (to == self_) return {};
   if (!log_.conf().is_voter(to)) return fail(errc::bad_argument, "leadership can only be handed to a voter");
   if (lead_->handover && lead_->handover->to == to) return {};
-  if (lead_->handover) return fail(errc::unavailable, "leadership is being handed to another node already");
+  if (lead_->handover)
+    return fail(errc::unavailable,
+                "leadership is being handed to another node already: try again when that transfer has finished");
   start_transfer(to, motive);
   return {};
 }

@@ -86,7 +86,7 @@ result<changed_keys> change_keys(const std::filesystem::path& path, std::string_
   const auto edited = edit(text->view());
   if (!edited) return refuse(path, edited.error().code, edited.error().message);
   if (edited->view().size() >= most_in_file)
-    return refuse(path, errc::limit, "it would be too long: shorten its comments");
+    return refuse(path, errc::limit, "the edited file would be too long: shorten its comments");
   auto keys = keyring::parse(edited->view(), cluster);
   if (!keys) return refuse(path, keys.error().code, keys.error().message);
   const bool changes = *edited != *text;

@@ -65,7 +65,10 @@ result<std::size_t> read(const std::filesystem::path& path, std::span<std::byte>
     if (n == 0) return size;
     size += static_cast<std::size_t>(n);
   }
-  return fail(errc::limit, fmt::format("it is longer than {} KiB", into.size() >> 10));
+  return fail(
+      errc::limit,
+      fmt::format("the file is longer than {} KiB, which is the limit: check that the path names the right file",
+                  into.size() >> 10));
 }
 
 }  // namespace

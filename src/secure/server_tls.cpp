@@ -63,8 +63,8 @@ result<std::shared_ptr<const server_certificate>> server_certificate::load(const
   SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
   if (taken) return made;
   const char* why = ERR_reason_error_string(ERR_peek_last_error());
-  return fail(errc::bad_argument, fmt::format("{}: it cannot be used for a TLS connection ({})", full(certificate),
-                                              why != nullptr ? why : "?"));
+  return fail(errc::bad_argument, fmt::format("{}: this certificate cannot be used for a TLS connection ({})",
+                                              full(certificate), why != nullptr ? why : "?"));
 }
 
 struct server_tls::connection {

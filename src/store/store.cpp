@@ -306,14 +306,17 @@ store::scan::~scan() = default;
 result<store::page> store::scan::read() const { return parts_->store.read(parts_->what, parts_->of); }
 
 result<store::scan> store::begin_scan(query q) {
-  if (q.in == disk::space::log) return fail(errc::bad_argument, "internal error: the log can be read only with load()");
+  if (q.in == disk::space::log)
+    return fail(errc::bad_argument,
+                "internal error: the log can be read only with load(); report this as a bug in coterie");
   if (q.in == disk::space::state && !impl_->state_damage.empty())
     return fail(errc::unavailable, "this node's stored state is damaged: " + impl_->state_damage);
   if (auto r = impl_->up_to_date(); !r) return tl::unexpected(r.error());
   if (q.view == 0) return scan(std::unique_ptr<scan::parts>(new scan::parts{*impl_, std::move(q), impl_->freeze()}));
   const auto it = impl_->views.find(q.view);
   if (it == impl_->views.end())
-    return fail(errc::not_found, fmt::format("internal error: storage view {} is not open", q.view));
+    return fail(errc::not_found,
+                fmt::format("internal error: storage view {} is not open; report this as a bug in coterie", q.view));
   return scan(std::unique_ptr<scan::parts>(new scan::parts{*impl_, std::move(q), it->second}));
 }
 
@@ -325,7 +328,8 @@ result<store::page> store::range(const query& q) {
 result<void> store::open_view(std::uint64_t id) {
   if (auto r = impl_->up_to_date(); !r) return r;
   if (id == 0 || impl_->views.contains(id))
-    return fail(errc::bad_argument, fmt::format("internal error: storage view {} is open already", id));
+    return fail(errc::bad_argument,
+                fmt::format("internal error: storage view {} is open already; report this as a bug in coterie", id));
   if (impl_->views.size() >= impl_->o.max_views) {
     return fail(
         errc::limit,
@@ -407,7 +411,8 @@ result<void> store::install_begin() {
 result<void> store::install_chunk(std::span<const disk::item> items) {
   if (auto r = impl_->up_to_date(); !r) return r;
   auto& to = impl_->installing;
-  if (!to) return fail(errc::bad_argument, "internal error: no snapshot is being installed");
+  if (!to)
+    return fail(errc::bad_argument, "internal error: no snapshot is being installed; report this as a bug in coterie");
   auto key = encode(impl_->generation + 1);
   const auto prefix = key.size();
   for (const auto& [k, v] : items) {
@@ -424,7 +429,8 @@ result<void> store::install_chunk(std::span<const disk::item> items) {
 result<void> store::install_commit(const disk::batch& what) {
   if (auto r = impl_->up_to_date(); !r) return r;
   auto& tables = impl_->installing;
-  if (!tables) return fail(errc::bad_argument, "internal error: no snapshot is being installed");
+  if (!tables)
+    return fail(errc::bad_argument, "internal error: no snapshot is being installed; report this as a bug in coterie");
   // The log may still have records of an earlier install. A start would replay them, and drop the new state with them.
   // So they are flushed first.
   if (auto r = impl_->flush_tables(true); !r) return r;

@@ -282,7 +282,7 @@ result<void> write_ahead_log::write(std::string_view what, std::uint64_t at) {
 
 result<void> write_ahead_log::append(std::string_view payload, std::string_view rest, bool essential) {
   const auto length = payload.size() + rest.size(), size = record_header + length;
-  if (length > UINT32_MAX) return fail(errc::limit, "a batch of 4 GiB or more can't be written");
+  if (length > UINT32_MAX) return fail(errc::limit, "a batch of 4 GiB or more can't be written to the write-ahead log");
   if (!file_ || (segments_.back().used + size > opt_.segment && segments_.back().used > segment_header))
     if (auto r = begin_segment(); !r) return r;
   buffer_.clear();
@@ -331,7 +331,10 @@ result<void> write_ahead_log::read(const std::function<void(std::uint64_t, std::
     for (auto r = std::ranges::lower_bound(found.records, number, {}, &found_record::number);
          r != found.records.end() && r->number == number; ++r, ++number)
       take(number, r->payload);
-    if (number < end) return fail(errc::unavailable, fmt::format("{}: record {} is damaged", s.file.string(), number));
+    if (number < end)
+      return fail(errc::unavailable,
+                  fmt::format("{}: record {} is damaged in this write-ahead log file; check the disk for errors",
+                              s.file.string(), number));
   }
   return {};
 }

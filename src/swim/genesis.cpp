@@ -92,7 +92,8 @@ result<void> genesis::check(const hello& h) const {
   if (auto ok = check_kind(h, opt_.cluster); !ok) return ok;
   if (!h.id || !h.epoch || h.seeds.size() > max_seeds || (h.digest != digest_ && h.digest != digest_of(h.seeds)) ||
       (h.digest == digest_ && h.seeds != list_) || h.record.has_value() != static_cast<bool>(h.cluster_known)) {
-    return fail(errc::bad_argument, "sent a malformed hello");
+    return fail(errc::bad_argument,
+                "sent a malformed hello (the handshake message between nodes), so this node rejected it");
   }
   if (h.id == self_ && (h.epoch != epoch_ || h.name != opt_.name || h.advertise != opt_.advertise)) {
     return fail(errc::exists, fmt::format("uses this node's id {}: check for a cloned data directory", self_.str()));
@@ -113,16 +114,22 @@ result<void> genesis::check_cluster(const hello& h, slot* at) {
   if (state_.id) {
     if (at) at->acknowledged = true;  // it has a cluster, and needs no word of this one
     stats_.add("other cluster ids");
-    return fail(errc::exists, fmt::format("is in cluster {}, this node in {}", h.cluster_known.str(), state_.id.str()));
+    return fail(errc::exists, fmt::format("is in cluster {}, this node in {}: these are two separate clusters, so "
+                                          "check that the seed list names the intended one",
+                                          h.cluster_known.str(), state_.id.str()));
   }
   if (!at && !slot_of(h.id) && !leads_here(h)) {
     stats_.add("other cluster ids");
-    return fail(errc::bad_argument, "is in a cluster with another seed list");
+    return fail(errc::bad_argument,
+                "is in a cluster with another seed list: check that both nodes are configured with the same seeds");
   }
-  if (h.placeless) return fail(errc::unavailable, "is itself waiting to join a cluster");
+  if (h.placeless)
+    return fail(errc::unavailable, "is itself waiting to join a cluster, so this node cannot join through it yet");
   if (h.record->seeds.size() > max_seeds || h.record->voters.empty() || h.record->cluster != h.cluster ||
       h.record->id() != h.cluster_known) {
-    return fail(errc::bad_argument, "sent a malformed bootstrap record");
+    return fail(
+        errc::bad_argument,
+        "sent a malformed bootstrap record (the description of how its cluster was formed), so this node rejected it");
   }
   return {};
 }
@@ -158,7 +165,8 @@ result<void> genesis::bind(const hello& h, slot* at, instant now) {
     return {};
   }
   if (const slot* known = slot_of(h.id); known && h.epoch < known->answer->epoch) {
-    return fail(errc::bad_argument, "sent a handshake from before its last restart");
+    return fail(errc::bad_argument,
+                "sent a handshake from before its last restart, so this node rejected the handshake as outdated");
   }
   for (slot& s : slots_) {
     if (!s.answer || s.answer->id != h.id) continue;
@@ -490,9 +498,11 @@ result<std::uint64_t> genesis::discard(cluster_id record, instant now) {
                             state_.id.short_str()));
   }
   if (!state_.accepted || state_.accepted->id() != record) {
-    return fail(errc::not_found, fmt::format("no accepted record {} is held here: {}", record.str(),
-                                             state_.accepted ? "the one held is " + state_.accepted->id().str()
-                                                             : std::string("none is held")));
+    return fail(
+        errc::not_found,
+        fmt::format("no accepted bootstrap record {} is held here ({}): check the record id with coterie status",
+                    record.str(),
+                    state_.accepted ? "the one held is " + state_.accepted->id().str() : std::string("none is held")));
   }
   say(log_level::warn, "init --discard: the accepted record " + record.str() + " was erased by the operator");
   state_.accepted.reset();

@@ -70,9 +70,12 @@ result<std::vector<address>> genesis::validate(const genesis_options& o) {
   if (o.cluster.empty() || o.cluster.size() > 255 || o.name.size() > 255) {
     return fail(errc::bad_name, "a cluster name must have 1 to 255 bytes, and a node name at most 255");
   }
-  if (o.seeds.size() > max_seeds) return fail(errc::limit, fmt::format("more than {} seeds", max_seeds));
+  if (o.seeds.size() > max_seeds)
+    return fail(errc::limit, fmt::format("the seed list has more than {} seeds: list fewer addresses", max_seeds));
   if (o.seeds.empty() && !o.bootstrap_single && !o.has_cluster) {
-    return fail(errc::bad_argument, "no seeds: give the seed list, or --bootstrap single for a cluster of one node");
+    return fail(errc::bad_argument,
+                "no seeds are configured: give the seed list (the addresses of the initial nodes), or use --bootstrap "
+                "single for a cluster of one node");
   }
   if (o.redial <= 0s || o.stable_margin <= o.redial || o.rank_delay <= 0s || o.ballot_timeout <= 0s || o.settle < 0s) {
     return fail(
@@ -81,7 +84,8 @@ result<std::vector<address>> genesis::validate(const genesis_options& o) {
   }
   std::vector<address> list = o.seeds;
   for (address& a : list) {
-    if (a.host.empty()) return fail(errc::bad_argument, "a seed has no host");
+    if (a.host.empty())
+      return fail(errc::bad_argument, "an address in the seed list has no host: write each seed as HOST:PORT");
     a = normal(std::move(a));
   }
   std::sort(list.begin(), list.end());

@@ -299,7 +299,7 @@ bool membership::meets(const scope& s) const {
 
 /// Its statement has to fit into a datagram, beside what every datagram says.
 result<void> membership::check_tags(const member_info& self, const options& o, statement_size size_of) {
-  if (self.tags.contains("")) return fail(errc::bad_argument, "a tag needs a key: KEY=VALUE");
+  if (self.tags.contains("")) return fail(errc::bad_argument, "a tag needs a key: write the tag as KEY=VALUE");
   if (const auto size = tag_bytes(self.tags); size > o.max_tag_bytes) {
     return fail_too_large(
         fmt::format("the tags take {} bytes: at most {} (max_tag_bytes) are allowed", size, o.max_tag_bytes));

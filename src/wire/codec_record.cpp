@@ -458,7 +458,9 @@ result<machine::record> decode_record(byte_view key, byte_view value) {
     case 'o':
       return schema::decode_as<schema::Token, machine::token_record>(value);
     default:
-      return fail(errc::bad_argument, "a record's key has an unknown class");
+      return fail(
+          errc::bad_argument,
+          "a record of the replicated state has an unknown type: it is damaged or was written by a newer version");
   }
 }
 

@@ -41,7 +41,10 @@ std::size_t max_frame_body(frame_kind kind) {
 result<frame_header> parse_header_of(byte_view b, frame_kind first, frame_kind last) {
   COTERIE_ASSERT(b.size() == header_size);
   for (std::size_t i = 0; i < magic.size(); ++i) {
-    if (b[i] != std::byte{magic[i]}) return fail(errc::bad_argument, "not a coterie frame: wrong magic");
+    if (b[i] != std::byte{magic[i]})
+      return fail(errc::bad_argument,
+                  "the received data is not a coterie frame (wrong magic number): check that the peer is a coterie "
+                  "node or client");
   }
   if (b[4] != std::byte{frame_version}) {
     return fail(errc::bad_argument, "unknown frame version " + std::to_string(static_cast<unsigned>(b[4])));

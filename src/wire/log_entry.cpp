@@ -61,16 +61,20 @@ shared_bytes encode_log_entry(const raft::entry& v, hash128_value previous_chain
 }
 
 result<decoded_entry> decode_log_entry(byte_view b, std::optional<hash128_value> previous_chain) {
-  if (b.size() < payload_at) return fail(errc::bad_argument, "log entry too short");
+  if (b.size() < payload_at)
+    return fail(errc::bad_argument, "a Raft log entry is damaged: it is too short to contain its header");
   if (load<std::uint64_t>(b.data()) != hash64(b.subspan(chain_at)))
-    return fail(errc::bad_argument, "log entry: wrong checksum");
-  if (b[version_at] != layout_version) return fail(errc::bad_argument, "log entry: unknown version");
+    return fail(errc::bad_argument, "a Raft log entry is damaged: it has the wrong checksum");
+  if (b[version_at] != layout_version)
+    return fail(errc::bad_argument,
+                "a Raft log entry has an unknown version: a newer release of coterie may have written it");
   const hash128_value chain = load_chain(b);
   if (previous_chain) {
     bytes linked = copy(b);
     store_chain(linked, *previous_chain);
     if (hash128(byte_view(linked).subspan(chain_at)) != chain)
-      return fail(errc::bad_argument, "log entry does not follow the one before it");
+      return fail(errc::bad_argument,
+                  "the Raft log is damaged: its hash chain shows that a log entry does not follow the one before it");
   }
   raft::entry v{term_number(load<std::uint64_t>(&b[term_at])),
                 log_index(load<std::uint64_t>(&b[index_at])),
@@ -94,7 +98,8 @@ result<decoded_entry> decode_log_entry(byte_view b, std::optional<hash128_value>
       return decoded_entry{std::move(v), chain};
     }
   }
-  return fail(errc::bad_argument, "log entry: unknown kind");
+  return fail(errc::bad_argument,
+              "a Raft log entry is of an unknown kind: a newer release of coterie may have written it");
 }
 
 }  // namespace coterie::wire

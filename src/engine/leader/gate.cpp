@@ -24,7 +24,9 @@ constexpr duration voter_answers_within = 1s;  // of a voter; at least two elect
 
 void gate::ask(call_id call, instant deadline) {
   if (waits_.size() >= most_waits)
-    return ctx_.refuse(call, errc::limit, "too many replaceability checks are pending: try again later");
+    return ctx_.refuse(
+        call, errc::limit,
+        "too many requests to check whether this node can safely be stopped are pending: try again later");
   waits_.push_back({call, ctx_.random.next(), ctx_.now.steady, deadline});
   settle();
 }

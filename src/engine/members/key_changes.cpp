@@ -30,7 +30,7 @@ std::string first_of(const std::string& keys) { return keys.substr(0, keys.find(
 
 void key_changes::begin(call_id call, wire::change_keys what, instant deadline) {
   if (keys_of(members_, ctx_.self).empty())
-    return ctx_.refuse(call, errc::bad_argument, "this node has no key: start it with --key");
+    return ctx_.refuse(call, errc::bad_argument, "this node has no cluster key: start it with --key");
   if (changes_.size() >= most_changes)
     return ctx_.refuse(call, errc::limit, "too many key changes are in progress: try again later");
   const auto id = ctx_.random.next();

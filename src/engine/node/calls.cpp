@@ -371,8 +371,10 @@ void node::remove(call_id id, const std::string& name, duration timeout) {
   const auto* m = replica->machine().member(*who);
   if (!m) return ctx.refuse(id, errc::not_found, fmt::format("{} is not a member: see coterie members", name));
   if (const auto* seen = members.find(*who); seen && swim::is_living(seen->state))
-    return ctx.refuse(id, errc::bad_argument,
-                      fmt::format("{} is {}: run coterie leave on it, or stop it first", name, to_string(seen->state)));
+    return ctx.refuse(
+        id, errc::bad_argument,
+        fmt::format("{} is {}: run coterie leave on it, or stop it first, because a running member cannot be removed",
+                    name, to_string(seen->state)));
   submissions.submit(id, machine::remove_member{*who, false}, timeout);
 }
 

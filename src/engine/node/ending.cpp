@@ -19,7 +19,8 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
   const bool leaving = how == end_wanted::leave;
   if (leaving) {
     if (!all_.joining.is_member())
-      return ctx_.refuse(id, errc::unavailable, "the node is not a member yet: stop it instead");
+      return ctx_.refuse(id, errc::unavailable,
+                         "the node is not a member yet, so it cannot leave the cluster: stop it instead");
     std::size_t others = 0;
     for (const auto& [m, x] : all_.replica->machine().members()) others += m != ctx_.self && !x.removed;
     if (others == 0)

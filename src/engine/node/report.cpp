@@ -261,7 +261,8 @@ result<wire::round_trip> reporter::round_trip(const wire::get_round_trip& q) con
   const auto to = all_.names.find(q.to);
   if (!from) return tl::unexpected(from.error());
   if (!to) return tl::unexpected(to.error());
-  if (*from == *to) return fail(errc::bad_argument, "a round-trip time needs two different nodes");
+  if (*from == *to)
+    return fail(errc::bad_argument, "a round-trip time can be estimated only between two different nodes");
   const auto *a = all_.members.find(*from), *b = all_.members.find(*to);
   if (!a || !b)
     return fail(errc::unavailable,

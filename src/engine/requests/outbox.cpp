@@ -43,7 +43,8 @@ result<outbox::submitted> outbox::submit(machine::command_body body, instant dea
   if (auto ok = may_submit(); !ok) return tl::unexpected(ok.error());
   const auto work = waiting_lanes::is_data(body) ? std::max<std::size_t>(work_of(body), 1) : 0;
   if (const auto memory = bytes_ + work_ * memory_per_work; work > 0 && memory >= max_waiting_bytes)
-    return fail(errc::limit, fmt::format("{} bytes of entries are waiting on this node: try again later", memory));
+    return fail(errc::limit,
+                fmt::format("{} bytes of entries are waiting on this node to be committed: try again later", memory));
   const auto bytes = machine::shared_size(body).value_or(0);
   const bool joins = !alone && is_plain(body);
   if (const auto shared = joins ? join(body, bytes, deadline) : std::nullopt) return *shared;
@@ -84,7 +85,8 @@ std::optional<outbox::submitted> outbox::join(machine::command_body& body, std::
 result<void> outbox::may_submit() const {
   const auto waiting = queue_.size() + joined_;
   if (waiting >= ctx_.opt->max_calls)
-    return fail(errc::limit, fmt::format("{} requests are waiting on this node: try again later", waiting));
+    return fail(errc::limit,
+                fmt::format("{} requests are waiting on this node to be committed: try again later", waiting));
   return {};
 }
 

@@ -207,7 +207,7 @@ void journal_calls::next(const std::string& place, replica& rep) {
 void journal_calls::begin_stop() {
   for (auto& [place, q] : queues_)
     for (const auto& [call, max] : std::exchange(q.waiting, {}))
-      ctx_.refuse(call, errc::closed, "the node is stopping: resume after it has restarted");
+      ctx_.refuse(call, errc::closed, "the node is stopping: resume reading the journal after the node has restarted");
 }
 
 bool journal_calls::idle() const {
@@ -354,7 +354,8 @@ void journal_calls::remove(call_id id, const wire::remove_consumer& r) {
         fmt::format("{} is waiting for entries and would restart from the oldest one: stop the consumer first",
                     *place));
   if (cursors_.erase(*place) == 0)
-    return ctx_.refuse(id, errc::not_found, fmt::format("{} has no consumer {} on this node", r.journal, r.consumer));
+    return ctx_.refuse(id, errc::not_found,
+                       fmt::format("the journal {} has no consumer {} on this node", r.journal, r.consumer));
   --named_;
   disk_.write({disk::erase(disk::space::local, cursor_key(*place))}, true, cursor_saved{id, *place, 0});
 }

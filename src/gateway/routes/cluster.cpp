@@ -132,7 +132,8 @@ void describe(exchange& x) { x.reply("application/json", openapi(), ""); }
 
 void explain(exchange& x) {
   const auto* kind = find_problem_kind(x.name);
-  if (kind == nullptr) refuse(errc::not_found, "unknown error code: x-problems in /v1/openapi.json lists all codes");
+  if (kind == nullptr)
+    refuse(errc::not_found, "unknown error code: the field x-problems in /v1/openapi.json lists all codes");
   x.reply(document_of(*kind));
 }
 

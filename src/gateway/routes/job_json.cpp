@@ -50,7 +50,9 @@ std::vector<calendar::day_off> excluded_days(const arguments& a) {
 calendar::schedule schedule_from(const arguments& a) {
   const bool is_cron = a.has("cron"), repeats = a.has("every_ms");
   if (const auto n = int(is_cron) + int(repeats) + int(a.has("at")); n > 1 || (n == 0 && !a.has("after")))
-    refuse(errc::bad_argument, "invalid schedule: specify exactly one of 'cron', 'every_ms' and 'at', or only 'after'");
+    refuse(errc::bad_argument,
+           "invalid schedule: specify exactly one of 'cron', 'every_ms' and 'at', or only 'after' for a job that "
+           "follows another job");
   if (!is_cron && (a.has("zone") || a.has("dst_gap") || a.has("dst_overlap")))
     refuse(errc::bad_argument, "'zone', 'dst_gap' and 'dst_overlap' can be used only with 'cron'");
   if (!is_cron && !repeats && (a.has("begin") || a.has("end")))

@@ -18,7 +18,8 @@ std::pair<std::string_view, std::uint64_t> parts_of_ticket(std::string_view tick
   std::uint64_t n = 0;
   const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), n);
   if (!ticket.starts_with('w') || dot == ticket.npos || error != std::errc() || end != digits.data() + digits.size())
-    refuse(errc::bad_argument, "'ticket' is malformed: copy it from a work or ready line of the stream");
+    refuse(errc::bad_argument,
+           "'ticket' is malformed: copy it unchanged from a 'work' or 'ready' line of the worker's response stream");
   return {ticket.substr(0, dot), n};
 }
 

@@ -130,7 +130,8 @@ row failover(subject& s, const std::string& what, unsigned times, std::size_t si
           done = !std::holds_alternative<failure>(a->what);
           break;
         }
-      if (us_since(begun) > 20e6) throw command_error(failed, "no append was acknowledged within 20 s");
+      if (us_since(begun) > 20e6)
+        throw command_error(failed, "the benchmark failed: no journal append was acknowledged within 20 s");
     }
     r.us.push_back(us_since(begun));
     if (what == "stopped") s.cluster().signal(old, SIGCONT);
@@ -186,7 +187,9 @@ std::vector<row> catch_up(subject& s, std::size_t mib, const bench_options& o) {
     throw;
   }
   watch.join();
-  if (all.us.empty()) throw command_error(failed, "the empty node did not catch up within 10 minutes");
+  if (all.us.empty())
+    throw command_error(failed,
+                        "the benchmark failed: a newly added node did not catch up with the cluster within 10 minutes");
   std::ranges::sort(meanwhile.us);
   all.mib_per_s = static_cast<double>(mib) / (all.us.front() / 1e6);
   rows.push_back(std::move(meanwhile));
@@ -250,7 +253,7 @@ std::vector<row> grow(subject& s, std::size_t size) {
       });
       if (static_cast<std::size_t>(have) == wanted) return;
     }
-    throw command_error(failed, fmt::format("there are not {} voters after 120 s", wanted));
+    throw command_error(failed, fmt::format("the benchmark's cluster did not reach {} voters within 120 s", wanted));
   };
   std::vector<row> rows;
   for (const std::size_t wanted : {3, 5}) {
@@ -284,7 +287,7 @@ std::vector<row> by_host(subject& s, const bench_options& o) {
       if (appends)
         j.enqueue("bench", message);
       else if (!j.wait_visible(ms(5'000)))
-        throw command_error(failed, "a read took longer than 5 s");
+        throw command_error(failed, "the benchmark failed: a read took longer than 5 s");
     }));
   return rows;
 }
@@ -305,7 +308,8 @@ std::vector<row> read(subject& s, const bench_options& o) {
     return ms(status.read_lease_ms) == *o.read_lease;
   };
   for (const auto until = clock::now() + 20s; !in_force(); std::this_thread::sleep_for(50ms))
-    if (clock::now() >= until) throw command_error(failed, "the read lease is not in force after 20 s");
+    if (clock::now() >= until)
+      throw command_error(failed, "the benchmark failed: the leader's read lease did not take effect within 20 s");
   measure(s.follower(), "read, leased");
   measure(s.leader(), "read at leader, leased");
   return rows;
@@ -381,7 +385,8 @@ void take_turns(client c, clock::time_point end, bool with_release, std::vector<
 /// timed.
 std::vector<double> take_kept(subject& s, ms lasts) {
   auto host = s.start_here(s.cluster().add());
-  if (!host.wait_ready(ms(20'000))) throw command_error(failed, "the embedded node did not join within 20 s");
+  if (!host.wait_ready(ms(20'000)))
+    throw command_error(failed, "the benchmark's embedded node did not join the cluster within 20 s");
   auto m = host.locks().get("bench.kept");
   std::vector<double> us;
   for (const auto end = clock::now() + lasts; clock::now() < end;) {
@@ -422,7 +427,7 @@ std::vector<row> take_locks(subject& s, ms lasts, unsigned contenders) {
     });
   for (auto& c : clients) c.join();
   for (const auto& e : errors)
-    if (!e.empty()) throw command_error(failed, "a client of the lock failed: " + e);
+    if (!e.empty()) throw command_error(failed, "a client in the lock benchmark failed: " + e);
   for (const auto& us : each) contended.us.insert(contended.us.end(), us.begin(), us.end());
   row hosted{"the same, kept by a host", 1, 0, take_kept(s, lasts), {}, {}, {}};
   for (auto* r : {&alone, &again, &contended, &hosted}) {

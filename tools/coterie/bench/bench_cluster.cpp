@@ -66,7 +66,7 @@ local_node& subject::leader() {
       } catch (const command_error&) {  // the next one
       }
     }
-    if (clock::now() >= until) throw command_error(failed, "there is no leader");
+    if (clock::now() >= until) throw command_error(failed, "there is no leader in the benchmark's cluster");
     std::this_thread::sleep_for(20ms);
   }
 }
@@ -94,7 +94,8 @@ double subject::cpu_seconds() {
 void subject::lead(const local_node& n) {
   const auto until = clock::now() + 20s;
   while (leader().name != n.name) {
-    if (clock::now() >= until) throw command_error(failed, fmt::format("node {} did not become the leader", n.name));
+    if (clock::now() >= until)
+      throw command_error(failed, fmt::format("node {} did not become the leader of the benchmark's cluster", n.name));
     talk(n).ask(wire::transfer_leadership{n.name}, ms(20'000));
   }
 }

@@ -81,7 +81,7 @@ std::vector<row> measure_jobs(subject& s, const bench_options& o) {
   const auto due = in_a_while(5s + ms(o.jobs));
   each(o.jobs,
        [&](unsigned i) { jobs.schedule_job(fmt::format("many.{}", i), {.runner = "bench", .when = once{due}}); });
-  if (system_clock::now() > due) throw command_error(failed, "the jobs were not created in time");
+  if (system_clock::now() > due) throw command_error(failed, "the benchmark timed out while creating its jobs");
   late.take();
   const auto patience = due + 60s;
   while (late.count() < o.jobs && system_clock::now() < patience) std::this_thread::sleep_for(20ms);

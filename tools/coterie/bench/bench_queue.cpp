@@ -33,7 +33,7 @@ template <class Condition>
 void wait_for_queue(client& node, const std::string& queue, Condition is_so) {
   for (const auto end = in(queue_patience); in(ms(0)) < end;)
     if (std::ranges::any_of(node.ask(wire::list_queues{queue}, queue_patience).queues, is_so)) return;
-  throw command_error(failed, "the queue did not drain within 20 s");
+  throw command_error(failed, "the benchmark failed: the queue did not drain within 20 s");
 }
 
 client start_worker(subject& s, const local_node& at, const std::string& queue, std::uint32_t places) {

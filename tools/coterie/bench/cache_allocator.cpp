@@ -34,7 +34,8 @@ void allocate_as_hosts_do() {
   for (auto& word : words) arguments.push_back(word.data());
   arguments.push_back(nullptr);
   ::execv("/proc/self/exe", arguments.data());
-  throw command_error(failed, fmt::format("cannot restart with the system's allocator: {}", std::strerror(errno)));
+  throw command_error(
+      failed, fmt::format("cannot restart the benchmark with the system's memory allocator: {}", std::strerror(errno)));
 }
 
 }  // namespace coterie::command

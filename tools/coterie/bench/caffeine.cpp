@@ -86,7 +86,7 @@ class java_program {
     write("keys", keys);
     std::array<int, 2> to{}, from{};
     if (::pipe2(to.data(), O_CLOEXEC) != 0 || ::pipe2(from.data(), O_CLOEXEC) != 0)
-      throw command_error(failed, "cannot create a pipe");
+      throw command_error(failed, "cannot create a pipe: check the limit on open files");
     const auto close_theirs = [&] {
       ::close(to[0]);
       ::close(from[1]);
@@ -152,11 +152,13 @@ class java_program {
 
 cache_system caffeine(std::size_t entries) {
   if (!std::filesystem::exists(jar))
-    throw command_error(
-        failed, fmt::format("--peer caffeine: there is no {}: Debian has it in the package libcaffeine-java", jar));
+    throw command_error(failed, fmt::format("--peer caffeine needs {}, which is missing: install Caffeine (Debian has "
+                                            "it in the package libcaffeine-java)",
+                                            jar));
   if (std::system("java --list-modules 2>/dev/null | grep -q jdk.compiler") != 0)
-    throw command_error(
-        failed, "--peer caffeine: no Java compiler was found: Debian has it in the package default-jdk-headless");
+    throw command_error(failed,
+                        "no Java compiler was found for --peer caffeine: install a JDK (Debian has it in the package "
+                        "default-jdk-headless)");
   const auto java = std::make_shared<java_program>(entries);
   return {"caffeine",
           "Caffeine " + std::filesystem::canonical(jar).stem().string(),

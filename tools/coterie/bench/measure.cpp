@@ -45,7 +45,7 @@ double loopback_round_trip(std::size_t size) {
   const int one = 1;
   if (::bind(listener, reinterpret_cast<sockaddr*>(&a), length) != 0 || ::listen(listener, 1) != 0 ||
       ::getsockname(listener, reinterpret_cast<sockaddr*>(&a), &length) != 0)
-    throw command_error(failed, "cannot listen on loopback");
+    throw command_error(failed, "the benchmark cannot listen on the loopback interface");
   const auto pass = [size](int fd, std::vector<char>& b) {
     for (std::size_t got = 0; got < size;) {
       const auto n = ::read(fd, b.data() + got, size - got);
@@ -83,7 +83,8 @@ double loopback_round_trip(std::size_t size) {
 double shared_fdatasync(const std::filesystem::path& where, unsigned processes, std::size_t size) {
   std::vector<pid_t> children;
   std::array<int, 2> p{};
-  if (::pipe2(p.data(), O_CLOEXEC) != 0) throw command_error(failed, "cannot create a pipe");
+  if (::pipe2(p.data(), O_CLOEXEC) != 0)
+    throw command_error(failed, "cannot create a pipe: check the limit on open files");
   for (unsigned i = 0; i < processes; ++i) {
     const auto child = ::fork();
     if (child != 0) {
@@ -135,7 +136,9 @@ double sequential_write(const std::filesystem::path& where, std::size_t mib) {
   const auto us = us_since(begun);
   ::close(fd);
   ::unlink(file.c_str());
-  if (!good) throw command_error(failed, fmt::format("{} MiB cannot be written to {}", mib, where.string()));
+  if (!good)
+    throw command_error(failed, fmt::format("{} MiB cannot be written to {}: check its free space and permissions", mib,
+                                            where.string()));
   return static_cast<double>(mib) / (us / 1e6);
 }
 
@@ -184,7 +187,7 @@ bool enter_own_network() {
   loopback.ifr_flags = IFF_UP | IFF_RUNNING;
   const bool up = ::ioctl(fd, SIOCSIFFLAGS, &loopback) == 0;
   ::close(fd);
-  if (!up) throw command_error(failed, "the loopback device of a new network namespace can't be set up");
+  if (!up) throw command_error(failed, "the benchmark cannot set up the loopback interface in its network namespace");
   return true;
 }
 

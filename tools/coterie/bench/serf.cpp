@@ -101,8 +101,9 @@ std::string version() {
   const bool said = out != nullptr && std::fgets(line.data(), line.size(), out) != nullptr;
   if (out != nullptr) ::pclose(out);
   if (!said)
-    throw command_error(failed,
-                        "--peer serf: the program serf is not installed here: Debian has it in the package serf");
+    throw command_error(
+        failed,
+        "--peer serf needs the program serf, which is not installed: install it (Debian has it in the package serf)");
   std::string s(line.data());
   return s.substr(0, s.find('\n'));
 }

@@ -70,7 +70,10 @@ class show_case {
         return ok;
       }
       if (opt_.once && clock::now() >= until)
-        throw command_error(failed, fmt::format("within 60 s these were not observed on another node: {}", missing()));
+        throw command_error(
+            failed,
+            fmt::format("the demo failed, because these operations were not observed on another node within 60 s: {}",
+                        missing()));
       if (std::ranges::all_of(cluster_.nodes(), &local_node::gone))
         throw command_error(failed, "all nodes have exited" + cluster_.last_log(cluster_.nodes().front()));
     }

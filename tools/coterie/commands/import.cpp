@@ -281,7 +281,8 @@ int job_import(const common& c, const job_import_options& o) {
     show(jobs, zone);
   }
   if (refused && !o.dry_run)
-    throw command_error(failed, "nothing was added: correct these lines, or leave them out with --skip-problems");
+    throw command_error(failed,
+                        "nothing was added: correct the reported lines, or leave them out with --skip-problems");
   return refused || tab.problems.size() > told ? failed : ok;
 }
 

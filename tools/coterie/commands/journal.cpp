@@ -54,9 +54,9 @@ int journal_append(const common& c, const std::string& name, const std::string& 
     return ok;
   }
   if (!key.empty())
-    throw command_error(
-        wrong_usage,
-        "--idempotency-key (--key) identifies a single append, so it cannot be combined with - (one entry per line)");
+    throw command_error(wrong_usage,
+                        "--idempotency-key (--key) identifies a single append, so it cannot be combined with the "
+                        "argument '-', which reads one entry per line from standard input");
   const auto add = [&](const std::vector<std::string>& lines) {
     wire::append_journal batch{name, "", {}, guard};
     for (const auto& line : lines) batch.items.push_back({type, line});

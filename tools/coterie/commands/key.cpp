@@ -96,7 +96,7 @@ int key_generate(const common&, const std::string& file) {
   // As in `coterie key generate > cluster.key`, where the shell made a file that all may read.
   struct stat about {};
   if (::fstat(STDOUT_FILENO, &about) == 0 && S_ISREG(about.st_mode) && ::fchmod(STDOUT_FILENO, 0600) != 0)
-    throw command_error(failed, fmt::format("cannot restrict the file's permissions: {}", reason(errno)));
+    throw command_error(failed, fmt::format("cannot restrict the key file's permissions: {}", reason(errno)));
   write_all(STDOUT_FILENO, text, "standard output");
   return ok;
 }

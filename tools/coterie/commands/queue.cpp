@@ -95,9 +95,9 @@ client connect_for_queues(const common& c) {
 int queue_add(const common& c, const std::string& name, const machine::queue_item& item) {
   const bool by_lines = item.message == "-";
   if (by_lines && !item.key.empty())
-    throw command_error(
-        wrong_usage,
-        "--idempotency-key (--key) identifies a single entry, so it cannot be combined with - (one entry per line)");
+    throw command_error(wrong_usage,
+                        "--idempotency-key (--key) identifies a single entry, so it cannot be combined with the "
+                        "argument '-', which reads one entry per line from standard input");
   auto node = connect_for_queues(c);
   std::ptrdiff_t empty_lines = 0;
   const auto add = [&](const std::vector<std::string>& messages) {

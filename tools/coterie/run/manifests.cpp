@@ -83,7 +83,9 @@ manifests read_all(const fs::path& folder) {
   for (; !ec && it != fs::directory_iterator(); it.increment(ec)) {
     if (!is_manifest(it->path())) continue;
     if (files.size() == max_manifests)
-      throw command_error(failed, fmt::format("{} has more than {} manifests", folder.string(), max_manifests));
+      throw command_error(
+          failed, fmt::format("{} has more than {} manifests, which is the limit: remove unused plugin manifests",
+                              folder.string(), max_manifests));
     files.push_back(it->path());
   }
   if (ec) throw command_error(failed, fmt::format("{} can't be read: {}", folder.string(), ec.message()));

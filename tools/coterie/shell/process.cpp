@@ -32,7 +32,7 @@ namespace coterie::command {
 namespace {
 
 [[noreturn]] void give_up(const char* what) {
-  throw command_error(failed, fmt::format("{}: {}: check the limits on processes and files", what, reason(errno)));
+  throw command_error(failed, fmt::format("{} ({}): check the limits on processes and files", what, reason(errno)));
 }
 
 /// Children that somebody here waits for.

@@ -130,7 +130,10 @@ void lock_shares::on_broken(const machine::lock_broken& b) {
 }
 
 void lock_shares::take_away(shares::iterator it) {
-  refuse(it, errc::lock_lost, fmt::format("{} was taken away from its owner", it->second.what.name));
+  refuse(it, errc::lock_lost,
+         fmt::format("{} was taken away from its owner: this node no longer holds the lock or permit, so stop the work "
+                     "that it protects",
+                     it->second.what.name));
 }
 
 // At once, for who is told too late believes that its share is lost. The rest of very many hears of it in the next

@@ -76,7 +76,8 @@ void bus::deliver(const std::string& cache, const std::optional<std::string>& ke
 
 void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadline) {
   if (auto ok = machine::check_name("cache", i.cache); !ok) return ctx_.reply(id, ok.error());
-  if (i.key && !i.mark.empty()) return ctx_.refuse(id, errc::bad_argument, "specify a key or a tag, not both");
+  if (i.key && !i.mark.empty())
+    return ctx_.refuse(id, errc::bad_argument, "a cache invalidation must specify a key or a tag, not both");
   if (auto ok = i.mark.empty() ? result<void>() : machine::check_name("tag", i.mark); !ok)
     return ctx_.reply(id, ok.error());
   const auto most = ctx_.opt->max_cached;

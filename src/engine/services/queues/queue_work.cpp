@@ -34,7 +34,9 @@ void queue_work::add_worker(call_id id, const wire::work_queue& w) {
   if (auto ok = machine::check(machine::queue_work{w.queue, w.at_a_time}, max); !ok) return ctx_.reply(id, ok.error());
   if (queues_.size() >= max.queues && !queues_.contains(w.queue))
     return ctx_.refuse(id, errc::limit,
-                       fmt::format("this node already has workers for {} queues, which is the limit", queues_.size()));
+                       fmt::format("this node already has workers for {} queues, which is the limit: stop the workers "
+                                   "of a queue, or use another node",
+                                   queues_.size()));
   auto& q = look_at(w.queue);
   if (auto ok = machine::check(machine::queue_work{w.queue, q.workers.places() + w.at_a_time}, max); !ok)
     return ctx_.refuse(id, ok.error().code, ok.error().message);  // temporary, because other workers may leave
