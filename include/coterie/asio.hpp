@@ -48,8 +48,8 @@ using their_error_code = std::error_code;
 namespace coterie {
 namespace detail {
 
-/// Tracks the operations that may still post to an execution context. If the context is destroyed first, the calls are
-/// cancelled and their handlers are destroyed without being invoked, as with Asio's own operations.
+/// An Asio service that tracks coterie's pending operations on one execution context. When the context is destroyed,
+/// the service cancels those operations and destroys their handlers without invoking them, as Asio does for its own.
 class asio_users final : public their_asio::execution_context::service {
  public:
   struct user {
@@ -60,7 +60,8 @@ class asio_users final : public their_asio::execution_context::service {
   static inline their_asio::execution_context::id id;
 
   explicit asio_users(their_asio::execution_context& c) : service(c) {}
-  /// Registers `u` with the executor's context. Does nothing if the executor has no context.
+  /// Registers the operation `u` so that it is cancelled when the execution context of `e` is destroyed. Does nothing
+  /// if `e` has no execution context.
   template <class Executor>
   static void add(const Executor& e, std::shared_ptr<user> u) {
     using their_asio::execution::context_t;
@@ -114,8 +115,8 @@ class asio_call final : public asio_users::user, public std::enable_shared_from_
  public:
   explicit asio_call(Handler h) : work_(their_asio::get_associated_executor(h)), handler_(std::move(h)) {}
 
-  /// Connects the cancellation slot before the call starts. If `is_harmless` is true, the call supports every
-  /// cancellation type; otherwise it supports only terminal cancellation.
+  /// Connects the handler's Asio cancellation slot before the call starts. `is_harmless` means that cancelling the call
+  /// leaves no side effects. Such a call supports every cancellation type; others support only terminal cancellation.
   void prepare(bool is_harmless) {
     asio_users::add(work_->get_executor(), this->shared_from_this());
     if (auto slot = their_asio::get_associated_cancellation_slot(*handler_); slot.is_connected())

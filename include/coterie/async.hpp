@@ -21,7 +21,8 @@ namespace detail {
 struct call_failure {
   std::error_code code{};
   std::string what{};
-  std::exception_ptr thrown{};  ///< The exception that the blocking function would have thrown.
+  /// The exception that call_result::value() throws for this failure.
+  std::exception_ptr thrown{};
 };
 
 struct call_state {
@@ -29,11 +30,13 @@ struct call_state {
   virtual void cancel() noexcept = 0;
 };
 
-/// Defined in coterie/asio.hpp. If the compiler reports that this type is incomplete, include that header.
+/// Adapts an async_call to an Asio completion token. If the compiler reports that this type is incomplete, include
+/// coterie/asio.hpp, which defines it.
 template <class Token>
 struct token_of_asio;
 
-/// Distinguishes a completion token from an optional argument of one of the given types.
+/// Satisfied if `Token` is not convertible to any of `Arguments`. This keeps overload resolution from mistaking an
+/// optional argument, such as kv_options, for an Asio completion token.
 template <class Token, class... Arguments>
 concept token_but = (!std::is_convertible_v<Token, Arguments> && ...);
 
@@ -51,7 +54,7 @@ class [[nodiscard("check the result for an error")]] call_result {
   std::error_code code() const noexcept { return failure_.code; }
   /// Returns a message that describes the failure and how to fix it, or an empty string after success.
   const std::string& what() const noexcept { return failure_.what; }
-  /// Returns the value. If the call failed, throws the same coterie::error as the blocking function.
+  /// Returns the call's value. If the call failed, throws the coterie::error that its blocking version would throw.
   value_type& value() {
     if (failure_.code) std::rethrow_exception(failure_.thrown);
     return value_;
@@ -69,8 +72,9 @@ class [[nodiscard("check the result for an error")]] call_result {
 class pending_call {
  public:
   pending_call() noexcept = default;
-  /// Completes the call with std::errc::operation_canceled, unless it already has a result. Never blocks. A cancelled
-  /// write may still be applied. A lock that is granted concurrently with the cancellation is released immediately.
+  /// Cancels the call without blocking. Unless the call has already finished, it fails with
+  /// std::errc::operation_canceled. A cancelled write may still be applied. If a lock request is granted just as it is
+  /// cancelled, the lock is released automatically.
   void cancel() const noexcept {
     if (const auto s = state_.lock()) s->cancel();
   }
@@ -81,9 +85,11 @@ class pending_call {
   std::weak_ptr<detail::call_state> state_;
 };
 
-/// An asynchronous call that has not started yet. It owns copies of its arguments, is move-only, and can be started
-/// once. It has the same effect and errors as the blocking function, except that it never fails with errc::in_callback.
-/// A started call completes exactly once; if the node stops first, it fails with errc::closed.
+/// A prepared call, as returned by the `async_` functions. It does nothing until you call start() or pass an Asio
+/// completion token. It owns copies of its arguments, is move-only, and can be started once.
+///
+/// The call has the same effect and errors as its blocking version (get() for async_get(), for example), but never
+/// fails with errc::in_callback. Once started, it completes exactly once, with errc::closed if the node stops first.
 template <class T>
 class [[nodiscard("the call does nothing until you call start() or pass a completion token")]] async_call {
  public:
@@ -91,7 +97,8 @@ class [[nodiscard("the call does nothing until you call start() or pass a comple
   async_call& operator=(async_call&&) noexcept = default;
   ~async_call() = default;
 
-  /// Sets the timeout of this call and returns the call. call_within does not affect asynchronous calls.
+  /// Sets this call's timeout and returns the call for chaining, as in `kv.async_get(key).within(200ms).start(f)`. A
+  /// per-thread timeout set with coterie::call_within does not apply to asynchronous calls.
   async_call within(ms limit)&& {
     limit_ = limit < ms(1) ? ms(1) : limit;
     return std::move(*this);
@@ -123,8 +130,8 @@ class [[nodiscard("the call does nothing until you call start() or pass a comple
   friend struct detail::maker;
   template <class>
   friend struct detail::token_of_asio;
-  /// Receives the result once and must not block. It may run on any thread, including the node's event loop and the
-  /// thread that starts or cancels the call.
+  /// The internal completion callback. It is called once with the call's result and must not block. It may run on any
+  /// thread, including the node's event loop and the thread that starts or cancels the call.
   using finish = std::function<void(call_result<T>)>;
   using beginning = std::function<pending_call(std::optional<ms> limit, finish)>;
   async_call(beginning b, executor callbacks, bool is_harmless)

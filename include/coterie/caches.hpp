@@ -25,8 +25,8 @@
 namespace coterie {
 
 /// The expiry, eviction and consistency settings of a cache. Set an expiry or a size limit: a cache with neither grows
-/// without bound, which is reported in the log and the metrics. Use the same settings on all nodes; a mismatch raises
-/// the event `cache.settings_differ`.
+/// without bound, and the node warns about it in its log and metrics. Use the same settings on all nodes; a mismatch
+/// raises the event `cache.settings_differ`.
 struct cache_settings {
   std::optional<std::size_t> max_entries{};  ///< Above this many entries, rarely used ones are evicted.
   std::optional<ms> expire_after_access{};   ///< An entry expires this long after its last get or put.
@@ -34,36 +34,41 @@ struct cache_settings {
   bool local = false;                        ///< If true, the cache neither sends nor receives invalidations.
   /// If true, writes and removals block until every live node has applied them, like cache::invalidate_and_wait().
   bool synchronous = false;
-  /// How long the cache is trusted while the node has no contact with a quorum or is missing an invalidation. After
-  /// this time, the cache is bypassed and every get() calls the loader until the node recovers. At least 500 ms.
+  /// How long this node keeps serving cached values after it loses contact with a quorum or detects a missed
+  /// invalidation. After this time, every get() bypasses the cache and calls the loader until the node recovers. The
+  /// minimum is 500 ms.
   ms max_staleness{2'000};
   bool serve_unverified = false;  ///< If true, cached values are still served after max_staleness is exceeded.
   /// Enables refresh-ahead: when get() finds a value older than this, it returns the value and reloads it in the
   /// background.
   std::optional<ms> refresh_after_write{};
-  /// The maximum total weight of all values, as computed by the cache's weigher. Cannot be combined with max_entries.
+  /// The cache's capacity as a total weight, such as a size in bytes. The `weigher` function passed to
+  /// cache_manager::get() computes each value's weight. Do not set both max_weight and max_entries.
   std::optional<std::uint64_t> max_weight{};
   bool flushable = true;   ///< If false, cache_manager::flush_all() skips this cache.
   bool statistics = true;  ///< If false, cache::stats() returns zeros.
-  /// If true, put() replicates the value to the other nodes instead of invalidating it there, and the last writer wins.
-  /// Loaded values are not replicated. Use it for small values that rarely change. A receiving node invalidates the key
-  /// instead if the value exceeds 64 KiB or its serializer has a different schema_version.
+  /// If true, put() sends the new value to the other nodes instead of only invalidating their copies, and the last
+  /// writer wins. Values that the loader returns are never sent. Use this mode for small values that rarely change. A
+  /// receiving node falls back to invalidating the key if the value exceeds 64 KiB or the two nodes' serializers differ
+  /// in schema_version.
   bool by_copy = false;
   friend bool operator==(const cache_settings&, const cache_settings&) = default;
 };
 
 struct entry_terms;
-/// The TTL and tags of one cache entry. The `per_entry` function of cache_manager::get() returns them for each value
-/// that is loaded, put or replicated.
+/// The TTL and tags of one cache entry. To set them, pass a `per_entry` callback to cache_manager::get(). The cache
+/// calls it for each value that is loaded, put or received from another node.
 using entry_options = entry_terms;
 /// Older name of entry_options.
 struct entry_terms {
-  /// This entry's TTL, measured from its load or put. If the cache also sets an expiry, the earlier one applies.
+  /// This entry's TTL, counted from when the value was loaded or put. If cache_settings also sets an expiry, the entry
+  /// expires at whichever time comes first.
   std::optional<ms> expire_after{};
-  std::vector<std::string> marks{};  ///< The entry's tags for cache::remove_tagged(), such as "tenant 42".
+  /// The entry's tags, such as "tenant 42". cache::remove_tagged() invalidates all entries that have a given tag.
+  std::vector<std::string> marks{};
 };
 
-/// The counters of a cache on this node since the cache was created.
+/// The statistics of one cache on this node, counted since the cache was created.
 struct cache_stats {
   std::uint64_t hits = 0, misses = 0;
   std::uint64_t loads = 0, load_failures = 0;
@@ -104,18 +109,21 @@ class [[gnu::visibility("default")]] cache_core {
     const void* what = nullptr;
     void* loan = nullptr;
   };
-  /// Like find(), but without reference counting. A non-null value stays valid until give_back() is called.
+  /// Looks up a cached value without incrementing its reference count. If the result's `what` is not null, it points to
+  /// the value and stays valid until you pass the result's `loan` to give_back().
   borrowed borrow(std::string_view key) const noexcept;
   static void give_back(void* loan) noexcept;
   value get(const std::string& key, const std::function<value()>& load);
-  /// Returns the values of all keys. `load` receives the indexes in `keys` of those that are not cached.
+  /// Returns one value for each element of `keys`. To load the uncached keys, it calls `load` with their positions in
+  /// `keys`.
   std::vector<value> get_all(const std::vector<std::string>& keys,
                              const std::function<std::vector<value>(const std::vector<std::size_t>&)>& load);
   value peek(const std::string& key) const;
   void put(const std::string& key, value);
   bool put_if_absent(const std::string& key, value);
-  /// Replace or remove the entry only if its value is still the object that `expected` points to.
+  /// Replaces the key's value only if the cached value is still the same object as `expected`. Returns true if it did.
   bool replace_if(const std::string& key, const value& expected, value);
+  /// Removes the key only if its cached value is still the same object as `expected`. Returns true if it did.
   bool remove_if(const std::string& key, const value& expected);
   bool remove(const std::string& key);
   void remove_all();
@@ -129,7 +137,7 @@ class [[gnu::visibility("default")]] cache_core {
   cache_stats stats() const;
   const std::string& name() const noexcept;
   subscription on_event(std::function<void(const happening&)>, executor);
-  /// Returns the loader with which the cache was created. The typed handle casts it to its real type.
+  /// Returns a type-erased pointer to the cache's loader function. cache<K, V> casts it back to its std::function type.
   const void* loader() const noexcept;
 
  private:
@@ -152,7 +160,7 @@ class cache_loan {
   cache_core::borrowed borrowed_;
 };
 
-/// The type-dependent operations of a cache, which the templates pass to the library.
+/// Type-erased callbacks that let the compiled library load, weigh and serialize the values of a cache<K, V>.
 struct cache_types {
   std::type_index type;
   std::shared_ptr<const void> loader;
@@ -201,9 +209,9 @@ K decode_key(const std::string& key) {
 /// A handle to a read-through cache. All handles with the same name refer to the same cache. Values are immutable and
 /// shared. Thread-safe. Calls fail with errc::closed after the node has stopped.
 ///
-/// All functions work on this node's contents; writes and removals also invalidate the key on the other nodes. They
-/// block only if cache_settings::synchronous is set. Otherwise, if invalidations pile up, the call still succeeds and
-/// the other nodes clear the whole cache.
+/// Each node stores its own entries. Writes and removals also invalidate the key on the other nodes, but wait for those
+/// nodes only if cache_settings::synchronous is set. If too many background invalidations are waiting to be sent, calls
+/// still succeed, and the other nodes clear the whole cache instead of individual keys.
 ///
 /// Once a node has applied a removal, a later get() on that node never returns a value whose load began before the
 /// removal.
@@ -211,17 +219,18 @@ template <class K, class V>
 class cache {
  public:
   /// Returns the key's value, calling the loader on a miss. Concurrent callers share one load. If the loader throws,
-  /// all of them receive the exception and nothing is cached. A loader that requests its own key fails with
-  /// errc::in_callback.
+  /// all of them receive the exception and nothing is cached. If the loader calls get() for the key that it is loading,
+  /// that call fails with errc::in_callback.
   std::shared_ptr<const V> get(const K& key) {
     if (auto v = detail::with_key(key, [&](std::string_view k) { return core_.find(k); })) return cast(std::move(v));
     return cast(core_.get(detail::encode_key(key), [&]() -> detail::cache_core::value {
       return std::make_shared<const V>((*static_cast<const std::function<V(const K&)>*>(core_.loader()))(key));
     }));
   }
-  /// Returns `f(*get(key))`, but is faster because it avoids reference counting. The value stays valid until `f`
-  /// returns or throws, even if the entry is removed. If `f` returns a reference, the result is copied. `f` runs on
-  /// this thread with no lock held, so it may block and use any cache. This handle must outlive the call.
+  /// Calls `f` with the key's value, loading it on a miss, and returns the result of `f`. This is faster than get()
+  /// because it avoids reference counting. The value stays valid until `f` returns or throws, even if the entry is
+  /// removed. If `f` returns a reference, the result is copied. `f` runs on this thread with no lock held, so it may
+  /// block and use any cache. This handle must outlive the call.
   template <std::invocable<const V&> F>
   auto visit(const K& key, F&& f) {
     const detail::cache_loan<V> loan(detail::with_key(key, [&](std::string_view k) { return core_.borrow(k); }));
@@ -257,11 +266,11 @@ class cache {
   /// Stores the value on this node and invalidates the key on the other nodes. With cache_settings::by_copy, they
   /// receive the value instead.
   void put(const K& key, V v) { core_.put(detail::encode_key(key), std::make_shared<const V>(std::move(v))); }
-  /// Like put(), but only if the key is not cached on this node. Returns true if the value was stored.
+  /// Stores the value as put() does, unless the key is already cached on this node. Returns true if it was stored.
   bool put_if_absent(const K& key, V v) {
     return core_.put_if_absent(detail::encode_key(key), std::make_shared<const V>(std::move(v)));
   }
-  /// Like put(), but only if this node's cached value equals `expected`. Returns true if the value was replaced.
+  /// Stores `v` as put() does, but only if this node's cached value equals `expected`. Returns true if `v` was stored.
   bool replace(const K& key, const V& expected, V v) requires std::equality_comparable<V> {
     const auto encoded = detail::encode_key(key);
     const auto fresh = std::make_shared<const V>(std::move(v));
@@ -272,9 +281,9 @@ class cache {
     }
   }
 
-  /// Invalidates the key on this node immediately and on the other nodes asynchronously. A lost invalidation is
-  /// repaired within about 2 s once the nodes are in contact. Returns true if the key was cached on this node. Call it
-  /// after committing the change to your database, or a concurrent load could cache the old value again.
+  /// Invalidates the key on this node immediately and on the other nodes asynchronously. A node that misses the
+  /// invalidation catches up within about 2 s of being reachable again. Returns true if the key was cached on this
+  /// node. Call it after committing the change to your database, or a concurrent load could cache the old value again.
   bool remove(const K& key) { return core_.remove(detail::encode_key(key)); }
   /// Invalidates the key only if this node's cached value equals `expected`. Returns true if the key was invalidated.
   bool remove(const K& key, const V& expected) requires std::equality_comparable<V> {
@@ -287,9 +296,9 @@ class cache {
   }
   /// Invalidates all entries of this cache on all nodes.
   void remove_all() { core_.remove_all(); }
-  /// Invalidates all entries that have the tag (see entry_options) on all nodes. A cache that uses by_copy, or was
-  /// created without a `per_entry` function, is cleared completely. Fails with errc::bad_name unless the tag is 1 to
-  /// 255 bytes of printable UTF-8.
+  /// Invalidates all entries that have the tag (see entry_options) on all nodes. If cache_settings::by_copy is set, or
+  /// no `per_entry` callback was passed to cache_manager::get(), the cache does not track tags and this call clears all
+  /// of its entries. Fails with errc::bad_name unless the tag is 1 to 255 bytes of printable UTF-8.
   void remove_tagged(std::string_view tag) { core_.remove_marked(tag); }
   /// Older name of remove_tagged().
   void remove_marked(std::string_view tag) { remove_tagged(tag); }
@@ -302,15 +311,16 @@ class cache {
   void invalidate_and_wait(const K& key, ms timeout, std::error_code& ec) {
     core_.invalidate_and_wait(detail::encode_key(key), timeout, ec);
   }
-  /// The fenced form of invalidate_and_wait(). Unless the lock is still held with this fencing token, it fails with
-  /// errc::lock_lost and invalidates nothing. Needs a quorum.
+  /// Invalidates the key and waits for every live node, but only if the lock `by` is still held. If that lock has been
+  /// released or lost, the call fails with errc::lock_lost and invalidates nothing. The call needs a quorum.
   void invalidate_and_wait(const held_lock& by, const K& key, ms timeout = ms(5'000)) {
     core_.invalidate_and_wait(by, detail::encode_key(key), timeout);
   }
   void invalidate_and_wait(const held_lock& by, const K& key, ms timeout, std::error_code& ec) {
     core_.invalidate_and_wait(by, detail::encode_key(key), timeout, ec);
   }
-  /// The asynchronous forms of invalidate_and_wait(). The overloads with a completion token require coterie/asio.hpp.
+  /// Invalidates the key asynchronously, and completes when every live node has applied the invalidation. See
+  /// invalidate_and_wait() for errors. The overloads that take a completion token require coterie/asio.hpp.
   async_call<void> async_invalidate(const K& key, ms timeout) {
     return core_.async_invalidate({}, detail::encode_key(key), timeout);
   }
@@ -330,7 +340,7 @@ class cache {
     for (const auto& k : core_.keys()) r.push_back(detail::decode_key<K>(k));
     return r;
   }
-  /// Returns this node's counters since the cache was created.
+  /// Returns the cache's statistics on this node, such as hits and misses, counted since the cache was created.
   cache_stats stats() const { return core_.stats(); }
   /// Returns the name of the cache.
   const std::string& name() const noexcept { return core_.name(); }
@@ -362,8 +372,8 @@ concept hashable = std::equality_comparable<K> && requires(const K& key) {
   { std::hash<K>()(key) } -> std::convertible_to<std::size_t>;
 };
 
-/// A read-through cache that is private to this node. It works like cache, but its keys need std::hash and operator==
-/// instead of a serializer. Keys with the same hash evict each other. Thread-safe.
+/// A read-through cache that is private to this node. It works like coterie::cache<K, V>, but its keys need std::hash
+/// and operator== instead of a serializer. Keys with the same hash evict each other. Thread-safe.
 template <hashable K, class V>
 class local_cache {
  public:
@@ -381,7 +391,8 @@ class local_cache {
       core_.remove_if(std::string(at.text()), e);  // The entry belongs to a different key with the same hash.
     }
   }
-  /// Returns `f(*get(key))` without reference counting. See cache::visit().
+  /// Calls `f` with the key's value, loading it on a miss, and returns the result of `f`. This is faster than get()
+  /// because it avoids reference counting. The value stays valid until `f` returns.
   template <std::invocable<const V&> F>
   auto visit(const K& key, F&& f) {
     if (const detail::cache_loan<entry> loan(core_.borrow(place(key).text())); loan.get() && loan.get()->key == key)
@@ -417,7 +428,7 @@ class local_cache {
       if (const auto e = core_.peek(at)) r.push_back(static_cast<const entry*>(e.get())->key);
     return r;
   }
-  /// Returns the counters since the cache was created.
+  /// Returns the cache's statistics, such as hits and misses, counted since the cache was created.
   cache_stats stats() const { return core_.stats(); }
   /// Returns the name of the cache.
   const std::string& name() const noexcept { return core_.name(); }
@@ -445,7 +456,7 @@ class local_cache {
   detail::cache_core core_;
 };
 
-/// A single lazily loaded value that reset() invalidates on all nodes. It behaves like a cache with one key.
+/// A cache for a single value. Each node loads the value on first use, and reset() invalidates it on all nodes.
 /// Thread-safe.
 template <class V>
 class cached_reference {
@@ -457,7 +468,8 @@ class cached_reference {
       return std::make_shared<const V>((*static_cast<const std::function<V()>*>(core_.loader()))());
     }));
   }
-  /// Returns `f(*get())` without reference counting. See cache::visit().
+  /// Calls `f` with the value, loading it if necessary, and returns the result of `f`. This is faster than get()
+  /// because it avoids reference counting. The value stays valid until `f` returns.
   template <std::invocable<const V&> F>
   auto visit(F&& f) {
     const detail::cache_loan<V> loan(core_.borrow({}));
@@ -484,8 +496,8 @@ class [[gnu::visibility("default")]] cache_manager {
  public:
   struct impl;
 
-  /// Returns the named cache, creating it on the first call. Later calls keep the original loader. Caches with the same
-  /// name on different nodes invalidate each other unless they are local.
+  /// Returns the named cache, creating it on the first call. Later calls ignore their `loader` argument. Invalidations
+  /// reach the caches with the same name on all other nodes, unless cache_settings::local is set.
   ///
   /// `loader` runs on the thread that calls cache::get(). It may block and may run concurrently for different keys.
   /// `weigher` returns a value's weight (counted as at least 1) for cache_settings::max_weight. `per_entry` returns an
@@ -521,8 +533,9 @@ class [[gnu::visibility("default")]] cache_manager {
       };
     return cache<K, V>(open(name, std::move(t), settings, std::move(of_entry)));
   }
-  /// Like get(), but returns a cache that is private to this node and whose keys need no serializer.
-  /// cache_settings::local is always set.
+  /// Returns the named node-local cache, creating it on the first call. The cache never sends or receives
+  /// invalidations, regardless of `settings.local`, so its keys need no serializer. See get() for the parameters and
+  /// errors.
   template <hashable K, class V>
   local_cache<K, V> local(std::string_view name, std::function<V(const K&)> loader, cache_settings settings = {},
                           std::function<std::uint64_t(const K&, const V&)> weigher = {},
@@ -548,7 +561,8 @@ class [[gnu::visibility("default")]] cache_manager {
       };
     return local_cache<K, V>(open(name, std::move(t), settings, std::move(of_entry)));
   }
-  /// Like get(), but returns a cache for a single value, which `supplier` loads.
+  /// Returns the named single-value cache, creating it on the first call. The cache calls `supplier` to load the value
+  /// whenever it is needed and not cached. See get() for errors.
   template <class V>
   cached_reference<V> reference(std::string_view name, std::function<V()> supplier, cache_settings settings = {}) {
     const auto load = std::make_shared<const std::function<V()>>(std::move(supplier));
@@ -559,7 +573,8 @@ class [[gnu::visibility("default")]] cache_manager {
     return cached_reference<V>(open(name, std::move(t), settings));
   }
 
-  /// Clears every flushable cache on this node. Other nodes are not affected.
+  /// Clears all caches on this node, except those with cache_settings::flushable set to false. Other nodes are not
+  /// affected.
   void flush_all();
   /// Returns the names of this node's caches.
   std::vector<std::string> names() const;

@@ -16,20 +16,22 @@ namespace coterie {
 /// A handle to a named election, returned by node::election(). Copies refer to the same election. Thread-safe.
 class [[gnu::visibility("default"), nodiscard("call campaign() to become a candidate")]] election {
  public:
-  /// The function that runs while this node is the leader. Use the held_lock for fenced writes. The function must
-  /// return when the stop token is triggered. That happens when the node's lease expires (before another leader can
-  /// start), when the node stops or is passivated, and when the subscription is destroyed.
+  /// The callback that campaign() runs while this node is the leader. Pass its held_lock argument to writes that must
+  /// fail once leadership is lost. The callback must return when its stop token is triggered. That happens when the
+  /// node's lease expires (before another leader can start), when the node stops or enters passive (standby) mode, and
+  /// when the subscription returned by campaign() is destroyed.
   ///
-  /// A std::stop_callback on the token must not block or destroy the subscription. The function must not stop the node,
-  /// because stopping waits for it to return.
+  /// A std::stop_callback on the token must not block or destroy the subscription. Do not stop the node from the leader
+  /// callback, because stopping waits for that callback to return.
   using term = std::function<void(const held_lock&, std::stop_token)>;
   /// Makes this node a candidate and returns without blocking. Whenever the node is elected, `lead` runs on a dedicated
-  /// thread, where it may block. When it returns or throws, the next candidate becomes the leader and this one
-  /// campaigns again. A node that is passive or has no quorum is not elected. Destroying the subscription withdraws the
-  /// candidate and waits for `lead` to return.
+  /// thread, where it may block. When `lead` returns or throws, leadership passes to the next candidate and this node
+  /// campaigns again. A node that is in passive (standby) mode or has no quorum is not elected. Destroying the returned
+  /// subscription withdraws the candidate and waits for `lead` to return.
   ///
-  /// `label` is up to 255 bytes that all nodes can read, such as the leader's address. Fails with errc::limit if the
-  /// node already has 1,000 candidates. It can also fail with errc::bad_name or errc::closed.
+  /// `label` is text of up to 255 bytes, such as this node's address, that leader() reports while this node leads. The
+  /// call fails with errc::limit if this node already runs 1,000 campaigns. It can also fail with errc::bad_name or
+  /// errc::closed.
   subscription campaign(term lead, std::string label = {}) { return stand(std::move(lead), std::move(label)); }
   /// Older name of campaign().
   subscription stand(term, std::string label = {});
@@ -42,9 +44,10 @@ class [[gnu::visibility("default"), nodiscard("call campaign() to become a candi
   async_call<std::optional<lock_info>> async_leader() const;
   auto async_leader(auto token) const { return async_leader()(std::move(token)); }
 
-  /// Calls the function with the current leader (nullopt if there is none) as soon as this node knows it, and again
-  /// after each change. A leader that is replaced quickly may not be reported. The watch needs no quorum, so on a
-  /// partitioned node it reports no changes. Fails with errc::closed or errc::limit.
+  /// Registers a callback that receives the current leader (nullopt if there is none) as soon as this node knows it,
+  /// and again after each change. Short-lived leaders may be skipped. The watch needs no quorum: during a network
+  /// partition it stays open but reports no changes on an isolated node. Registration can fail with errc::closed or
+  /// errc::limit.
   subscription watch(std::function<void(const std::optional<lock_info>&)>, executor = {});
 
   /// Returns the name of the election.

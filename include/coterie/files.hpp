@@ -13,9 +13,10 @@
 namespace coterie {
 
 /// Atomically replaces the file at `path` by writing, syncing and renaming a temporary file in the same directory. A
-/// concurrent atomic_read() returns either the old or the new content, and the last of several writers wins. The file
-/// starts with a 32-byte header, so read it with atomic_read(). A symbolic link is replaced, not followed. The call
-/// blocks for as long as the file system does. A crash may leave a `.coterie-*.part` file, which is safe to delete.
+/// concurrent atomic_read() returns either the old or the new content, and the last of several writers wins. This
+/// function adds a 32-byte header before `content`, so use atomic_read() to read the file. A symbolic link is replaced,
+/// not followed. The call has no timeout, so it hangs if the file system hangs. A crash may leave a `.coterie-*.part`
+/// file, which is safe to delete.
 ///
 /// Fails with errc::not_found if the directory is missing, errc::limit if there is no space, and errc::unavailable for
 /// other I/O errors; the old file is unchanged in these cases. Fails with errc::indeterminate if the new file is in

@@ -29,20 +29,23 @@ struct kv_entry {
   std::string node;  ///< For an ephemeral key, the node whose session owns it. Otherwise empty.
 };
 
-/// The result of kv_store::list(). More than 200 keys or 8 MiB are read in several parts, so later entries may be newer
-/// than `revision`. A watch that starts at `revision` reports those changes again.
+/// The result of kv_store::list(). A result of more than 200 keys or 8 MiB is not a consistent snapshot: it is read in
+/// batches, so some entries may include changes made after `revision`. A watch that starts at `revision` still reports
+/// those changes.
 struct kv_list {
   std::vector<kv_entry> entries;  ///< The entries, sorted by key.
-  std::uint64_t revision = 0;     ///< The entries include all changes up to this revision. Start a watch here.
+  /// The store revision at which the listing began. Pass it to kv_store::watch_all() to receive every later change.
+  std::uint64_t revision = 0;
 };
 
 /// Options for writing a key.
 struct kv_options {
-  /// Makes the key ephemeral: it is removed when this node stops or its session expires (node_options::session_ttl). A
-  /// session can also expire during a process pause or a loss of quorum. To restore the key afterwards, watch it and
-  /// put it again from an application thread.
+  /// If true, the key is ephemeral: it is deleted when this node stops or fails to renew its session within
+  /// node_options::session_ttl, for example during a process pause or a loss of quorum. To restore the key after such
+  /// an expiry, watch it and put it again from your own thread, not from the watch callback.
   bool ends_with_node = false;
-  /// Fences the write: it fails with errc::lock_lost unless this lock is still held with this fencing token.
+  /// A lock that must still be held for the write to succeed, as returned by cluster_mutex::guard(). If the lock has
+  /// been released or lost since then, the write fails with errc::lock_lost.
   std::optional<held_lock> only_with{};
 };
 
@@ -60,7 +63,8 @@ struct kv_change {
   kind what = kind::put;
   std::string key, value;
   std::uint64_t revision = 0;
-  bool more = false;  ///< True if more events of the same transaction (and revision) follow.
+  /// True if the next event belongs to the same transaction, and therefore has the same revision.
+  bool more = false;
 };
 
 class kv_step;
@@ -75,7 +79,8 @@ class kv_step {
     conditions_.push_back({std::string(key), revision});
     return *this;
   }
-  /// Fences the transaction: it fails with errc::lock_lost unless the lock is still held with this fencing token.
+  /// Makes the transaction conditional on a lock, as returned by cluster_mutex::guard(). If the lock has been released
+  /// or lost since then, the commit fails with errc::lock_lost.
   kv_transaction& only_with(held_lock lock) {
     lock_ = std::move(lock);
     return *this;
@@ -92,8 +97,8 @@ class kv_step {
   kv_transaction& touch(std::string_view key, ms ttl) { return with({action::touch, std::string(key), {}, 0, ttl}); }
   /// Deletes the key.
   kv_transaction& remove(std::string_view key) { return with({action::remove, std::string(key), {}, 0, {}}); }
-  /// Deletes all keys with the prefix. The transaction fails with errc::limit if its prefixes match more than 10,000
-  /// keys.
+  /// Adds an operation that deletes all keys that start with `prefix`. The commit fails with errc::limit if the
+  /// transaction's remove_all() operations match more than 10,000 keys in total.
   kv_transaction& remove_all(std::string_view prefix) {
     return with({action::remove_all, std::string(prefix), {}, 0, {}});
   }
@@ -128,11 +133,12 @@ class [[gnu::visibility("default")]] kv_pages {
   /// minute has passed since the previous page, and with errc::limit if 32 listings are already open on this node.
   [[nodiscard("each page is returned only once")]] std::vector<kv_entry> next();
   [[nodiscard("each page is returned only once")]] std::vector<kv_entry> next(std::error_code&);
-  /// The asynchronous form of next(). Only one call may be in progress at a time. After a cancellation, the next call
-  /// returns the cancelled page or fails with errc::retention_gap.
+  /// Reads the next page asynchronously. Only one call may be in progress at a time. Cancelling a call never skips a
+  /// page: the following call either returns that page or fails with errc::retention_gap.
   async_call<std::vector<kv_entry>> async_next();
   auto async_next(auto token) { return async_next()(std::move(token)); }
-  /// Returns the snapshot's revision, at which a watch can start, or 0 before the first page is read.
+  /// Returns the store revision that all pages reflect, or 0 if no page has been read yet. Pass it to
+  /// kv_store::watch_all() to receive every later change.
   std::uint64_t revision() const noexcept;
 
  private:
@@ -214,8 +220,8 @@ class [[gnu::visibility("default")]] kv_store {
   /// deleted in transactions of up to 1,000, so a failed call may have deleted some of them.
   std::uint64_t remove_all(std::string_view prefix);
   std::uint64_t remove_all(std::string_view prefix, std::error_code&);
-  /// Applies all operations of the transaction atomically and returns their shared revision. If a condition is not met,
-  /// changes nothing and returns nullopt.
+  /// Applies all operations of the transaction atomically and returns the new store revision. If one of the
+  /// transaction's conditions is not met, the call changes nothing and returns nullopt.
   [[nodiscard("check whether the transaction was applied")]] std::optional<std::uint64_t> commit(
       const kv_transaction& txn) {
     return change(txn);
@@ -231,13 +237,16 @@ class [[gnu::visibility("default")]] kv_store {
 
   /// A callback that receives the events of a watch.
   using handler = std::function<void(const kv_change&)>;
-  /// Calls the handler once for each change of the key, in revision order. The watch starts after the revision `after`,
-  /// typically from get() or list(), or with the next change if `after` is nullopt.
+  /// Watches a key and calls the handler once for each change, in revision order. The watch reports changes newer than
+  /// the revision `after`, which typically comes from get() or list(). If `after` is nullopt, it reports only future
+  /// changes.
   ///
-  /// A node retains the last 8,192 changes or 16 MiB. If `after` is older than that, and the key has changed since or
-  /// does not exist, the call throws retention_gap_error. In that case, read the key again.
+  /// Each node keeps a history of the last 8,192 changes, up to 16 MiB. If `after` predates that history, the call
+  /// throws retention_gap_error, unless the key exists and has not changed since `after`. To recover, read the key
+  /// again and start a new watch.
   subscription watch(std::string_view key, std::optional<std::uint64_t> after, handler, executor = {});
-  /// Like watch(), but watches all keys that start with `prefix`.
+  /// Watches all keys that start with `prefix`, and calls the handler for each change newer than the revision `after`.
+  /// If `after` is nullopt, only future changes are reported. See watch() for ordering and errors.
   subscription watch_all(std::string_view prefix, std::optional<std::uint64_t> after, handler, executor = {});
 
   // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
@@ -258,7 +267,8 @@ class [[gnu::visibility("default")]] kv_store {
                                             const std::optional<held_lock>& only_with = {});
   async_call<std::uint64_t> async_remove_all(std::string_view prefix);
   async_call<std::optional<std::uint64_t>> async_commit(const kv_transaction& txn) { return async_change(txn); }
-  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
+  /// Starts async_get() with an Asio completion token, such as asio::use_awaitable. Include coterie/asio.hpp to use any
+  /// overload that takes a token.
   auto async_get(std::string_view key, auto token) const { return async_get(key)(std::move(token)); }
   auto async_list(std::string_view prefix, auto token) const { return async_list(prefix)(std::move(token)); }
   auto async_time_left(std::string_view key, auto token) const { return async_time_left(key)(std::move(token)); }

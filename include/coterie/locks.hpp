@@ -30,9 +30,11 @@ constexpr ms wait_of(const std::chrono::duration<Rep, Period>& d) {
 
 /// Options for acquiring a lock or a semaphore permit.
 struct lock_options {
-  std::string label{};  ///< Describes the holder to operators, for example in lock lists. Up to 255 bytes.
-  /// If the owner loses the lock without releasing it, nobody gets the lock for at least this long (up to 60 s). This
-  /// protects resources that may still be processing the owner's work. A released or broken lock is free at once.
+  /// Free text of up to 255 bytes that identifies the lock holder, for example in `coterie lock list`.
+  std::string label{};
+  /// If the owner loses the lock without releasing it, for example in a crash, the lock stays unavailable for at least
+  /// this long (up to 60 s). This gives the owner's in-flight requests to other systems time to finish. There is no
+  /// delay after a normal release or lock_service::break_lock().
   ms lock_delay{0};
 };
 
@@ -50,17 +52,23 @@ struct lock_info {
   std::string owner_node;
   std::uint64_t fence = 0;  ///< The owner's fencing token.
   wall_time acquired;       ///< When the lock was acquired, according to the owner's clock.
-  /// The number of waiters on the owner's node, plus one for each other node that has waiters.
+  /// A lower bound on the number of callers waiting for the lock. Waiters on the owner's node are counted individually,
+  /// but all waiters on any other node count as one.
   std::uint32_t waiters = 0;
   std::string label;
-  bool shared = false;               ///< True if the lock is shared. The fields above then describe the first holder.
-  std::uint32_t permits = 0;         ///< The semaphore's total number of permits, or 0 for a lock.
-  std::uint32_t owners = 1;          ///< The number of current holders.
-  std::vector<lock_owner> others{};  ///< The holders after the first. lock_service::list() returns at most 9.
-  bool delayed = false;              ///< True if the lease has expired but the lock delay is still running.
+  /// True if the lock is held in shared mode. In that case, `owner_node`, `fence`, `acquired` and `label` describe the
+  /// first holder, and `others` lists the rest.
+  bool shared = false;
+  std::uint32_t permits = 0;  ///< The semaphore's total number of permits, or 0 for a lock.
+  std::uint32_t owners = 1;   ///< The number of current holders.
+  /// The additional holders of a shared lock or semaphore, excluding the one that `owner_node` and `fence` describe.
+  /// lock_service::list() truncates this vector to 9 entries.
+  std::vector<lock_owner> others{};
+  /// True if the owner's lease has expired, but the lock cannot be acquired until lock_options::lock_delay has elapsed.
+  bool delayed = false;
 };
 
-/// Reports that a holder on this node lost a lock without unlocking it.
+/// The event that lock_service::on_event() delivers when a lock held on this node is lost or its owning thread exits.
 struct lock_event {
   /// The reason why the lock is no longer held.
   enum class kind {
@@ -72,8 +80,9 @@ struct lock_event {
   std::uint64_t fence = 0;
 };
 
-/// A held lock or permit that belongs to this object rather than to a thread. Use it in coroutines and for work that
-/// moves between threads. The destructor releases the lock. Move-only. All operations except moving are thread-safe.
+/// An RAII owner of an acquired lock or semaphore permit. Ownership is not tied to a thread, so you can use it in
+/// coroutines and for work that moves between threads. The destructor releases the lock. Move-only. All operations
+/// except moving are thread-safe.
 class [[gnu::visibility("default"), nodiscard("discarding the lease releases the lock")]] lock_lease {
  public:
   /// Creates an empty lease that holds no lock.
@@ -86,7 +95,8 @@ class [[gnu::visibility("default"), nodiscard("discarding the lease releases the
   const std::string& name() const noexcept;
   /// Returns the fencing token, which increases with each new owner of the lock.
   std::uint64_t fence() const noexcept;
-  /// Returns the lock's name and fencing token for use in fenced writes. See cluster_mutex::guard().
+  /// Returns the lock's name and fencing token. Pass the result to a write, for example in kv_options::only_with, to
+  /// make that write fail with errc::lock_lost if the lock is no longer held.
   held_lock guard() const;
   /// Returns true if this object holds the lock and its lease is still valid.
   bool held() const noexcept;
@@ -111,22 +121,24 @@ class [[gnu::visibility("default"), nodiscard("discarding the lease releases the
 /// The lock is held only while the node can renew its lease (node_options::session_ttl). Long-running work should watch
 /// lost() or pass fence() to the resource that it writes to.
 ///
-/// All functions are thread-safe and refer to the calling thread's ownership. Blocking calls fail with errc::no_quorum
-/// after node_options::call_timeout without a quorum, with errc::passive on a passive node, with errc::closed if the
-/// node stops, and with errc::in_callback on the node's callback thread.
+/// Threads may share a handle; functions such as held() and unlock() apply to the calling thread. Blocking calls fail
+/// with errc::no_quorum if no quorum is reachable for node_options::call_timeout, errc::passive if the node is in
+/// passive (standby) mode, errc::closed if it stops, and errc::in_callback if made on its callback thread.
 class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock: call lock()")]] cluster_mutex {
  public:
-  /// Blocks until this thread owns the lock. A recursive call needs no network traffic, and fails with errc::lock_lost
-  /// if the thread has lost the lock in the meantime.
+  /// Blocks until this thread owns the lock. If this thread has already locked it, the call returns without contacting
+  /// the cluster, or fails with errc::lock_lost if the lock has since been lost.
   void lock();
   void lock(std::error_code&);
-  /// Blocks until this thread owns the lock and returns true, or returns false if the token is triggered first. A lock
-  /// that is granted concurrently with the stop request is released immediately.
+  /// Waits for the lock until a stop is requested through the stop token. Returns true if this thread acquired the
+  /// lock, or false if the wait was cancelled. If the cluster grants the lock just as the wait is cancelled, the lock
+  /// is released automatically.
   [[nodiscard("check whether the lock was acquired")]] bool lock(std::stop_token);
   [[nodiscard("check whether the lock was acquired")]] bool lock(std::stop_token, std::error_code&);
 
   /// Tries to acquire the lock in one round trip. Returns false if another thread or node owns it. Fails with
-  /// errc::indeterminate if the response is lost; if the lock was granted, it is then released automatically.
+  /// errc::indeterminate if the cluster's response is lost. After that error you do not hold the lock and need not
+  /// unlock it.
   [[nodiscard("check whether the lock was acquired")]] bool try_lock();
   [[nodiscard("check whether the lock was acquired")]] bool try_lock(std::error_code&);
   /// Waits up to `d` for the lock, with a precision of about 100 ms. Returns false if another owner still holds it.
@@ -159,15 +171,16 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
   /// lock, sets errc::not_owner and does nothing.
   void unlock(std::error_code&) noexcept;
 
-  /// Blocks until this thread holds the lock in shared (reader) mode, as SharedTimedMutex specifies. A waiting writer
-  /// has priority over readers that arrive later. Each acquisition needs a quorum. A shared lock cannot be upgraded:
-  /// lock() then fails with errc::bad_argument. A thread that holds the lock exclusively may also call lock_shared().
+  /// Blocks until this thread holds the lock in shared (reader) mode, like std::shared_timed_mutex::lock_shared(). A
+  /// waiting writer has priority over readers that arrive later. Each acquisition needs a quorum. A thread that holds
+  /// the lock exclusively may also call lock_shared(), but a reader cannot upgrade: its call to lock() fails with
+  /// errc::bad_argument.
   void lock_shared();
   void lock_shared(std::error_code&);
-  /// The shared-mode forms of try_lock(), try_lock_for() and try_lock_until(). They return true if the lock was
-  /// acquired.
+  /// Tries once to acquire the lock in shared (reader) mode. Returns true if the lock was acquired.
   [[nodiscard("check whether the lock was acquired")]] bool try_lock_shared();
   [[nodiscard("check whether the lock was acquired")]] bool try_lock_shared(std::error_code&);
+  /// Waits up to `d` to acquire the lock in shared (reader) mode. Returns true if the lock was acquired.
   template <class Rep, class Period>
   [[nodiscard("check whether the lock was acquired")]] bool try_lock_shared_for(
       const std::chrono::duration<Rep, Period>& d) {
@@ -178,6 +191,7 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
       const std::chrono::duration<Rep, Period>& d, std::error_code& ec) {
     return lock_shared_within(detail::wait_of(d), ec);
   }
+  /// Waits until `t` to acquire the lock in shared (reader) mode. Returns true if the lock was acquired.
   template <class Clock, class Duration>
   [[nodiscard("check whether the lock was acquired")]] bool try_lock_shared_until(
       const std::chrono::time_point<Clock, Duration>& t) {
@@ -194,22 +208,23 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
   /// Returns the fencing token, which increases with each new owner of the lock. It remains available until unlock(),
   /// even if the lock is lost. Returns 0 if this thread has not acquired the lock.
   std::uint64_t fence() const noexcept;
-  /// Returns the lock's name and fencing token for use in fenced writes. journal::enqueue(), kv_options::only_with and
-  /// cache::invalidate_and_wait() accept it, and fail with errc::lock_lost once the lock has been released or lost.
+  /// Returns the lock's name and fencing token. Pass the result to journal::enqueue(), kv_options::only_with or
+  /// cache::invalidate_and_wait() to make the write fail with errc::lock_lost if the lock is no longer held.
   held_lock guard() const;
   /// Returns true if this thread owns the lock and its lease is still valid.
   bool held() const noexcept;
   /// Returns how long the lease stays valid without another renewal, by the local clock, or 0 if the lock is not held.
   ms lease_left() const noexcept;
-  /// Returns a stop token that is triggered when the lock is lost. That happens before another owner can acquire it,
-  /// unless this process was paused or the lock was broken with lock_service::break_lock(). If this thread does not
-  /// hold the lock, the token is already triggered. A std::stop_callback on the token must return quickly and must not
-  /// block, because it runs on the thread that expires all of the node's leases.
+  /// Returns a stop token that is triggered when the lock is lost. The token is triggered before another owner can
+  /// acquire the lock, unless this process was paused or the lock was forcibly released with
+  /// lock_service::break_lock(). If this thread does not hold the lock, the token is already triggered. A
+  /// std::stop_callback on the token must return quickly and must not block, because it runs on the thread that expires
+  /// all of the node's leases.
   std::stop_token lost() const;
 
-  /// Returns the lock's current owner, or nullopt if the lock is free. The call needs a quorum and then queries the
-  /// owner's node. If that node does not respond within 300 ms, the result describes the lock as it was when that node
-  /// acquired it.
+  /// Returns the lock's current owner and status, or nullopt if the lock is free. The call needs a quorum. It also asks
+  /// the owner's node for up-to-date details; if that node does not respond within 300 ms, the call returns the details
+  /// that were recorded when the node acquired the lock.
   std::optional<lock_info> info() const;
   std::optional<lock_info> info(std::error_code&) const;
 
@@ -217,15 +232,17 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
   const std::string& name() const noexcept { return name_; }
 
   // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
-  /// Acquires the lock and completes with a lock_lease that owns it. These calls are not recursive: a second call waits
-  /// like any other contender.
+  /// Acquires the lock asynchronously. The result is a lock_lease that owns the lock. Unlike lock(), this function is
+  /// not recursive: a second call waits until the first lock_lease is released.
   async_call<lock_lease> async_lock();
   async_call<lock_lease> async_lock_shared();
-  /// Completes with a lease, or with nullopt if the lock is not acquired within `wait`. A `wait` of 0 tries once.
+  /// Tries asynchronously to acquire the lock within `wait`. The result is a lock_lease that owns the lock, or nullopt
+  /// if the wait times out. If `wait` is 0, the call makes a single attempt.
   async_call<std::optional<lock_lease>> async_try_lock(ms wait);
   async_call<std::optional<lock_lease>> async_try_lock_shared(ms wait);
   async_call<std::optional<lock_info>> async_info() const;
-  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
+  /// Starts async_lock() with an Asio completion token, such as asio::use_awaitable. Include coterie/asio.hpp to use
+  /// any overload that takes a token.
   auto async_lock(auto token) { return async_lock()(std::move(token)); }
   auto async_lock_shared(auto token) { return async_lock_shared()(std::move(token)); }
   auto async_try_lock(ms wait, auto token) { return async_try_lock(wait)(std::move(token)); }
@@ -246,13 +263,14 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
 
 /// A handle to a cluster-wide counting semaphore. Each acquired permit is a lock_lease, which any thread may use.
 /// Concurrent users must specify the same permit count: acquiring fails with errc::bad_argument if the count differs or
-/// the name is held as a lock. Other errors are the same as for cluster_mutex. Thread-safe.
+/// a lock with the same name is currently held. Other errors are the same as for cluster_mutex. Thread-safe.
 class [[gnu::visibility("default"), nodiscard("the handle holds no permit: call acquire()")]] cluster_semaphore {
  public:
   /// Blocks until a permit is available and returns it. Waiters on all nodes are served in arrival order.
   lock_lease acquire();
   lock_lease acquire(std::error_code&);
-  /// Returns a permit, or nullopt if none becomes available within `wait`. A `wait` of 0 tries once.
+  /// Acquires and returns a permit, or returns nullopt if none becomes available within `wait`. If `wait` is 0, the
+  /// call makes a single attempt.
   [[nodiscard("discarding the permit releases it")]] std::optional<lock_lease> try_acquire(ms wait = ms(0));
   [[nodiscard("discarding the permit releases it")]] std::optional<lock_lease> try_acquire(ms wait, std::error_code&);
 
@@ -264,7 +282,8 @@ class [[gnu::visibility("default"), nodiscard("the handle holds no permit: call 
   // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
   async_call<lock_lease> async_acquire();
   async_call<std::optional<lock_lease>> async_try_acquire(ms wait);
-  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
+  /// Starts async_acquire() with an Asio completion token, such as asio::use_awaitable. Include coterie/asio.hpp to use
+  /// any overload that takes a token.
   auto async_acquire(auto token) { return async_acquire()(std::move(token)); }
   auto async_try_acquire(ms wait, auto token) { return async_try_acquire(wait)(std::move(token)); }
 
@@ -286,18 +305,19 @@ class [[gnu::visibility("default")]] lock_service {
   /// generated freely.
   cluster_mutex get(std::string_view name, lock_options = {});
 
-  /// Returns a handle to a semaphore with 1 to 1,000 permits, without acquiring one. Names follow the rules of get().
+  /// Returns a handle to the named semaphore without acquiring a permit. `permits` is the total number of permits, from
+  /// 1 to 1,000. `name` must be 1 to 255 bytes of printable UTF-8.
   cluster_semaphore semaphore(std::string_view name, std::uint32_t permits, lock_options = {});
 
-  /// A callback that receives either an error or the acquired lease.
+  /// The callback of async_acquire(). It receives either an error or a lock_lease that owns the acquired lock.
   using on_acquired = std::function<void(std::error_code, lock_lease)>;
-  /// Requests the lock without blocking. The handler is called once, on the node's callback executor. The request fails
-  /// with errc::held after `wait`, or waits indefinitely if `wait` is omitted. Other errors are the same as for
-  /// cluster_mutex::lock(). If the node's callback thread has stopped, the handler runs on the calling thread with
-  /// errc::closed.
+  /// Requests the named lock without blocking, and calls the callback once with the result, on the node's callback
+  /// executor. If the lock is still taken after `wait`, the callback receives errc::held. If `wait` is omitted, the
+  /// request waits indefinitely. Other errors are the same as for cluster_mutex::lock(). If the node's callback thread
+  /// has stopped, the callback runs on the calling thread and receives errc::closed.
   void async_acquire(std::string_view name, lock_options, on_acquired, std::optional<ms> wait = {});
-  /// Like async_acquire(), but requests the lock in shared mode. If `permits` is not 0, requests one permit of a
-  /// semaphore of that size.
+  /// Requests a shared (reader) lock or a semaphore permit without blocking. If `permits` is 0, `name` is a lock;
+  /// otherwise it is a semaphore with that total number of permits. The callback and `wait` work as in async_acquire().
   void async_acquire_shared(std::string_view name, lock_options, on_acquired, std::optional<ms> wait = {},
                             std::uint32_t permits = 0);
   /// Forcibly releases the lock or permit that is held with this fencing token, on any node. The next owner may acquire
@@ -305,23 +325,26 @@ class [[gnu::visibility("default")]] lock_service {
   void break_lock(std::string_view name, std::uint64_t fence);
   void break_lock(std::string_view name, std::uint64_t fence, std::error_code&);
 
-  /// Returns all locks that are held in the cluster. Needs a quorum and queries the owners, like cluster_mutex::info().
+  /// Returns all locks that are held in the cluster. The call needs a quorum, and also asks each owner's node for
+  /// up-to-date details.
   std::vector<lock_info> list() const;
   std::vector<lock_info> list(std::error_code&) const;
-  /// Returns the held locks according to this node's local replica, without a quorum. The result includes released
-  /// locks that a node has cached for its next caller. Fails with errc::unavailable if the replica may be more than
-  /// `max_age` out of date.
+  /// Lists the held locks from this node's local replica, which needs no quorum but may be out of date. A recently
+  /// unlocked lock may still be listed, because a node can keep a lock for its next local caller. Fails with
+  /// errc::unavailable if the replica may be more than `max_age` out of date. If `max_age` is omitted, any age is
+  /// accepted.
   stale<std::vector<lock_info>> stale_list(std::optional<ms> max_age = {}) const;
   stale<std::vector<lock_info>> stale_list(std::optional<ms> max_age, std::error_code&) const;
 
-  /// Calls the function when a holder on this node loses a lock, or a thread exits while holding one.
+  /// Registers a callback that runs when a lock held on this node is lost, or when a thread exits while holding a lock.
   subscription on_event(std::function<void(const lock_event&)>, executor = {});
 
   // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
   async_call<void> async_break_lock(std::string_view name, std::uint64_t fence);
   async_call<std::vector<lock_info>> async_list() const;
   async_call<stale<std::vector<lock_info>>> async_stale_list(std::optional<ms> max_age) const;
-  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
+  /// Starts async_break_lock() with an Asio completion token, such as asio::use_awaitable. Include coterie/asio.hpp to
+  /// use any overload that takes a token.
   auto async_break_lock(std::string_view name, std::uint64_t fence, auto token) {
     return async_break_lock(name, fence)(std::move(token));
   }

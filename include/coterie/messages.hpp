@@ -18,29 +18,33 @@ namespace detail {
 class node_core;
 }
 
-/// A published message or a request, as its handler receives it.
+/// An incoming message or request, passed to the callback of messenger::listen() or messenger::answer().
 struct message {
   std::string channel, body;
   std::string sender;  ///< The name of the sending node.
-  /// A counter that increases each time the sender starts. It restarts at 1 after --rejoin or if the sender's data is
-  /// erased.
+  /// The sending node's start count, which lets you detect that it restarted. The count is reset to 1 if that node's
+  /// data is erased or it is started with `coterie run --rejoin`.
   std::uint64_t boot_epoch = 0;
-  /// The sequence number for this sender and channel, which starts at 1 each time the sender starts. A gap means that
-  /// messages were lost, or that the sender used 65,536 other channels in between.
+  /// The message's sequence number, counted per sending node and channel. It restarts at 1 when the sender restarts. A
+  /// gap normally means that messages were lost. A gap can also appear without loss if the sender published on 65,536
+  /// other channels between two messages on this one.
   std::uint64_t seq = 0;
 };
 
 /// One node's reply to a request, or the reason why there is no reply.
 struct node_answer {
-  /// The status of the request on that node.
+  /// The outcome of sending a request to one node.
   enum class kind {
     answered,  ///< The node replied.
     failed,    ///< The node's handler threw an exception.
     nobody,    ///< The node has no handler for the channel.
     late,      ///< No reply arrived before the timeout. The handler may have run.
     gone,      ///< The node became unreachable or its handler was unregistered. The handler may have run.
-    outdated,  ///< The node does not support requests: its version is too old or its feature level is below 3.
-    busy,      ///< Too many requests are already waiting on the node.
+    /// The target node does not support request/reply: it runs an older coterie version, or its feature level (which
+    /// determines the features enabled during an upgrade) is below 3. See docs/how-to/upgrade.md.
+    outdated,
+    /// The target node rejected the request because too many are already queued there.
+    busy,
   };
   std::string node;  ///< The name of the node that was asked.
   kind what = kind::late;
@@ -52,17 +56,17 @@ struct node_answer {
 /// Returns the name of the status, such as "answered" or "failed".
 [[gnu::visibility("default")]] const char* to_string(node_answer::kind) noexcept;
 
-/// Publish/subscribe and request/reply messaging. Obtain it from node::messages(). Thread-safe. ask() and ask_all()
-/// block, and fail with errc::in_callback on the node's callback thread. All other functions may be called on that
-/// thread.
+/// Provides publish/subscribe and request/reply messaging between nodes. Obtain it from node::messages(). Thread-safe.
+/// You can call every function from the node's callback thread except ask() and ask_all(), which block and therefore
+/// fail there with errc::in_callback.
 class [[gnu::visibility("default")]] messenger {
  public:
   /// Sends a message to every other live node, without blocking. Listeners on this node do not receive it. Messages
   /// from one node on one channel arrive in order.
   ///
-  /// Fails with errc::limit if the message violates node_options::max_channel, max_body or message_profile. It also
-  /// fails with errc::limit, and can be retried later, if node_options::messages_per_second is exceeded or 65,536
-  /// messages or 64 MiB are waiting to be sent. Fails with errc::closed if the node has stopped.
+  /// Fails with errc::limit if the message violates node_options::max_channel, max_body or message_profile. The same
+  /// error occurs if node_options::messages_per_second is exceeded or the send queue is full (65,536 messages or 64
+  /// MiB); in those two cases, retry later. Fails with errc::closed if the node has stopped.
   void publish(std::string_view channel, std::string_view body);
   void publish(std::string_view channel, std::string_view body, std::error_code&);
 
@@ -76,17 +80,17 @@ class [[gnu::visibility("default")]] messenger {
   /// if the requester has stopped waiting. message::boot_epoch and message::seq are 0 in requests.
   ///
   /// Fails with errc::limit if the channel name is invalid, and with errc::exists if this node already has a handler
-  /// for it. Destroying the subscription blocks until the handler is unregistered; later requests get
-  /// node_answer::kind::nobody.
+  /// for it. Destroying the subscription blocks until the handler is unregistered; later requests get the status
+  /// node_answer::kind::nobody (no handler).
   subscription answer(std::string_view channel, std::function<std::string(const message&)> f, executor = {});
 
-  /// Sends a request to the named node, which may be this one, and returns the reply. `timeout` defaults to the current
-  /// call_within or node_options::call_timeout.
+  /// Sends a request to the named node, which may be this one, and returns the reply. If `timeout` is omitted,
+  /// node_options::call_timeout applies, unless a call_within object overrides it on this thread.
   ///
   /// Fails with errc::indeterminate if no reply arrived but the handler may have run, and with errc::timeout if the
   /// node was not reached in time. Fails with errc::not_found if the node does not exist or has no handler, and with
-  /// errc::unavailable if the handler threw or the node is gone or too old. Fails with errc::limit if the request
-  /// exceeds the limits of publish(), or if too many requests are waiting.
+  /// errc::unavailable if the handler threw or the node is unreachable or runs a version without request/reply. Fails
+  /// with errc::limit if the request exceeds the limits of publish(), or if too many requests are waiting.
   std::string ask(std::string_view node, std::string_view channel, std::string_view body,
                   std::optional<ms> timeout = {});
   std::string ask(std::string_view node, std::string_view channel, std::string_view body, std::optional<ms> timeout,
@@ -105,10 +109,14 @@ class [[gnu::visibility("default")]] messenger {
                  std::optional<ms> timeout = {});
 
   // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
-  /// The asynchronous forms of ask() and ask_all(). Set their timeout with async_call::within().
+  /// Sends a request to one node asynchronously; see ask() for the result and errors. To set a timeout, call within()
+  /// on the returned object.
   async_call<std::string> async_ask_one(std::string_view node, std::string_view channel, std::string_view body);
+  /// Sends a request to all live nodes asynchronously; see ask_all() for the result and errors. To set a timeout, call
+  /// within() on the returned object.
   async_call<std::vector<node_answer>> async_ask_all(std::string_view channel, std::string_view body);
-  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
+  /// Starts async_ask_one() with an Asio completion token, such as asio::use_awaitable. Include coterie/asio.hpp to use
+  /// any overload that takes a token.
   auto async_ask_one(std::string_view node, std::string_view channel, std::string_view body, auto token) {
     return async_ask_one(node, channel, body)(std::move(token));
   }

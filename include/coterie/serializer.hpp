@@ -84,7 +84,7 @@ T take_part(std::span<const std::byte>& in) {
 /// Encodes a string as its raw bytes.
 template <>
 struct default_serializer<std::string> {
-  /// The version of this encoding; see serializer_for.
+  /// The version number of this serializer's data format. It increases whenever the format changes.
   static constexpr std::uint32_t schema_version = 1;
   void encode(const std::string& s, bytes& out) const { detail::append_text(s, out); }
   std::string decode(std::span<const std::byte> in) const { return std::string(detail::text_of(in)); }
@@ -93,7 +93,7 @@ struct default_serializer<std::string> {
 /// Encodes a bool as the text `true` or `false`.
 template <>
 struct default_serializer<bool> {
-  /// The version of this encoding; see serializer_for.
+  /// The version number of this serializer's data format. It increases whenever the format changes.
   static constexpr std::uint32_t schema_version = 1;
   void encode(bool b, bytes& out) const { detail::append_text(b ? "true" : "false", out); }
   bool decode(std::span<const std::byte> in) const { return detail::text_of(in) == "true"; }
@@ -102,7 +102,7 @@ struct default_serializer<bool> {
 /// Encodes an integer as decimal text.
 template <std::integral T>
 struct default_serializer<T> {
-  /// The version of this encoding; see serializer_for.
+  /// The version number of this serializer's data format. It increases whenever the format changes.
   static constexpr std::uint32_t schema_version = 1;
   void encode(T v, bytes& out) const {
     std::array<char, 24> text{};
@@ -125,7 +125,7 @@ struct default_serializer<T> {
 template <class T>
 requires std::is_enum_v<T>
 struct default_serializer<T> {
-  /// The version of this encoding; see serializer_for.
+  /// The version number of this serializer's data format. It increases whenever the format changes.
   static constexpr std::uint32_t schema_version = 1;
   using number = std::underlying_type_t<T>;
   void encode(T v, bytes& out) const { default_serializer<number>{}.encode(static_cast<number>(v), out); }
@@ -135,7 +135,7 @@ struct default_serializer<T> {
 /// Encodes a tuple as a sequence of length-prefixed elements.
 template <class... T>
 requires(detail::serializable<T>&&...) struct default_serializer<std::tuple<T...>> {
-  /// The version of this encoding; see serializer_for.
+  /// The version number of this serializer's data format. It increases whenever the format changes.
   static constexpr std::uint32_t schema_version = 1;
   void encode(const std::tuple<T...>& v, bytes& out) const {
     std::apply([&](const auto&... part) { (detail::append_part(part, out), ...); }, v);
@@ -151,7 +151,7 @@ requires(detail::serializable<T>&&...) struct default_serializer<std::tuple<T...
 template <class A, class B>
 requires detail::serializable<A> && detail::serializable<B>
 struct default_serializer<std::pair<A, B>> {
-  /// The version of this encoding; see serializer_for.
+  /// The version number of this serializer's data format. It increases whenever the format changes.
   static constexpr std::uint32_t schema_version = 1;
   void encode(const std::pair<A, B>& v, bytes& out) const {
     detail::append_part(v.first, out);
@@ -168,7 +168,7 @@ struct default_serializer<std::pair<A, B>> {
 template <class T>
 requires detail::serializable<T>
 struct default_serializer<std::optional<T>> {
-  /// The version of this encoding; see serializer_for.
+  /// The version number of this serializer's data format. It increases whenever the format changes.
   static constexpr std::uint32_t schema_version = 1;
   void encode(const std::optional<T>& v, bytes& out) const {
     if (v) detail::append_part(*v, out);
@@ -183,7 +183,7 @@ struct default_serializer<std::optional<T>> {
 template <class T>
 requires detail::serializable<T>
 struct default_serializer<std::vector<T>> {
-  /// The version of this encoding; see serializer_for.
+  /// The version number of this serializer's data format. It increases whenever the format changes.
   static constexpr std::uint32_t schema_version = 1;
   void encode(const std::vector<T>& v, bytes& out) const {
     for (const T& part : v) detail::append_part(part, out);
@@ -199,7 +199,7 @@ struct default_serializer<std::vector<T>> {
 template <class K, class V>
 requires detail::serializable<K> && detail::serializable<V>
 struct default_serializer<std::map<K, V>> {
-  /// The version of this encoding; see serializer_for.
+  /// The version number of this serializer's data format. It increases whenever the format changes.
   static constexpr std::uint32_t schema_version = 1;
   void encode(const std::map<K, V>& v, bytes& out) const {
     for (const auto& [key, value] : v) {
