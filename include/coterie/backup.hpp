@@ -12,21 +12,26 @@
 
 namespace coterie {
 
-/// Describes the first node of the new cluster. It is the only voter until other nodes join with its address as a seed.
+/// The settings of the node that restore_snapshot() or recover_from_home() creates. That node starts as the only voter
+/// of a new cluster with the restored data. Other nodes join by using its address as a seed.
 struct new_home {
-  std::filesystem::path local_home{};  ///< The node's data directory, which must be empty or not exist yet.
+  std::filesystem::path local_home{};  ///< The data directory to restore into. It must be empty or not exist yet.
   std::string name{};                  ///< The node's display name.
   std::string advertise{};             ///< HOST or HOST:PORT at which peers reach the node (default port 7400).
-  std::string cluster{};               ///< The new cluster's name. If empty, the old name is kept.
+  std::string cluster{};               ///< The name of the restored cluster. Defaults to the original cluster's name.
 };
 
-/// Describes the restored cluster. It has a new cluster id, so nodes of the old cluster never merge with it.
+/// The result of restore_snapshot() or recover_from_home(). The restored cluster gets a new cluster id, so it never
+/// merges with surviving nodes of the original cluster.
 struct restored {
-  std::string cluster;     ///< The name of the new cluster.
-  std::string cluster_id;  ///< The id of the new cluster, as 32 hexadecimal digits.
-  /// The index of the last log entry that was restored. Fencing tokens and journal ids continue to increase.
+  std::string cluster;     ///< The name of the restored cluster.
+  std::string cluster_id;  ///< The id of the restored cluster, as 32 hexadecimal digits.
+  /// The index of the last replicated log entry that was restored. A restore does not reset fencing tokens or journal
+  /// entry ids; they continue to increase.
   std::uint64_t index = 0;
-  std::string warning{};  ///< Empty, or a warning that writes may be lost or revoked API tokens restored.
+  /// A warning for the operator that the restore may have lost writes or made revoked API tokens valid again. Empty if
+  /// there is nothing to report.
+  std::string warning{};
 };
 
 /// Creates a data directory from a snapshot file, and blocks until it is written. The whole file is verified before the
@@ -36,10 +41,13 @@ struct restored {
 [[gnu::visibility("default")]] restored restore_snapshot(const std::filesystem::path& snapshot, const new_home&,
                                                          std::error_code&);
 
-/// Creates a data directory from `home`, the data directory of a stopped node, which is only read. Use it only if the
-/// old cluster can never regain its quorum. Every entry in the node's log is treated as committed. Acknowledged writes
-/// that the node had not received are lost, so choose the member with the longest log (`applied` in its status). Has
-/// the same errors as restore_snapshot(), and also fails with errc::exists if a running node is using `home`.
+/// Recovers a cluster that has permanently lost its quorum. The function reads `home`, the data directory of a stopped
+/// member, and writes the data directory for the first node of a replacement cluster. `home` is not modified. Use it
+/// only if the old cluster can never regain its quorum.
+///
+/// Every entry in the member's log is treated as committed. Acknowledged writes that the member had not received are
+/// lost, so choose the member whose status shows the highest `applied` index. The function fails with the same errors
+/// as restore_snapshot(), and with errc::exists if a running node is using `home`.
 [[gnu::visibility("default")]] restored recover_from_home(const std::filesystem::path& home, const new_home&);
 [[gnu::visibility("default")]] restored recover_from_home(const std::filesystem::path& home, const new_home&,
                                                           std::error_code&);

@@ -25,8 +25,9 @@ namespace coterie {
 
 namespace detail {
 
-/// Encodes a value as journal entries. Entries hold text, so the value is split into hexadecimal parts. Each entry's
-/// type consists of three numbers: the schema version, the part number and the number of parts.
+/// Encodes a coterie::config value for storage in a journal. Journal entries hold only text, so the value is
+/// hex-encoded and split into parts, one per entry. Each entry's `type` field holds three numbers: the schema version,
+/// the part number and the total number of parts.
 class config_entries {
  public:
   using items = std::vector<std::pair<std::string, std::string>>;
@@ -45,7 +46,8 @@ class config_entries {
     return r;
   }
 
-  /// The result of newest(): the latest complete value with the requested schema, and the index of its first entry.
+  /// The result of newest(). It holds the latest complete value that has the requested schema version, and the index of
+  /// the journal entry at which that value starts.
   struct found {
     std::size_t at = 0;
     bytes value;
@@ -105,16 +107,19 @@ class config_entries {
 
 }  // namespace detail
 
-/// A handle to a named, replicated value. Copies, and objects created with the same name, refer to the same value. `S`
-/// is the serializer. A node ignores values written with a different S::schema_version and keeps the latest value of
-/// its own version. Thread-safe.
+/// A handle to a named configuration value of type `T` that is replicated to all nodes. All handles with the same name
+/// refer to the same value. Thread-safe.
+///
+/// `S` is the serializer. If nodes use different values of S::schema_version, for example during an upgrade, each node
+/// sees only the latest value that was written with its own schema version.
 template <class T, class S = default_serializer<T>>
 requires serializer_for<S, T>
 class config {
  public:
-  /// Opens the value. `name` is a journal name of up to 240 characters that nothing else uses. get() returns `initial`
-  /// until a value is set. Has the same errors as node::open_journal(), and fails with errc::in_callback on the node's
-  /// callback thread.
+  /// Opens the replicated configuration value called `name`. The value is stored in a journal of that name, so `name`
+  /// must be a valid journal name of up to 240 characters that is not used for anything else. get() returns `initial`
+  /// until a value is set. Fails with the same errors as node::open_journal(), and with errc::in_callback if called on
+  /// the node's callback thread.
   config(node& n, std::string_view name, T initial = {})
       : journal_(n.open_journal(name)),
         initial_(std::make_shared<const T>(std::move(initial))),
@@ -123,9 +128,11 @@ class config {
             {.local = true})),
         changed_(std::make_shared<const subscription>(journal_.on_ready([r = newest_]() mutable { r.reset(); }))) {}
 
-  /// Returns the latest value that this node has received, which usually lags a set() on another node by milliseconds.
-  /// Needs no quorum. The first call after a change reads the disk; that call fails with errc::in_callback on the
-  /// node's callback thread, and with errc::unavailable until the node has received the log.
+  /// Returns the latest value that this node has received. A set() on another node usually becomes visible within
+  /// milliseconds. Needs no quorum.
+  ///
+  /// The first get() after a change reads from disk. That read fails with errc::in_callback if it is made on the node's
+  /// callback thread, and with errc::unavailable if the node has not received the replicated log yet.
   std::shared_ptr<const T> get() {
     auto c = newest_.get();
     return c->value ? std::shared_ptr<const T>(c, &*c->value) : initial_;
@@ -145,8 +152,9 @@ class config {
   struct content {
     std::optional<T> value;
   };
-  /// Reads the latest value. The cursor is kept before that value, so that it is found again after a restart, and
-  /// before the last 1,000 entries, so that other versions of the application can find values with their own schema.
+  /// Reads the latest configuration value from the journal `j`. The journal's cursor is kept before that value, so
+  /// the value is found again after a restart. The cursor also stays at least 1,000 entries behind the end, so that
+  /// application versions with a different schema can still find their values.
   static content read(journal j) {
     constexpr std::size_t kept = 1'000;
     content c;

@@ -15,32 +15,32 @@
 
 namespace coterie {
 
-/// The arguments of index_functions::rebuild.
+/// The argument that an index_feed passes to the application's index_functions::rebuild callback.
 struct index_rebuild {
-  /// The journal position to store with the rebuilt index.
+  /// The journal entry id to store with the rebuilt index. Indexing resumes after this entry.
   std::uint64_t position = 0;
-  /// A stop token that is triggered when the feed stops. The rebuild should then return or throw promptly.
+  /// A stop token that is triggered when the index_feed stops. The rebuild callback should then return or throw
+  /// promptly.
   std::stop_token stop{};
   /// Call this to report the rebuild's progress, which index_feed::progress() returns.
   std::function<void(std::uint64_t done, std::uint64_t total)> progress{};
 };
 
-/// The callbacks through which a feed updates the application's index. They run one at a time on the feed's thread and
-/// may make blocking calls. If one throws, the feed reports the error, backs off, calls `position` again and resumes
-/// from there.
+/// The callbacks through which an index_feed applies journal entries to the application's index, such as a search
+/// index. They run one at a time on the feed's thread and may make blocking calls. If a callback throws, the feed
+/// reports the error, backs off, and resumes after the entry whose id the `position` callback returns.
 struct index_functions {
-  /// Returns the id of the last journal entry in the index, or 0 if there is no index yet. Store this id atomically
-  /// with the index so that the two cannot diverge.
+  /// A callback that must return the id of the last journal entry that was indexed, or 0 if there is no index yet.
+  /// Store this id atomically with the index so that the two cannot diverge.
   std::function<std::uint64_t()> position{};
-  /// Adds entries to the index and stores the last entry's id as the position. An entry may be delivered more than
-  /// once.
+  /// A callback that must add the journal entries to the index and store the last entry's id for the `position`
+  /// callback to return. An entry may be delivered more than once.
   std::function<void(std::span<const journal_entry>)> add{};
-  /// Rebuilds the index from the application's own data and then stores index_rebuild::position. Until the rebuild is
-  /// complete, keep the old index or store position 0, so that a partial index is never used after a crash.
-  /// Alternatively, clear the index and store position 0 to have all retained entries replayed.
-  ///
-  /// The feed calls this if there is no index, if entries after the stored position are no longer retained, and after
-  /// index_feed::rebuild().
+  /// A callback that must rebuild the index from scratch. It is called if there is no index yet, if the journal has
+  /// deleted entries that were not indexed, or if you call index_feed::rebuild(). Implement it in one of two ways:
+  /// - Build the index from the application's own data, then store index_rebuild::position as the last indexed id.
+  ///   Until you finish, keep the old index or store the id 0, so that a partial index is never used after a crash.
+  /// - Clear the index and store 0 as the last indexed id. The feed then replays all retained journal entries.
   std::function<void(const index_rebuild&)> rebuild{};
 };
 
@@ -66,14 +66,16 @@ enum class index_state {
 /// The status of an index_feed, for monitoring.
 struct index_progress {
   index_state state = index_state::catching_up;
-  std::uint64_t position = 0;         ///< The id of the last journal entry in the index.
-  std::uint64_t behind = 0;           ///< The number of entries on this node that are not indexed yet.
-  std::uint64_t done = 0, total = 0;  ///< The progress that the latest rebuild reported.
-  std::uint64_t failures = 0;         ///< The number of consecutive failures.
-  std::string error{};                ///< The latest error message. Empty once the feed has recovered.
+  std::uint64_t position = 0;  ///< The id of the last journal entry in the index.
+  std::uint64_t behind = 0;    ///< The number of entries on this node that are not indexed yet.
+  /// The progress of the latest index rebuild, as reported by the application: `done` out of `total` units of work.
+  std::uint64_t done = 0, total = 0;
+  std::uint64_t failures = 0;  ///< The number of consecutive failures.
+  std::string error{};         ///< The latest error message. Empty once the feed has recovered.
 };
 
-/// Applies a journal's entries to an index on a background thread until this object is destroyed. Thread-safe.
+/// Keeps an application's local index, such as a search index, up to date with a journal. A background thread passes
+/// new journal entries to your index_functions callbacks until this object is destroyed. Thread-safe.
 class [[gnu::visibility("default")]] index_feed {
  public:
   /// Starts the feed immediately, even if the node is not ready yet. Fails with errc::bad_argument if a callback is
@@ -86,15 +88,17 @@ class [[gnu::visibility("default")]] index_feed {
   /// Stops the feed by calling stop().
   ~index_feed();
 
-  /// Requests a rebuild of the index, which starts after the current callback returns. Never blocks.
+  /// Requests a rebuild of the index and returns immediately. If one of the feed's callbacks is running, the rebuild
+  /// starts after that callback returns.
   void rebuild() noexcept;
   /// Returns the feed's current status. Never blocks.
   index_progress progress() const;
-  /// Blocks until the index contains every entry that was acknowledged on any node before this call. Returns false if
-  /// `timeout` elapses first. Needs a quorum. Fails with errc::closed or errc::in_callback.
+  /// Blocks until the index contains every journal entry that any node successfully appended before this call. Returns
+  /// false if `timeout` elapses first. Needs a quorum. Can fail with errc::closed or errc::in_callback.
   [[nodiscard("false means that the wait timed out")]] bool wait_current(ms timeout);
   [[nodiscard("false means that the wait timed out")]] bool wait_current(ms timeout, std::error_code&);
-  /// Stops the feed. Blocks until a running callback has returned, unless that callback is the caller.
+  /// Stops the feed and waits for any running callback to return. If called from one of the feed's own callbacks, it
+  /// does not wait.
   void stop() noexcept;
 
  private:

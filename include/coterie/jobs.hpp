@@ -27,15 +27,17 @@ class job_core;
 
 /// How to handle a local time that does not exist because daylight saving time moves the clocks forward.
 enum class dst_gap {
-  shift,          ///< Run later by the length of the gap: a 02:30 job runs at 03:30.
+  shift,          ///< Run later by the amount that the clocks jump: a 02:30 job runs at 03:30.
   skip,           ///< Skip the run on that day.
   at_transition,  ///< Run when the clocks change: a 02:30 job runs at 03:00.
 };
 /// How to handle a local time that occurs twice because the clocks move back at the end of daylight saving time.
 enum class dst_overlap {
-  automatic,  ///< Like `both` if the second, minute or hour field has `*`, `-` or `/`; otherwise like `first`.
-  first,      ///< Run only at the first occurrence.
-  both,       ///< Run at both occurrences.
+  /// Run twice if the cron expression's second, minute or hour field contains `*`, `-` or `/`. Otherwise, run only at
+  /// the first occurrence of the repeated time.
+  automatic,
+  first,  ///< Run once, at the first occurrence of the repeated local time.
+  both,   ///< Run twice, once at each occurrence of the repeated local time.
 };
 
 /// A day that is excluded from a schedule: a specific date, or a day of every year such as `December / 25`.
@@ -66,51 +68,56 @@ struct interval {
 
 /// A schedule with a single run.
 struct once {
-  std::optional<wall_time> at{};  ///< The time of the run. Defaults to one period after scheduling.
+  std::optional<wall_time> at{};  ///< The time of the run. If unset, the job runs as soon as it is scheduled.
   friend bool operator==(const once&, const once&) = default;
 };
 
 /// Defines when a job runs.
 using schedule = std::variant<cron_schedule, interval, once>;
 
-/// Returns the first scheduled time strictly after `after`, or nullopt if there is none. A schedule without a start
-/// time starts at `after`. No node is needed; zones other than UTC are read from $TZDIR or /usr/share/zoneinfo. Throws
-/// cron_error for an invalid expression. Fails with errc::bad_argument for other invalid values, such as an unknown
-/// zone.
+/// Returns the schedule's first run time strictly after `after`, or nullopt if there is none. If the schedule has no
+/// start time, `after` is used as its start. This function works without a running node. It reads time zones other than
+/// UTC from $TZDIR or /usr/share/zoneinfo.
+///
+/// Throws cron_error for an invalid cron expression. Fails with errc::bad_argument for other invalid values, such as an
+/// unknown time zone.
 [[gnu::visibility("default")]] std::optional<wall_time> next_run(const schedule&, wall_time after);
 [[gnu::visibility("default")]] std::optional<wall_time> next_run(const schedule&, wall_time after, std::error_code&);
 
 // ---- Job definitions and results
 
-/// How to handle missed runs. A run is missed if it cannot be assigned within a second of its scheduled time because
-/// there is no quorum, no leader or no node to run it. After an outage, or after its runner was unregistered, a run
-/// waits up to a minute for the runner and is then recorded as outcome::unavailable.
+/// Selects how a job makes up for missed runs. A run is missed if it cannot be assigned to a node within a second of
+/// its scheduled time, because the cluster has no quorum, no leader or no suitable node.
+///
+/// After an outage, or after the job's callback was unregistered, a due run waits up to a minute for a node to register
+/// that callback. If none does, the run is recorded as outcome::unavailable.
 enum class misfire {
-  fire_once,  ///< Run once, for the latest missed time within job_config::catch_up.
+  fire_once,  ///< Make up for only the latest missed run, unless it is older than job_config::catch_up.
   skip,       ///< Do not make up for missed runs.
   fire_all,   ///< Make up for every missed run within job_config::catch_up, oldest first, up to 1,000.
 };
 /// How to handle a run that becomes due while an earlier run of the same job is still in progress.
 enum class overlap {
-  skip,            ///< Skip the new run and record it as outcome::skipped.
-  allow,           ///< Let the runs execute concurrently.
-  queue_one,       ///< Start the new run when the earlier one finishes. If several wait, only the latest runs.
+  skip,   ///< Skip the new run and record it as outcome::skipped.
+  allow,  ///< Let the runs execute concurrently.
+  /// Start the new run when the earlier one finishes. If several runs become due meanwhile, only the latest is kept.
+  queue_one,
   cancel_running,  ///< Ask the earlier run to stop, and start the new run when it has finished.
 };
 /// Whether a job belongs to the cluster or to a single node.
 enum class run_mode {
   once_per_cluster,  ///< Each run executes on one node. The job is replicated and survives restarts.
-  /// The job runs on the node that scheduled it and needs no quorum. It is removed when that node stops or its runner
-  /// is unregistered.
+  /// The job runs only on the node that scheduled it and needs no quorum. The job is removed when that node stops or
+  /// unregisters the job's callback.
   local,
 };
 /// The final status of a job run.
 enum class outcome {
-  success,  ///< The runner reported success.
-  failed,   ///< The runner reported a failure or threw an exception.
-  aborted,  ///< The run was cancelled, or the runner gave up.
-  /// No active node had the runner, or the assigned node could not start the run. In the second case, another node
-  /// tries to run it.
+  success,  ///< The job's callback returned job_result::success().
+  failed,   ///< The job's callback returned job_result::failed() or threw an exception.
+  aborted,  ///< The run was cancelled, or the job's callback returned job_result::aborted().
+  /// The run did not start. Either no active node had registered the job's callback, or the assigned node could not
+  /// start the work. In the second case, the run is reassigned to another node.
   unavailable,
   skipped,  ///< The run was skipped because of the overlap policy or because the job was paused.
   lost,     ///< The node crashed, stopped, became passive or lost its lease before the run finished.
@@ -121,19 +128,24 @@ using job_param = std::variant<std::int64_t, double, bool, std::string>;
 /// A job's named parameters. Each is a scalar or a list, and the total size is limited to 64 KiB.
 using job_params = std::map<std::string, std::variant<job_param, std::vector<job_param>>>;
 
-/// The definition of a job, which is replicated and durable. Equal configurations count as the same version of the job.
+/// A job's configuration: which callback to run, when to run it, and how to handle failures. Pass it to
+/// job_service::schedule_job(). It is stored durably and replicated, unless `mode` is run_mode::local. Scheduling a job
+/// again with an identical configuration changes nothing.
 struct job_config {
-  std::string runner{};  ///< The name of the runner, as passed to job_service::register_runner().
+  /// The name of the callback that executes the job, as passed to job_service::register_runner().
+  std::string runner{};
   schedule when{};
   job_params params{};
   misfire on_misfire = misfire::fire_once;
-  ms catch_up = std::chrono::hours(1);  ///< A missed run is dropped once it is this much overdue.
+  /// Missed runs that are overdue by more than this duration are dropped instead of run late.
+  ms catch_up = std::chrono::hours(1);
   overlap on_overlap = overlap::skip;
-  /// If true, a lost run is restarted with the same scheduled time, the next attempt number and a larger fencing token.
+  /// If true, a run is restarted if its node fails or stops before finishing it (outcome::lost). The new attempt has
+  /// the same scheduled time, the next attempt number and a larger fencing token.
   bool rerun_if_lost = false;
   run_mode mode = run_mode::once_per_cluster;
-  /// The maximum start delay, which spreads out jobs that are due at the same time. Each job is always delayed by the
-  /// same fraction of this value.
+  /// The maximum delay added to the job's start times, so that jobs with the same schedule do not all start at once.
+  /// Each job gets its own fixed delay between zero and this value.
   ms jitter{0};
   /// The maximum number of retries of a failed run, up to 99. Retrying stops when the next scheduled run is due.
   std::uint32_t retries = 0;
@@ -148,18 +160,19 @@ using job_options = job_terms;
 /// Older name of job_options.
 struct job_terms {
   std::map<std::string, std::string> tags{};  ///< The job runs only on nodes that have all of these tags (up to 16).
-  /// How long a job with no future runs is kept after its last run before it is removed.
+  /// How long to keep a finished job. A job with no future runs is deleted this long after its last run.
   ms keep = std::chrono::hours(7 * 24);
-  /// The id of another job, which need not exist yet. This job runs after each successful run of that job. If this is
-  /// set, job_config::when can be left unset.
+  /// The id of an upstream job. Each successful run of the upstream job triggers a run of this job, so job_config::when
+  /// may be left unset. The upstream job does not have to exist yet.
   std::string after{};
-  /// The name of a runner to call when a run has failed, was lost or found no node, and will not be retried. It
-  /// receives the parameters `job`, `outcome`, `message`, `scheduled` (Unix time in milliseconds), `attempt` and `run`
-  /// (the run number for job_service::output()).
+  /// The name of a callback, registered with job_service::register_runner(), that handles this job's failures. It is
+  /// called when a run ends as `failed`, `lost` or `unavailable` and will not be retried. Its job_run::params are
+  /// `job`, `outcome`, `message`, `scheduled` (Unix time in milliseconds), `attempt` and `run` (the run number to pass
+  /// to job_service::output()).
   std::string on_failure{};
 };
 
-/// Describes the current run to a job's runner.
+/// Information about one execution of a job. The job's callback receives it as its argument.
 struct job_run {
   std::string job;
   wall_time scheduled, started;
@@ -167,14 +180,14 @@ struct job_run {
   std::uint32_t coalesced = 0;  ///< The number of missed runs that were merged into this one.
   std::uint64_t fence = 0;      ///< The fencing token, which increases with every run of this job.
   job_params params;
-  /// A stop token that is triggered when the run is cancelled, the node stops, or the node's lease expires. The runner
-  /// should then return promptly. After the lease expires, the cluster considers the run lost.
+  /// A stop token that is triggered when the run is cancelled, the node stops, or the node's lease expires. The job's
+  /// callback should then return promptly. If the lease expired, the cluster records the run as outcome::lost.
   std::stop_token stop;
   bool by_hand = false;  ///< True if run_now() started the run. `scheduled` is then the time of that call.
 };
 
-/// The result that a runner returns. Create it with one of the functions below. Only the first 255 bytes of the message
-/// are stored.
+/// The return value of a job's callback. Create it with success(), failed(), aborted() or unavailable(). Only the first
+/// 255 bytes of `message` are stored.
 struct [[nodiscard("return this result from the runner")]] job_result {
   outcome what = outcome::success;
   std::string message{};
@@ -185,9 +198,9 @@ struct [[nodiscard("return this result from the runner")]] job_result {
   static job_result success(std::string message = {}) { return {outcome::success, std::move(message), {}}; }
   /// Reports that the run failed. It is retried if job_config::retries allows.
   static job_result failed(std::string message) { return {outcome::failed, std::move(message), {}}; }
-  /// Reports that the runner gave up, for example because the run was cancelled.
+  /// Reports that the job stopped before finishing its work, for example because the run was cancelled.
   static job_result aborted(std::string message = {}) { return {outcome::aborted, std::move(message), {}}; }
-  /// Reports that this node could not start the work, so that another node tries.
+  /// Reports that this node could not start the work. The cluster then tries the run on another node.
   static job_result unavailable(std::string message) { return {outcome::unavailable, std::move(message), {}}; }
 };
 
@@ -195,7 +208,8 @@ struct [[nodiscard("return this result from the runner")]] job_result {
 struct run_details {
   wall_time scheduled;
   std::optional<wall_time> started;
-  /// The run's duration, measured by its node, or nullopt if it has not finished or never started.
+  /// How long the run took, as measured by the node that executed it. This is nullopt if the run is still in progress
+  /// or never started.
   std::optional<ms> took;
   std::optional<outcome> what;  ///< The outcome, or nullopt while the run is in progress.
   std::uint32_t attempt = 1, coalesced = 0;
@@ -203,19 +217,20 @@ struct run_details {
   std::string message, node;
   std::uint64_t number = 0;  ///< The run's sequence number in the job's history, starting at 1.
   bool by_hand = false;      ///< True if run_now() started the run.
-  bool has_output = false;   ///< True if the run produced output, even if that is no longer retained.
+  bool has_output = false;   ///< True if the run produced output, even if the output has since been deleted.
 };
 
 /// A job's configuration and current status.
 struct job_details {
   std::string id;
-  std::string owner;  ///< The node that is running the job or would run it now. Empty if no node can.
+  /// The node that is running the job, or that would be chosen if a run started now. Empty if no node can run the job.
+  std::string owner;
   job_config config;
   /// The times of the next and the last run. If `next` is in the past, the run is waiting because all nodes are busy.
   std::optional<wall_time> next, last;
   std::optional<outcome> last_outcome;
   std::uint64_t version = 0;
-  bool runnable = false;  ///< True if an active node has registered the job's runner.
+  bool runnable = false;  ///< True if an active node has registered the callback named by job_config::runner.
   bool paused = false;
 };
 
@@ -227,44 +242,49 @@ enum class if_exists {
 
 // ---- The job service
 
-/// Schedules, runs and inspects jobs. Obtain it from node::jobs(). Thread-safe.
+/// Schedules, runs and inspects jobs. Obtain it from node::jobs(). Thread-safe. All reads are linearizable, except for
+/// stale_jobs() and stale_history().
 ///
 /// Blocking calls take up to node_options::call_timeout and can fail with errc::no_quorum, errc::timeout,
-/// errc::indeterminate, errc::closed or errc::in_callback. After errc::indeterminate it is safe to retry, except that
-/// run_now() and schedule_job() without an id may then take effect twice.
+/// errc::indeterminate, errc::closed or errc::in_callback. Most calls are safe to retry after errc::indeterminate.
+/// There are two exceptions: retrying run_now() can start a second run, and retrying schedule_job() without an id can
+/// create a second job.
 class [[gnu::visibility("default")]] job_service {
  public:
   /// A function that executes one run of a job. It may block.
   using runner = std::function<job_result(const job_run&)>;
-  /// Registers a function that runs the jobs whose job_config::runner equals `key`. Destroying the subscription
-  /// unregisters it, asks its runs to stop and waits for them. Needs no quorum. Fails with errc::exists if the node
-  /// already has a runner with this key, with errc::bad_name if the key is invalid, and with errc::limit if the node
-  /// has too many runners.
+  /// Registers a callback (a "runner") that executes the jobs whose job_config::runner equals `key`. Needs no quorum.
+  /// Destroying the returned subscription unregisters the callback, asks its active runs to stop and waits for them.
   ///
-  /// Runs execute on `on` if it is given, and otherwise on dedicated threads (see set_concurrency()). Runs of different
-  /// jobs execute concurrently, as do runs of one job with overlap::allow. If the runner throws, the run is recorded as
-  /// outcome::failed with what() as its message.
+  /// The callback runs on the executor `on`, or by default on dedicated threads (see set_concurrency()). It can be
+  /// called concurrently for different jobs, or for one job that uses overlap::allow. If it throws, the run is recorded
+  /// as outcome::failed with the exception's message.
+  ///
+  /// Fails with errc::exists if this node already has a runner with this key, with errc::bad_name if the key is
+  /// invalid, and with errc::limit if the node has too many runners.
   subscription register_runner(std::string_view key, runner, executor on = {});
   subscription register_runner(std::string_view key, runner, executor on, std::error_code&);
 
-  /// Sets how many runs of cluster jobs this node executes at once, from 1 to 1,000 (default 16). Each run has its own
-  /// thread. Runners that have an executor do not count toward the limit. Fails with errc::bad_argument if
-  /// `concurrency` is out of range, or with errc::closed if the node has stopped.
+  /// Sets the maximum number of job runs that this node executes at once, from 1 to 1,000 (default 16). Each run has
+  /// its own thread. The limit does not apply to run_mode::local jobs or to callbacks registered with their own
+  /// executor. Fails with errc::bad_argument if `concurrency` is out of range, or with errc::closed if the node has
+  /// stopped.
   void set_concurrency(std::size_t concurrency) { set_places(concurrency); }
   void set_concurrency(std::size_t concurrency, std::error_code & ec) { set_places(concurrency, ec); }
   /// Older name of set_concurrency().
   void set_places(std::size_t);
   void set_places(std::size_t, std::error_code&);
 
-  /// Creates a job. If the id is in use, `if_exists` decides whether that job is kept or replaced. Returns true if
-  /// anything changed. The call is atomic, so several nodes may make it at once, and replacing a job neither skips nor
-  /// duplicates a run. For a one-time job that is more than job_config::catch_up in the past, it logs a warning and
-  /// returns false. Fails with errc::bad_name, errc::bad_cron (thrown as cron_error), errc::bad_argument or
-  /// errc::limit.
+  /// Creates a job with the given id. If the job already exists, `if_exists` decides whether it is kept or replaced.
+  /// Returns true if the job was created or changed. The call is atomic, so several nodes can safely schedule the same
+  /// job at once. Replacing a job neither skips nor duplicates a run.
+  ///
+  /// If a one-time job is already overdue by more than job_config::catch_up, the call logs a warning and returns false.
+  /// Fails with errc::bad_name, errc::bad_cron (thrown as cron_error), errc::bad_argument or errc::limit.
   bool schedule_job(std::string_view id, const job_config&, if_exists = if_exists::keep);
   bool schedule_job(std::string_view id, const job_config&, if_exists, std::error_code&);
-  /// Schedules a job with additional options. The options are part of the job's definition, so replacing the job
-  /// without passing them resets them to their defaults.
+  /// Schedules a job with additional job_options. Pass the options again whenever you replace the job; otherwise they
+  /// are reset to their defaults.
   bool schedule_job(std::string_view id, const job_config&, const job_options&, if_exists = if_exists::keep);
   bool schedule_job(std::string_view id, const job_config&, const job_options&, if_exists, std::error_code&);
   /// Creates a job with a generated id and returns the id.
@@ -280,13 +300,13 @@ class [[gnu::visibility("default")]] job_service {
   /// errc::not_found if the job does not exist.
   bool pause(std::string_view id);
   bool pause(std::string_view id, std::error_code&);
-  /// Resumes a paused job. The times that passed during the pause are recorded as one skipped run. Returns false if the
-  /// job was not paused. Fails with errc::not_found if the job does not exist.
+  /// Resumes a paused job. Runs that were due during the pause are not executed, and appear in the history as one
+  /// skipped run. Returns false if the job was not paused. Fails with errc::not_found if the job does not exist.
   bool resume(std::string_view id);
   bool resume(std::string_view id, std::error_code&);
-  /// Triggers one extra run now, even if the job is paused, without changing its schedule. Returns false if the run was
-  /// skipped because of overlap::skip. Fails with errc::not_found if the job does not exist, or with errc::no_runner if
-  /// no active node has the job's runner.
+  /// Triggers one extra run now, even if the job is paused, without changing its schedule. Returns false and skips the
+  /// run if the job is already running and uses overlap::skip. Fails with errc::not_found if the job does not exist, or
+  /// with errc::no_runner if no active node has registered the job's callback.
   bool run_now(std::string_view id);
   bool run_now(std::string_view id, std::error_code&);
   /// Asks the job's active runs to stop and discards its waiting runs. Returns the number of runs affected. Fails with
@@ -294,30 +314,36 @@ class [[gnu::visibility("default")]] job_service {
   std::size_t cancel(std::string_view id);
   std::size_t cancel(std::string_view id, std::error_code&);
 
-  /// Returns a job's configuration and status, or nullopt if it does not exist. A local job hides a cluster job with
-  /// the same id. All reads except the `stale_` functions are linearizable.
+  /// Returns a job's configuration and status, or nullopt if the job does not exist. The read is linearizable. If a
+  /// run_mode::local job on this node has the same id as a cluster-wide job, the local job is returned.
   std::optional<job_details> details(std::string_view id) const;
   std::optional<job_details> details(std::string_view id, std::error_code&) const;
   /// Returns when the job's last successful run finished, or nullopt if no run has succeeded. Fails with
   /// errc::not_found if the job does not exist.
   std::optional<wall_time> last_success(std::string_view id) const;
   std::optional<wall_time> last_success(std::string_view id, std::error_code&) const;
-  /// Returns all jobs, or only those of the given runner, sorted by id.
+  /// Returns all jobs, sorted by id. If `runner` is not empty, returns only the jobs whose job_config::runner equals
+  /// it.
   std::vector<job_details> jobs(std::string_view runner = {}) const;
   std::vector<job_details> jobs(std::string_view runner, std::error_code&) const;
   /// Returns the job's latest `max` runs (1 to 1,000), newest first. Fails with errc::not_found if the job does not
   /// exist.
   std::vector<run_details> history(std::string_view id, std::size_t max = 10) const;
   std::vector<run_details> history(std::string_view id, std::size_t max, std::error_code&) const;
-  /// Returns the output of the run whose run_details::number is `run`, or an empty string if none is retained.
+  /// Returns the output of one run of the job `id`, or an empty string if no output is stored. `run` is the run's
+  /// number, which history() reports in run_details::number.
   std::string output(std::string_view id, std::uint64_t run) const;
   std::string output(std::string_view id, std::uint64_t run, std::error_code&) const;
 
-  /// Like jobs() and history(), but read this node's local replica and need no quorum. They fail with errc::unavailable
-  /// if the replica may be more than `max_age` out of date.
+  /// Lists jobs as jobs() does, but reads this node's local replica, so it needs no quorum and may return outdated
+  /// data. If `max_age` is given, the call fails with errc::unavailable when the data may be older than that.
+  /// Otherwise, data of any age is accepted.
   stale<std::vector<job_details>> stale_jobs(std::string_view runner = {}, std::optional<ms> max_age = {}) const;
   stale<std::vector<job_details>> stale_jobs(std::string_view runner, std::optional<ms> max_age, std::error_code&)
       const;
+  /// Returns a job's latest `max` runs from this node's local replica. The call needs no quorum and may return outdated
+  /// data. If `max_age` is given, the call fails with errc::unavailable when the data may be older than that.
+  /// Otherwise, data of any age is accepted.
   stale<std::vector<run_details>> stale_history(std::string_view id, std::size_t max = 10,
                                                 std::optional<ms> max_age = {}) const;
   stale<std::vector<run_details>> stale_history(std::string_view id, std::size_t max, std::optional<ms> max_age,
@@ -342,7 +368,8 @@ class [[gnu::visibility("default")]] job_service {
       const;
   async_call<stale<std::vector<run_details>>> async_stale_history(std::string_view id, std::size_t max,
                                                                   std::optional<ms> max_age) const;
-  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
+  /// Schedules a job asynchronously and delivers the result to an Asio completion token. Include coterie/asio.hpp to
+  /// use any overload that takes a token.
   auto async_schedule_job(std::string_view id, const job_config& config, detail::token_but<if_exists> auto token) {
     return async_schedule_job(id, config)(std::move(token));
   }

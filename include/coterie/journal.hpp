@@ -35,13 +35,14 @@ struct journal_entry {
 struct journal_page {
   std::vector<journal_entry> entries;
   std::uint64_t next = 0;    ///< The position to pass as `after` to read the next page.
-  std::uint64_t behind = 0;  ///< The number of entries that remained after this page.
+  std::uint64_t behind = 0;  ///< The number of journal entries that followed this page when it was read.
   /// True if entries are missing between the requested position and this page, because retention removed them or the
   /// cluster was restored from an older backup.
   bool gap = false;
 };
 
-/// The result of a journal handler, which determines how far the cursor advances.
+/// The return value of a journal::process() handler. It states which entries of the batch were processed, and the
+/// journal's read cursor advances past those entries.
 struct [[nodiscard("return this result from the handler")]] processed {
   /// How much of the batch was processed.
   enum class kind { all, partial, failure };
@@ -51,12 +52,14 @@ struct [[nodiscard("return this result from the handler")]] processed {
   static processed all() noexcept { return {}; }
   /// Acknowledges the entries up to and including the id `last_done`. Later entries are delivered again.
   static processed partial(std::uint64_t last_done) noexcept { return {kind::partial, last_done}; }
-  /// Acknowledges the entries before the id `failed`. That entry and later ones are delivered again.
+  /// Reports that the entry with the id `failed` could not be processed. Earlier entries are acknowledged. The failed
+  /// entry and all later ones are delivered again.
   static processed failure(std::uint64_t failed) noexcept { return {kind::failure, failed}; }
 };
 
-/// A batch of entries returned by journal::async_take(). It has exclusive use of the cursor until it is finished or
-/// destroyed. Destroying it without async_finish() leaves the cursor unchanged. Move-only.
+/// A batch of entries returned by journal::async_take(). No other batch can be taken from the same read cursor until
+/// you call async_finish() or destroy this batch. If you destroy it without calling async_finish(), its entries are
+/// delivered again. Move-only.
 class [[gnu::visibility("default")]] journal_batch {
  public:
   journal_batch() noexcept = default;
@@ -64,10 +67,10 @@ class [[gnu::visibility("default")]] journal_batch {
   journal_batch& operator=(journal_batch&&) noexcept = default;
   ~journal_batch() = default;
 
-  /// Returns the entries of the batch, which is empty if there was nothing to process.
+  /// Returns the entries of the batch. The vector is empty if the journal had no unprocessed entries.
   const std::vector<journal_entry>& entries() const noexcept { return entries_; }
-  /// Durably advances the cursor according to `how` and completes with the number of entries consumed. Call it once;
-  /// the batch is empty afterwards.
+  /// Acknowledges the entries that `how` marks as processed, and durably moves the journal's read cursor past them.
+  /// Completes with the number of entries acknowledged. Call it only once, because it empties the batch.
   async_call<std::size_t> async_finish(processed how);
   auto async_finish(processed how, auto token) { return async_finish(how)(std::move(token)); }
 
@@ -80,18 +83,19 @@ class [[gnu::visibility("default")]] journal_batch {
   std::vector<journal_entry> entries_;
 };
 
-/// A handle to a named journal and to a read position (cursor) in it. The cursor belongs to this node or to one of its
-/// named consumers. The journal is created by its first entry. Thread-safe.
+/// A handle to a journal, which is a named, replicated, append-only log. The journal is created when its first entry is
+/// appended. The handle tracks processed entries with a durable read position (cursor). Each node has one default
+/// cursor per journal, and consumer() provides additional ones. Thread-safe.
 ///
-/// Blocking calls can fail with errc::closed or errc::in_callback. Those that need a quorum can also fail with
-/// errc::no_quorum, errc::timeout or errc::indeterminate within node_options::call_timeout.
+/// Blocking calls can fail with errc::closed or errc::in_callback. Calls that need a quorum wait up to
+/// node_options::call_timeout and can also fail with errc::no_quorum, errc::timeout or errc::indeterminate.
 class [[gnu::visibility("default")]] journal {
  public:
-  /// Appends an entry and returns its id once it is durable on a quorum. `type` can have up to 255 UTF-8 characters and
-  /// `message` up to 2,047 (allow() raises this limit); longer strings fail with errc::limit.
+  /// Appends an entry and returns its id once it is durable on a quorum. Fails with errc::limit if `type` exceeds 255
+  /// UTF-8 characters or `message` exceeds 2,047. Use allow() to raise the limit for `message`.
   ///
-  /// `key` is an optional idempotency key, which makes it safe to retry after errc::indeterminate. A duplicate is
-  /// detected while the original entry is retained and is among the last 4,096 entries with a key.
+  /// `key` is an optional idempotency key, which makes it safe to retry after errc::indeterminate. The journal
+  /// remembers the last 4,096 keys, but forgets a key once retention deletes its entry.
   std::uint64_t enqueue(std::string_view type, std::string_view message, std::string_view key = {});
   std::uint64_t enqueue(std::string_view type, std::string_view message, std::string_view key, std::error_code&);
   /// A batch of (type, message) pairs to append.
@@ -100,27 +104,31 @@ class [[gnu::visibility("default")]] journal {
   std::vector<std::uint64_t> enqueue(items, std::string_view key = {});
   std::vector<std::uint64_t> enqueue(items, std::string_view key, std::error_code&);
 
-  /// Appends an entry as a fenced write: it fails with errc::lock_lost unless the lock is still held with this fencing
-  /// token. The entry is never appended after the next owner has acquired the lock, even if that owner is on this node.
+  /// Appends an entry only if the given lock is still held with the same fencing token, and otherwise fails with
+  /// errc::lock_lost. The entry is never appended after another owner has acquired the lock, even an owner on this
+  /// node.
   std::uint64_t enqueue(const held_lock&, std::string_view type, std::string_view message, std::string_view key = {});
   std::uint64_t enqueue(const held_lock&, std::string_view type, std::string_view message, std::string_view key,
                         std::error_code&);
 
   /// A function that processes a batch of entries and returns how much of it succeeded.
   using handler = std::function<processed(std::span<const journal_entry>)>;
-  /// Calls the handler on this thread with the entries after the cursor, up to `max` (1 to 10,000) and 8 MiB. It then
-  /// durably advances the cursor according to the handler's result and returns the number of entries consumed. If there
-  /// are no new entries, returns 0 without calling the handler. Concurrent calls on one cursor wait for each other
-  /// without a timeout. Needs no quorum.
+  /// Passes the next batch of unprocessed entries to the handler, on the calling thread. A batch has at most `max`
+  /// entries (1 to 10,000) and at most 8 MiB. The call then durably moves the read cursor past the entries that the
+  /// handler acknowledged, and returns their number. If there are no new entries, it returns 0 without calling the
+  /// handler. Concurrent calls on one cursor wait for each other without a timeout. Needs no quorum.
   ///
-  /// An exception from the handler propagates to the caller, and a result with an id outside the batch fails with
-  /// errc::bad_argument; the cursor does not move in either case. Handlers must be idempotent, because a crash before
-  /// the cursor is saved delivers the batch again. Throws retention_gap_error once if unprocessed entries were removed.
+  /// Handlers must be idempotent, because the batch is delivered again if the node crashes before the cursor is saved.
+  ///
+  /// If the handler throws, the exception propagates to the caller. If it returns an id outside the batch, the call
+  /// fails with errc::bad_argument. The cursor does not move in either case. If retention has deleted unprocessed
+  /// entries, one call throws retention_gap_error, and later calls continue with the remaining entries.
   std::size_t process(std::size_t max, const handler&);
   std::size_t process(std::size_t max, const handler&, std::error_code&);
 
-  /// Like process(), for a handler that returns std::pair<T, processed>. Returns the handler's T, or a
-  /// default-constructed T if there was nothing to process.
+  /// Processes the next batch as process() does, and passes a value from the handler back to the caller. The handler
+  /// must return std::pair<T, processed>. This function returns the T, or a default-constructed T if there was nothing
+  /// to process.
   template <class Handler>
   auto process_as(std::size_t max, Handler && h) {
     using value = typename decltype(h(std::span<const journal_entry>{}))::first_type;
@@ -149,7 +157,7 @@ class [[gnu::visibility("default")]] journal {
   /// Moves the cursor to the current end of the journal, skipping all existing entries. Needs a quorum.
   void reset();
   void reset(std::error_code&);
-  /// Blocks until this node can read every entry that was acknowledged on any node before this call. Returns false if
+  /// Blocks until this node can read every entry that any node successfully appended before this call. Returns false if
   /// `timeout` elapses first. Needs a quorum.
   [[nodiscard("false means that the wait timed out")]] bool wait_visible(ms timeout);
   [[nodiscard("false means that the wait timed out")]] bool wait_visible(ms timeout, std::error_code&);
@@ -157,21 +165,22 @@ class [[gnu::visibility("default")]] journal {
   /// Sets how long all nodes retain the journal's entries, from 1 s to 10 years. Needs a quorum.
   void keep(ms retention);
   void keep(ms retention, std::error_code&);
-  /// Sets the maximum message length for all nodes, from 2,047 to 1,048,576 characters. A message can never exceed 1
-  /// MiB. Existing entries are not affected. Needs a quorum. Fails with errc::unavailable while a member runs version
-  /// 0.1.0.
+  /// Sets this journal's maximum message length, from 2,047 to 1,048,576 characters, on all nodes. Regardless of this
+  /// setting, a message cannot exceed 1 MiB in bytes. Existing entries are not affected. Needs a quorum. Fails with
+  /// errc::unavailable while any member runs coterie 0.1.0.
   void allow(std::size_t characters);
   void allow(std::size_t characters, std::error_code&);
 
-  /// Returns a handle for a named consumer, which has its own durable cursor on this node. peek(), process(), count(),
-  /// cursor(), reset() and on_ready() on that handle use this cursor. A new consumer starts at the oldest entry.
+  /// Returns a handle that reads this journal as the named consumer. Each consumer has its own durable read cursor on
+  /// this node, which starts at the oldest entry. The returned handle uses that cursor for peek(), process(), count(),
+  /// cursor(), reset() and on_ready().
   ///
-  /// Fails with errc::bad_name unless `name` is a valid journal name. A node can have 1,000 consumers across all
-  /// journals; process() fails with errc::limit for a consumer beyond that number.
+  /// Fails with errc::bad_name unless `name` follows the rules for journal names. A node can have up to 1,000 consumers
+  /// across all journals. For any further consumer, process() fails with errc::limit.
   [[nodiscard("only the returned handle uses the consumer")]] journal consumer(std::string_view name) const;
   [[nodiscard("only the returned handle uses the consumer")]] journal consumer(std::string_view name, std::error_code&)
       const;
-  /// Returns the sorted names of the consumers that have a cursor in this journal on this node.
+  /// Returns the names of this journal's consumers, sorted. Only consumers with a saved cursor on this node are listed.
   std::vector<std::string> consumers() const;
   std::vector<std::string> consumers(std::error_code&) const;
   /// Deletes a consumer's cursor. Fails with errc::not_found if the consumer does not exist, or with errc::unavailable
@@ -179,18 +188,21 @@ class [[gnu::visibility("default")]] journal {
   void remove_consumer(std::string_view name);
   void remove_consumer(std::string_view name, std::error_code&);
 
-  /// A position for read() and follow() that skips all entries that this node already has.
+  /// Pass this as `after` to read() or follow() to skip the entries that this node has already received.
   static constexpr std::uint64_t from_now = ~std::uint64_t{0};
-  /// Returns the entries after the position `after`, up to `max` (1 to 10,000) and 8 MiB. `after` is an entry id, 0 to
-  /// start at the oldest retained entry, or from_now. The call moves no cursor and needs no quorum.
+  /// Returns a page of at most `max` entries (1 to 10,000) and at most 8 MiB, starting after the entry whose id is
+  /// `after`. Pass 0 to start at the oldest retained entry, or from_now to skip all existing entries. The call does not
+  /// move any cursor and needs no quorum.
   journal_page read(std::uint64_t after, std::size_t max = 100) const;
   journal_page read(std::uint64_t after, std::size_t max, std::error_code&) const;
-  /// Calls `f` with the entries after the position `after`, and then with new entries as they arrive, in order, until
-  /// the subscription is destroyed. The next page is read only after `f` returns.
+  /// Streams the journal to the callback `f`, in order, starting after the entry whose id is `after`. New entries are
+  /// delivered as they arrive, until the returned subscription is destroyed. The next page is read only after `f`
+  /// returns.
   subscription follow(std::uint64_t after, std::function<void(const journal_page&)> f, executor = {}) const;
 
-  /// Calls the function now if there are unprocessed entries, and again whenever entries arrive. Notifications may be
-  /// coalesced. process() cannot be called on the node's callback thread, so pass an executor or wake another thread.
+  /// Registers a callback that is called whenever entries arrive, and also right away if there are unprocessed entries.
+  /// Several arrivals may cause a single call. By default, the callback runs on the node's callback thread, where
+  /// process() is not allowed. To call process(), pass your own executor or wake another thread.
   subscription on_ready(std::function<void()>, executor = {});
 
   /// Returns the name of the journal.
@@ -203,8 +215,8 @@ class [[gnu::visibility("default")]] journal {
   async_call<std::vector<std::uint64_t>> async_enqueue_all(items list, std::string_view key = {});
   async_call<std::uint64_t> async_enqueue(const held_lock& by, std::string_view type, std::string_view message,
                                           std::string_view key = {});
-  /// Waits for exclusive use of the cursor and completes with the next batch. Together with
-  /// journal_batch::async_finish(), this is the asynchronous form of process().
+  /// Fetches the next batch of up to `max` unprocessed entries asynchronously. If another batch from the same cursor is
+  /// still being processed, the call waits for it first. Acknowledge the entries with journal_batch::async_finish().
   async_call<journal_batch> async_take(std::size_t max);
   async_call<std::vector<journal_entry>> async_peek(std::size_t max) const;
   async_call<journal_page> async_read(std::uint64_t after, std::size_t max) const;
@@ -217,7 +229,8 @@ class [[gnu::visibility("default")]] journal {
   async_call<void> async_allow(std::size_t characters);
   async_call<std::vector<std::string>> async_consumers() const;
   async_call<void> async_remove_consumer(std::string_view name);
-  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
+  /// Appends an entry asynchronously and delivers its id to an Asio completion token. Include coterie/asio.hpp to use
+  /// any overload that takes a token.
   auto async_enqueue(std::string_view type, std::string_view message, detail::token_but<std::string_view> auto token) {
     return async_enqueue(type, message)(std::move(token));
   }

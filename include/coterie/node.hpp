@@ -25,52 +25,62 @@ namespace coterie {
 /// The options for node::start(). Addresses have the form HOST or HOST:PORT. The default port is 7400, and port 0
 /// selects any free port. Relative paths are resolved against the working directory when the node starts.
 struct node_options {
-  std::string name{};                  ///< The node's display name. Defaults to the machine's host name.
-  std::string cluster = "default";     ///< The cluster name. Only nodes with the same cluster name connect.
-  std::vector<std::string> seeds{};    ///< The initial members' addresses or DNS names, the same on every node.
+  std::string name{};               ///< The node's display name. Defaults to the machine's host name.
+  std::string cluster = "default";  ///< The cluster name. Only nodes with the same cluster name connect.
+  /// The addresses or DNS names of the cluster's initial members. Use the same list on every node.
+  std::vector<std::string> seeds{};
   std::string bind{};                  ///< The address on which to listen for peers. Defaults to loopback.
   std::string advertise{};             ///< The address at which peers reach this node. Defaults to `bind`.
   std::filesystem::path local_home{};  ///< The node's data directory. Required unless gossip_only is set.
-  /// The cluster key file (see docs/how-to/tls-and-authentication.md). If empty, traffic between nodes is unencrypted.
+  /// The path of the file that holds the cluster key, a secret shared by all nodes. If the path is empty, traffic
+  /// between nodes is unencrypted. See docs/how-to/tls-and-authentication.md.
   std::filesystem::path key_file{};
   std::map<std::string, std::string> tags{};  ///< Metadata that all members can see, up to 512 bytes in total.
-  executor callbacks{};                       ///< Runs callbacks. Defaults to the node's own callback thread.
+  /// The executor that runs the application's callbacks. By default, they run on a dedicated thread of the node.
+  executor callbacks{};
   /// Receives log lines, one at a time, on a dedicated thread. If unset, warnings and errors go to standard error.
   std::function<void(const std::string& line)> log{};
-  /// The lease duration, from 1 to 120 s. The locks of a crashed or partitioned node are released after this time.
+  /// The TTL of this node's session lease, from 1 to 120 s. If the node crashes or is partitioned from the cluster, its
+  /// locks are released after this time.
   ms session_ttl{5'000};
-  /// Allows the node to create a single-node cluster if it does not belong to a cluster yet. Ignored if `seeds` lists
-  /// other nodes: the node then forms a cluster with them or joins theirs.
+  /// If true, a node that does not belong to a cluster yet creates a single-node cluster. This option is ignored if
+  /// `seeds` lists other nodes, because the node then forms or joins a cluster with those nodes.
   bool bootstrap_single = false;
-  /// Runs only membership, caches and messaging, without the replicated log and the services that need it.
+  /// If true, the node provides only membership, caches and messaging. It has no replicated log, so services that need
+  /// consensus, such as locks and the key-value store, are unavailable.
   bool gossip_only = false;
-  /// Joins with a new identity after the node has left, was removed or has lost data. If the node is the only member of
-  /// its cluster and its seeds belong to another, it moves to that cluster. See docs/how-to/add-and-replace-nodes.md.
+  /// If true, a node that left the cluster, was removed from it or lost data joins again under a new node id. This
+  /// option also lets the only member of a single-node cluster abandon that cluster and join the one that `seeds`
+  /// points to. See docs/how-to/add-and-replace-nodes.md.
   bool rejoin = false;
   bool insecure = false;  ///< Allows listening on a non-loopback address without a cluster key.
 
   // The replication topology. Use the same values on all nodes. The defaults suit clusters of all sizes.
-  unsigned max_voters = 5;     ///< The maximum number of voting members: 1, 3, 5 or 7.
-  unsigned standbys = 2;       ///< The number of non-voters kept ready to replace a voter, from 0 to 8.
-  unsigned relay_fan_out = 8;  ///< The number of nodes to which one node relays the log, from 1 to 64.
+  unsigned max_voters = 5;  ///< The maximum number of voting members: 1, 3, 5 or 7.
+  unsigned standbys = 2;    ///< The number of non-voters kept ready to replace a voter, from 0 to 8.
+  /// The maximum number of peers to which each node forwards replicated log entries, from 1 to 64.
+  unsigned relay_fan_out = 8;
 
-  /// Starts the node in the passive state, in which it takes no work until activate(). A node that was passivated with
-  /// passive_until::activated starts passive regardless of this option.
+  /// If true, the node starts passive: it is a cluster member but takes no work until you call node::activate(). Even
+  /// if this is false, the node starts passive if it was last passivated with passive_until::activated.
   bool start_passive = false;
   /// Serves read-only health checks, status and metrics on this HOST:PORT, without authentication or TLS. Disabled if
   /// empty. See docs/how-to/monitoring.md.
   std::string http{};
-  /// The drain delay, up to 60 s. After passivate(), the node reports that it is not ready but keeps working for this
-  /// long, so that load balancers can redirect traffic before accepting_requests() becomes false.
+  /// How long the node keeps accepting requests after node::passivate() is called, up to 60 s. Its readiness check
+  /// already fails during this delay, which gives load balancers time to redirect traffic. Afterwards,
+  /// node::accepting_requests() returns false.
   ms gate_delay{2'000};
-  /// An optional directory that all nodes share, for the application's files. No coterie service depends on it, and the
-  /// node works even if it is unresponsive. See docs/how-to/shared-files-and-plugins.md.
+  /// The path of an optional directory, such as an NFS mount, in which the application shares files between all nodes.
+  /// No coterie service depends on it, so the node keeps working if that file system hangs. See
+  /// docs/how-to/shared-files-and-plugins.md.
   std::filesystem::path shared_home{};
-  /// The versions of the application's plugins or components, by name. Nodes whose versions differ are reported in the
-  /// status warnings. Up to 1,000 entries; each name and version is 1 to 255 bytes of printable UTF-8.
+  /// A map from the name of each application plugin or component to its version. `coterie status` warns if the versions
+  /// differ between nodes. The map can have up to 1,000 entries, and each name and version must be 1 to 255 bytes of
+  /// printable UTF-8.
   std::map<std::string, std::string> plugins{};
-  /// Keeps this node passive while any active node has different `plugins`, and activates it automatically once no
-  /// active node differs.
+  /// If true, this node stays passive (takes no work) while its `plugins` versions differ from those of any active
+  /// node. It activates automatically once the mismatch is gone.
   bool refuse_on_plugin_mismatch = false;
   /// Allows a node that has a cluster key to communicate with nodes that have none. Use it only while enabling
   /// encryption in a running cluster.
@@ -83,26 +93,30 @@ struct node_options {
 
   // Mutual TLS between nodes with your own CA, in addition to the cluster key. All files are in PEM format. See
   // docs/how-to/tls-and-authentication.md.
-  /// This node's certificate, issued for its name. If empty, connections authenticate with the cluster key.
+  /// The PEM file with this node's certificate for mutual TLS between nodes. The certificate must be issued for the
+  /// node's name. If the path is empty, connections authenticate with the cluster key.
   std::filesystem::path certificate_file{};
-  /// The certificate's private key. If empty, it is read from certificate_file.
+  /// The PEM file with the private key for certificate_file. If the path is empty, the key is read from
+  /// certificate_file itself.
   std::filesystem::path certificate_key_file{};
-  std::filesystem::path authority_file{};  ///< The certificates of the trusted CAs.
+  /// The PEM file with the CA certificates that are used to verify other nodes.
+  std::filesystem::path authority_file{};
   /// Accepts nodes that have the cluster key but no certificate. Use it only while introducing certificates in a
   /// running cluster.
   bool accept_uncertified = false;
 
-  /// Makes every cache private to this node regardless of its settings, so no invalidations are sent or received.
+  /// If true, this node neither sends nor receives cache invalidations, regardless of each cache's own settings.
   bool local_caches_only = false;
-  /// The default timeout of calls, from 10 ms to 10 min. When it elapses, a call fails with errc::no_quorum,
-  /// errc::timeout or errc::indeterminate. Use call_within to override it for one thread.
+  /// The default timeout for calls to the node's services, from 10 ms to 10 min. A call that times out fails with
+  /// errc::no_quorum, errc::timeout or errc::indeterminate. To override the timeout on one thread, create a
+  /// coterie::call_within object.
   ms call_timeout{5'000};
 
   // Limits for published messages, requests and replies. Use the same values on all nodes.
   std::size_t max_channel = 64;   ///< The maximum length of a channel name in bytes, from 1 to 255.
   std::size_t max_body = 65'536;  ///< The maximum size of a message body in bytes, from 1 to 1,000,000.
-  /// An optional set of stricter message limits. "jira" restricts channel names to 1 to 20 letters and digits, and
-  /// bodies to 200 characters.
+  /// The name of a preset that tightens the pub/sub message limits, or empty for none. The preset "jira" restricts
+  /// channel names to between 1 and 20 letters and digits, and message bodies to 200 characters.
   std::string message_profile{};
   std::size_t messages_per_second = 0;  ///< The rate limit for outgoing messages and requests. 0 means unlimited.
 };
@@ -112,33 +126,37 @@ struct [[gnu::abi_tag("since_0_4")]] start_terms;
 using start_options = start_terms;
 /// Older name of start_options.
 struct [[gnu::abi_tag("since_0_4")]] start_terms {
-  /// The id (or an id prefix) of the cluster that this node abandons to join the cluster of its seeds. Required with
-  /// node_options::rejoin if the abandoned cluster has other members.
+  /// Confirms that this node should abandon its current cluster and join the one that node_options::seeds points to.
+  /// Set it to the current cluster's id or a prefix of that id, and also set node_options::rejoin. This confirmation is
+  /// required only if the current cluster has other members.
   std::string give_up{};
   /// If true, errors and log lines refer to settings by their CLI names, such as `--data`, instead of their C++ names,
   /// such as `node_options::local_home`.
   bool names_of_the_command = false;
-  /// Disables busy waiting. At thousands of calls per second, the event loop normally polls for up to 300 microseconds
-  /// before it sleeps, which lowers latency but uses up to about three times as much CPU time.
+  /// If true, the event loop never busy-waits. By default, under a load of thousands of calls per second, it polls for
+  /// up to 300 microseconds before it sleeps. That polling lowers latency but can roughly triple CPU usage.
   bool no_busy_wait = false;
 
   // Settings of the HTTP API (see docs/how-to/use-the-http-api.md). The user who runs the node can always reach the API
   // through `api.sock` in the data directory.
-  /// The address (default port 7420) on which to serve the API to clients that have a token. Disabled if empty.
+  /// The address on which to serve the HTTP API (default port 7420). Clients must authenticate with an API token. If
+  /// the address is empty, this listener is disabled.
   std::string api{};
-  /// The API's TLS certificate chain and private key as PEM files; the key may be in the certificate file. Required if
-  /// `api` is not a loopback address.
+  /// The PEM files with the HTTP API's TLS certificate chain and private key. A certificate is required unless `api` is
+  /// a loopback address. Leave api_certificate_key empty if the certificate file also contains the key.
   std::filesystem::path api_certificate{}, api_certificate_key{};
-  std::vector<std::string> api_names{};   ///< The host names that clients use to reach the API.
-  std::filesystem::path api_socket{};     ///< An optional Unix socket that serves the API to the process's group.
-  std::string api_socket_role = "write";  ///< The role of clients on api_socket: "read", "write" or "operate".
-  bool api_audit = false;                 ///< If true, every change made through the API is logged.
+  std::vector<std::string> api_names{};  ///< The host names that clients use to reach the HTTP API.
+  /// The path of an optional Unix socket that serves the HTTP API to users in this process's Unix group.
+  std::filesystem::path api_socket{};
+  /// The access level of clients that connect through api_socket: "read", "write" or "operate".
+  std::string api_socket_role = "write";
+  bool api_audit = false;  ///< If true, every change made through the HTTP API is logged.
 
   /// If true, the node never votes or leads, so stopping it cannot cost the cluster its quorum. Use it for short-lived
   /// nodes.
   bool non_voter = false;
-  /// The memory, in MiB, that requests, responses and watches may occupy at once. Work that would exceed this budget
-  /// waits or is refused. 0 selects the default.
+  /// The maximum memory, in MiB, for in-flight requests, responses and watches. Work that would exceed this budget
+  /// waits or is refused. If this is 0, the budget is derived from the cgroup's memory limit.
   std::size_t memory_budget_mib = 0;
 };
 
@@ -153,10 +171,12 @@ enum class shared_folder {
 
 /// The lifecycle state of a node. The states stopped, left and failed are final.
 enum class node_state {
-  starting,     ///< The node is initializing.
-  forming,      ///< The initial members have not formed the cluster yet.
-  joining,      ///< The node is waiting for membership or for a valid session, including after a partition.
-  active,       ///< The node has a valid session. All services work while a quorum is reachable.
+  starting,  ///< The node is initializing.
+  forming,   ///< The initial members have not formed the cluster yet.
+  /// The node is waiting to be admitted to the cluster or to obtain a session lease. It also returns to this state
+  /// after a network partition.
+  joining,
+  active,       ///< The node holds a valid session lease. All services work while a quorum is reachable.
   stopping,     ///< stop() was called. The node is releasing its locks and work but remains a member.
   leaving,      ///< leave() was called. The node is giving up its membership.
   stopped,      ///< The node has stopped. Call node::start() again to restart it.
@@ -170,7 +190,7 @@ enum class node_state {
 /// Returns the name of the state.
 [[gnu::visibility("default")]] const char* to_string(node_state) noexcept;
 
-/// Selects whether a passivated node stays passive after a restart.
+/// Selects whether a node that was drained with node::passivate() stays passive after a restart.
 enum class passive_until {
   activated,  ///< The node stays passive until activate() is called, even across restarts.
   restart,    ///< The node is active again after its next start. Use this for a graceful shutdown.
@@ -179,10 +199,12 @@ enum class passive_until {
 /// A cluster member, as seen from this node.
 struct member {
   std::string name;
-  std::string id;       ///< The node id (32 hexadecimal digits), which lasts as long as its data directory.
+  /// The node id, as 32 hexadecimal digits. It is stored in the node's data directory and survives restarts.
+  std::string id;
   std::string address;  ///< The member's address, as HOST:PORT.
   std::string state;    ///< One of "alive", "suspect", "stopping", "unreachable", "failed" and "left".
-  std::string role;     ///< One of "voter", "standby" and "observer", or empty without a replicated log.
+  /// The member's consensus role: "voter", "standby" or "observer". Empty if the member has no replicated log.
+  std::string role;
   std::string version;
   wall_time since;               ///< When the member entered its current state.
   std::optional<double> rtt_ms;  ///< The round-trip time to the member in milliseconds, if known.
@@ -205,7 +227,8 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Starts a node with additional options.
   static node start(node_options, const start_options&);
   static node start(node_options, const start_options&, std::error_code&);
-  /// Validates the options as start() does, without opening the data directory or any port. Fails if they are invalid.
+  /// Validates the options without starting a node or opening its data directory or ports. Invalid options cause the
+  /// same errors as in start().
   static void check(const node_options&, const start_options& = {});
   static void check(const node_options&, const start_options&, std::error_code&);
 
@@ -214,23 +237,26 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Calls stop() with a timeout of 5 s, unless the node has already stopped.
   ~node();
 
-  /// Shuts the node down gracefully; it remains a member of the cluster. The node asks job runs and queue handlers to
-  /// stop, releases its locks, closes its session and transfers leadership. Steps that exceed `timeout` are aborted.
-  /// Runs that ignore their stop token get another `timeout` and are then abandoned, still running.
+  /// Shuts the node down gracefully without removing it from the cluster. The node asks running jobs and queue handlers
+  /// to stop, releases its locks, closes its session and transfers leadership. Any step that exceeds `timeout` is
+  /// aborted. If a job ignores its stop token, stop() waits for a second `timeout` and then returns while that job is
+  /// still running.
   ///
-  /// Pending and later calls fail with errc::closed, and no more callbacks run. Calling stop() again does nothing.
-  /// Fails with errc::in_callback if called from a callback.
+  /// Pending and later calls on the node fail with errc::closed, and no more callbacks run. Calling stop() again does
+  /// nothing. Fails with errc::in_callback if called from a callback.
   void stop(ms timeout = ms(5'000));
   void stop(ms timeout, std::error_code&);
-  /// Permanently removes this node from the cluster and then stops it. Fails with errc::no_quorum or errc::timeout, or
-  /// with errc::unavailable if it is the last member; the node keeps running in these cases. After errc::indeterminate,
-  /// the removal may still take effect later.
+  /// Permanently removes this node from the cluster and then stops the node. If the call fails with errc::no_quorum,
+  /// errc::timeout or errc::unavailable (this node is the last member), the node keeps running. If it fails with
+  /// errc::indeterminate, the removal may still take effect later.
   void leave(ms timeout = ms(10'000));
   void leave(ms timeout, std::error_code&);
 
-  /// Activates a passive node and blocks until it can acquire locks and run jobs. All its caches are cleared. The call
-  /// also waits until the on_state() callbacks have seen `activating` and `active`, unless it is made on the only
-  /// thread that runs them. Does nothing if the node is active.
+  /// Puts a passive node back into service, clears its caches, and blocks until it can acquire locks and run jobs. Does
+  /// nothing if the node is already active.
+  ///
+  /// The call also waits until the on_state() callbacks have been notified of `activating` and `active`. It skips that
+  /// wait if the calling thread is the only one that can run those callbacks.
   ///
   /// Fails with errc::timeout, errc::closed or errc::in_callback, or with errc::unavailable if
   /// node_options::refuse_on_plugin_mismatch prevents activation. The node stays passive after an error.
@@ -239,11 +265,14 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Drains the node for maintenance, standby or shutdown, and blocks until it is passive. A passive node still
   /// replicates, votes and processes journals, but gets no locks, job runs or queue entries.
   ///
-  /// During the drain delay (node_options::gate_delay), the node keeps working but reports that it is not ready. Then
-  /// accepting_requests() becomes false, and job runs and bound_executor() tasks get the duration `drain` to finish.
-  /// After that, runs are asked to stop and locks are lost. A run that continues for another 2 s is recorded as
-  /// aborted, unless its job has rerun_if_lost. The call also waits until the on_state() callbacks have seen
-  /// `passivating` and `passive`, unless it is made on the only thread that runs them.
+  /// Draining has three steps:
+  /// 1. For node_options::gate_delay, the node keeps working but fails its readiness check.
+  /// 2. accepting_requests() becomes false. Running jobs and bound_executor() tasks have up to `drain` to finish.
+  /// 3. The node loses its locks and asks the remaining jobs to stop. A job that is still running 2 s later is recorded
+  ///    as aborted, unless it has job_config::rerun_if_lost set.
+  ///
+  /// The call also waits until the on_state() callbacks have been notified of `passivating` and `passive`. It skips
+  /// that wait if the calling thread is the only one that can run those callbacks.
   ///
   /// By default, the node is active again after a restart. Pass passive_until::activated to keep it passive, as
   /// `coterie passivate` does. A node that is already passive is not drained again. Fails with errc::closed or
@@ -258,31 +287,36 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   [[nodiscard("reject the request if this returns false")]] bool accepting_requests() const noexcept { return gate(); }
   /// Older name of accepting_requests().
   [[nodiscard("reject the request if this returns false")]] bool gate() const noexcept;
-  /// Returns an executor that runs tasks on up to 16 threads of the node. While accepting_requests() is false,
-  /// submitting a task throws coterie::error with errc::passive or errc::closed.
+  /// Returns an executor that runs application tasks on a pool of up to 16 threads owned by the node. While
+  /// accepting_requests() is false, submitting a task throws coterie::error with errc::passive or errc::closed.
   executor bound_executor() const;
 
-  /// Return the node's services. The references are valid as long as this object exists.
+  /// Returns the distributed lock service. The reference is valid as long as this node object exists.
   lock_service& locks() noexcept;
+  /// Returns the job scheduler. The reference is valid as long as this node object exists.
   job_service& jobs() noexcept;
+  /// Returns the cache manager. The reference is valid as long as this node object exists.
   cache_manager& caches() noexcept;
+  /// Returns the pub/sub messaging service. The reference is valid as long as this node object exists.
   messenger& messages() noexcept;
+  /// Returns the key-value store. The reference is valid as long as this node object exists.
   kv_store& kv() noexcept;
   /// Returns a handle to the named election without contacting the cluster. Elections and locks share one namespace, so
   /// no lock may use the same name. Fails with errc::bad_name unless `name` is a valid lock name.
   coterie::election election(std::string_view name);
-  /// Returns a handle to the named journal. If `retention` is given, the call needs a quorum and sets how long all
-  /// nodes keep the entries (initially 48 hours). Fails with errc::bad_name unless `name` is 1 to 255 characters from
-  /// `a-z 0-9 _ .`.
+  /// Returns a handle to the named journal, a replicated append-only log. Passing `retention` also sets how long all
+  /// nodes keep its entries (48 hours for a new journal), which needs a quorum. Fails with errc::bad_name unless `name`
+  /// is 1 to 255 characters from `a-z 0-9 _ .`.
   journal open_journal(std::string_view name, std::optional<ms> retention = {});
   journal open_journal(std::string_view name, std::optional<ms> retention, std::error_code&);
-  /// Returns a handle to the named queue, which is created by its first entry or worker. If options are given, the call
-  /// needs a quorum and sets them for all nodes; otherwise it does not contact the cluster. Fails with errc::bad_name
-  /// unless `name` is 1 to 255 characters from `a-z 0-9 _ .`.
+  /// Returns a handle to the named work queue. The queue is created automatically when an entry is added or a worker
+  /// starts. Passing queue_options also changes the queue's settings cluster-wide, which needs a quorum. Without
+  /// options, the call does not contact the cluster. Fails with errc::bad_name unless `name` is 1 to 255 characters
+  /// from `a-z 0-9 _ .`.
   queue open_queue(std::string_view name, std::optional<queue_options> = {});
   queue open_queue(std::string_view name, std::optional<queue_options>, std::error_code&);
 
-  /// Returns the node's most recently reported state. Never blocks.
+  /// Returns the node's last known lifecycle state. Never blocks.
   node_state state() const noexcept;
   /// Returns a message that explains why the node has stopped and what to do, or an empty string while it is running.
   /// Never blocks.
@@ -290,18 +324,18 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Calls the function with the current state and then with every state change, in order.
   subscription on_state(std::function<void(node_state)>, executor = {});
   /// Returns true if the node is active, can reach a quorum and has caught up with the replicated log. Blocks briefly
-  /// to query the node's event loop. Fails with errc::in_callback on the node's callback thread.
+  /// to query the node's event loop. Fails with errc::in_callback if called on the node's callback thread.
   bool ready() const;
-  /// Blocks until ready() is true. Returns false if `timeout` elapses or the node stops first; the log explains why it
-  /// is not ready. Fails with errc::in_callback on the node's callback thread.
+  /// Blocks until ready() is true. Returns false if `timeout` elapses or the node stops first. In that case, the node's
+  /// log output explains why it was not ready. Fails with errc::in_callback if called on the node's callback thread.
   bool wait_ready(ms timeout) const;
 
   /// Returns all members that this node knows, sorted by name. Needs no quorum.
   std::vector<member> members() const;
   std::vector<member> members(std::error_code&) const;
-  /// Sets the tags in `set` on this node and deletes those in `remove`, ignoring any that do not exist. All members see
-  /// the update. The change is not persisted: after a restart, node_options::tags applies again. Fails with errc::limit
-  /// if the tags exceed 512 bytes in total, and with errc::bad_argument for an empty key.
+  /// Updates this node's tags, which all members can see. Tags in `set` are added or overwritten, and tags named in
+  /// `remove` are deleted if they exist. A restart resets the tags to node_options::tags. Fails with errc::limit if the
+  /// tags exceed 512 bytes in total, and with errc::bad_argument for an empty key.
   void set_tags(const std::map<std::string, std::string>& set, const std::vector<std::string>& remove = {});
   void set_tags(const std::map<std::string, std::string>& set, const std::vector<std::string>& remove,
                 std::error_code&);
@@ -318,7 +352,8 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   std::filesystem::path data_directory() const { return local_home(); }
   /// Older name of data_directory().
   std::filesystem::path local_home() const;
-  /// Returns the absolute path of the shared directory, or an empty path if there is none. Does not access it.
+  /// Returns the absolute path of the shared directory (node_options::shared_home), or an empty path if none is
+  /// configured. The call does not access the directory.
   std::filesystem::path shared_home() const;
   /// Returns a subdirectory of the shared directory, creating it if necessary. Fails with errc::no_shared_home if no
   /// shared directory is configured, with errc::timeout if the file system does not respond within 5 s, with
@@ -332,14 +367,17 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// The asynchronous form of wait_ready(). If the node stops first, it completes with false or fails with
   /// errc::closed.
   async_call<bool> async_wait_ready(ms timeout) const;
-  /// Unlike their blocking forms, async_activate() and async_passivate() may be called from callbacks, and may complete
-  /// before the on_state() callbacks have seen the new state.
+  /// Activates a passive node asynchronously. Unlike activate(), it may be called from a callback, and it may complete
+  /// before the on_state() callbacks have been notified of the new state.
   async_call<void> async_activate(ms timeout);
+  /// Drains the node and makes it passive asynchronously. Unlike passivate(), it may be called from a callback, and it
+  /// may complete before the on_state() callbacks have been notified of the new state.
   async_call<void> async_passivate(ms drain, passive_until end = passive_until::restart);
   async_call<std::vector<member>> async_members() const;
   async_call<void> async_set_tags(const std::map<std::string, std::string>& set,
                                   const std::vector<std::string>& remove = {});
-  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
+  /// Waits asynchronously until the node is ready and delivers the result to an Asio completion token. Include
+  /// coterie/asio.hpp to use any overload that takes a token.
   auto async_wait_ready(ms timeout, auto token) const { return async_wait_ready(timeout)(std::move(token)); }
   auto async_activate(ms timeout, auto token) { return async_activate(timeout)(std::move(token)); }
   auto async_passivate(ms drain, detail::token_but<passive_until> auto token) {

@@ -22,8 +22,8 @@ namespace detail {
 class node_core;
 }
 
-/// The settings of a queue. They apply to all nodes, and the most recent declaration wins. Durations can be up to 10
-/// years.
+/// The cluster-wide settings of a queue, passed to node::open_queue(). If nodes pass different settings, the most
+/// recent call wins. Each duration can be up to 10 years.
 struct queue_options {
   std::uint32_t attempts = 10;  ///< An entry is dead-lettered after this many failed attempts.
   /// The backoff before the first retry. It doubles with each retry, up to longest_pause, with 20% jitter either way.
@@ -31,11 +31,12 @@ struct queue_options {
   ms longest_pause{3'600'000};  ///< The maximum backoff between retries.
   /// The deduplication window: how long an idempotency key is remembered, even after its entry is completed.
   ms key_window{600'000};
-  ms warn_age{3'600'000};  ///< The queue reports a warning if a ready entry has waited longer than this.
-  /// The maximum number of entries and the maximum total size of their strings, including active and dead-lettered
-  /// entries. queue::add() fails with errc::limit if it would exceed either.
+  ms warn_age{3'600'000};  ///< queue_info::warning is set if an entry has been ready for delivery for longer than this.
+  /// The queue's capacity, as a number of entries (`most_entries`) and as their total size in bytes (`most_bytes`).
+  /// Entries in progress and dead letters count toward both limits. queue::add() fails with errc::limit if it would
+  /// exceed either.
   std::uint64_t most_entries = 1'000'000, most_bytes = 1U << 30;
-  std::uint64_t warn_length = 100'000;  ///< The queue reports a warning if queue_info::length exceeds this.
+  std::uint64_t warn_length = 100'000;  ///< queue_info::warning is set if more than this many entries are waiting.
   friend bool operator==(const queue_options&, const queue_options&) = default;
 };
 
@@ -46,8 +47,9 @@ struct queue_item {
   std::string message{};  ///< The payload, up to 1 MiB.
   /// The idempotency key. Adding an item with the same key within queue_options::key_window creates no new entry.
   std::string key{};
-  /// The ordering group. Entries of a group are delivered one at a time, and those with equal priority are delivered in
-  /// the order in which they became ready. While an entry waits for a retry, the rest of its group is blocked.
+  /// An optional group name for ordered processing. Entries in the same group are delivered one at a time. Within a
+  /// group, entries of equal priority are delivered in the order in which they became ready. While an entry waits for a
+  /// retry, the rest of its group is blocked.
   std::string group{};
   /// The priority, from 0 to 9. Higher priorities are delivered first, but to prevent starvation every tenth delivery
   /// takes the entry that has been ready the longest.
@@ -60,22 +62,25 @@ struct queue_item {
 
 /// A stored queue item with its delivery metadata.
 struct queue_entry : queue_item {
-  std::uint64_t id = 0;       ///< The id that queue::add() returned.
-  std::uint64_t fence = 0;    ///< The fencing token, which increases with every delivery from this queue.
-  std::uint64_t attempt = 1;  ///< The attempt number, starting at 1. For a dead letter, its last attempt.
-  wall_time created{};        ///< When the entry was added, according to the cluster's clock.
-  std::string error{};        ///< The error message of the last failed attempt.
+  std::uint64_t id = 0;     ///< The id that queue::add() returned.
+  std::uint64_t fence = 0;  ///< The fencing token, which increases with every delivery from this queue.
+  /// The number of this delivery attempt, starting at 1. For a dead-lettered entry, this is the number of its final
+  /// attempt.
+  std::uint64_t attempt = 1;
+  wall_time created{};  ///< When the entry was added, according to the cluster's clock.
+  std::string error{};  ///< The error message of the last failed attempt.
 };
 
 /// The outcome that a queue handler returns. Create it with done(), retry() or reject().
 struct [[nodiscard("return this result from the handler")]] work_result {
-  /// retry() produces kind::failed, and reject() produces kind::refused.
+  /// What happens to the queue entry: `done` acknowledges it, `failed` retries it (see retry()), and `refused`
+  /// dead-letters it (see reject()).
   enum class kind { done, failed, refused };
   kind how = kind::done;
   std::string why{};          ///< The error message. Only the first 1,000 bytes are stored.
   std::optional<ms> pause{};  ///< Overrides the backoff before the next attempt. Negative values count as 0.
-  /// Acknowledges the entry and removes it from the queue, even after a stop request. If the work was interrupted,
-  /// return retry() instead.
+  /// Reports success, which acknowledges the entry and removes it from the queue. The entry is removed even if the
+  /// handler was asked to stop, so return retry() instead if the work is unfinished.
   static work_result done() { return {}; }
   /// Fails this attempt. The entry is retried after `backoff` (by default the queue's backoff), or dead-lettered if it
   /// has no attempts left. If the handler was asked to stop, the entry is requeued immediately and the attempt is not
@@ -91,16 +96,18 @@ struct [[nodiscard("return this result from the handler")]] work_result {
   static work_result refused(std::string why) { return reject(std::move(why)); }
 };
 
-/// Reports a handler's progress as a string of up to 255 bytes. This node shows the latest string in queue_info::here;
-/// it is not replicated. The function is thread-safe, never blocks, and does nothing after the handler has returned.
+/// A function that a queue handler calls to report its progress as a string of up to 255 bytes. The latest string
+/// appears in queue_info::here, on this node only. The function is thread-safe and never blocks. Calls made after the
+/// handler has returned are ignored.
 using progress = std::function<void(std::string_view)>;
 
-/// Processes one queue entry. Throwing an exception is equivalent to returning work_result::retry(what()). The handler
-/// may make blocking calls, but stop(), leave(), activate() and passivate() on its node fail with errc::in_callback.
+/// A callback that processes one queue entry. If it throws, the result is work_result::retry() with the exception's
+/// message. It may make blocking calls, except that stop(), leave(), activate() and passivate() on its own node fail
+/// with errc::in_callback.
 ///
-/// The stop token is triggered when the node's lease expires (before another worker can receive the entry), when the
-/// node stops or is passivated, and when the subscription is destroyed. A std::stop_callback on the token must not
-/// block or destroy the subscription.
+/// The stop token is triggered when the node stops or is passivated, when the subscription returned by queue::work() is
+/// destroyed, or when the node's lease expires. On lease expiry, the token is triggered before another worker can
+/// receive the entry. A std::stop_callback on the token must neither block nor destroy the subscription.
 using work_handler = std::function<work_result(const queue_entry&, std::stop_token, const progress&)>;
 
 /// An entry that a handler on this node is processing.
@@ -113,33 +120,39 @@ struct running_entry {
 /// The settings and statistics of a queue.
 struct queue_info {
   queue_options options{};
-  std::uint64_t length = 0;  ///< The number of waiting entries: due + behind + later.
+  /// The number of waiting entries, which is the sum of the fields `due`, `behind` and `later`.
+  std::uint64_t length = 0;
   std::uint64_t due = 0;     ///< The number of entries that are ready for delivery.
   std::uint64_t behind = 0;  ///< The number of entries blocked by an earlier entry of their group.
   std::uint64_t later = 0;   ///< The number of entries that are delayed or waiting for a retry.
   /// The number of entries that workers are processing (`taken`) and the number of dead letters (`aside`).
   std::uint64_t taken = 0, aside = 0;
-  std::uint64_t bytes = 0;   ///< The total size of the entries, which queue_options::most_bytes limits.
+  std::uint64_t bytes = 0;   ///< The total size of the entries in bytes. The limit is queue_options::most_bytes.
   std::uint64_t places = 0;  ///< The total concurrency of the queue's workers on all nodes.
   ms oldest{0};              ///< How long the oldest ready entry has been waiting.
   double rate = 0;           ///< The recent throughput, in completed entries per second.
-  /// Totals since the queue was created. `failed` counts attempts; the others count entries.
+  /// The numbers of added entries, completed entries, failed attempts and expired entries since the queue was created.
   std::uint64_t added = 0, done = 0, failed = 0, expired = 0;
-  std::string warning{};              ///< A message if the queue exceeds warn_length or warn_age.
+  /// A warning message if the backlog exceeds queue_options::warn_length or queue_options::warn_age, and otherwise
+  /// empty.
+  std::string warning{};
   std::vector<running_entry> here{};  ///< The entries that this node is processing.
 };
 
 /// A handle to a named queue, returned by node::open_queue(). Copies refer to the same queue. Thread-safe.
 ///
-/// Unless documented otherwise, calls block until a quorum responds, or fail with errc::no_quorum, errc::timeout or
-/// errc::indeterminate within node_options::call_timeout. They can also fail with errc::closed or errc::in_callback,
-/// and with errc::unavailable if the cluster is below feature level 4 (see docs/how-to/upgrade.md).
+/// Unless documented otherwise, calls wait up to node_options::call_timeout for a quorum to respond. They can fail with
+/// errc::no_quorum, errc::timeout, errc::indeterminate, errc::closed or errc::in_callback. They fail with
+/// errc::unavailable until the cluster has been upgraded to support queues (feature level 4; see
+/// docs/how-to/upgrade.md).
 class [[gnu::visibility("default")]] queue {
  public:
-  /// Adds an item and returns its id once it is durable on a quorum. If the item's idempotency key was used within the
-  /// deduplication window, returns the original id instead, so a call with a key is safe to retry after
-  /// errc::indeterminate. Fails with errc::limit if the queue is full or a string is too long, errc::bad_name for an
-  /// invalid key or group, and errc::bad_argument for other invalid fields.
+  /// Adds an item to the queue and returns its id once it is durable on a quorum. If the item's idempotency key was
+  /// already used within queue_options::key_window, nothing is added and the original id is returned. A call with a key
+  /// is therefore safe to retry after errc::indeterminate.
+  ///
+  /// Fails with errc::limit if the queue is full or a string is too long, errc::bad_name for an invalid key or group,
+  /// and errc::bad_argument for other invalid fields.
   std::uint64_t add(const queue_item&);
   std::uint64_t add(const queue_item&, std::error_code&);
   /// Atomically adds up to 10,000 items with a total size of up to 24 MiB. Returns one id per item.
@@ -147,10 +160,11 @@ class [[gnu::visibility("default")]] queue {
   std::vector<std::uint64_t> add(std::span<const queue_item>, std::error_code&);
 
   /// Starts a worker that calls the handler for up to `concurrency` entries in parallel. Handlers run on the executor
-  /// if one is given, and otherwise on threads that the node creates on demand. This call needs no quorum, but the
-  /// worker receives no entries while the node is passive, has no quorum, or is below feature level 4.
+  /// if one is given, and otherwise on threads that the node creates on demand. Starting a worker needs no quorum.
+  /// However, it receives entries only while the node is active, a quorum is reachable, and the cluster's version
+  /// supports queues (feature level 4; see docs/how-to/upgrade.md).
   ///
-  /// Destroying the subscription asks the handlers to stop, waits for the handlers that run on other threads, and
+  /// Destroying the returned subscription asks the handlers to stop, waits for those running on other threads, and
   /// requeues unfinished entries. Fails with errc::bad_argument if the handler is empty or `concurrency` is 0, and with
   /// errc::limit if this node's total concurrency for the queue would exceed 1,000.
   subscription work(work_handler, std::uint32_t concurrency = 1, executor = {});
@@ -159,8 +173,8 @@ class [[gnu::visibility("default")]] queue {
   /// Returns the queue's settings and statistics. The read is linearizable. A queue that does not exist appears empty.
   queue_info info() const;
   queue_info info(std::error_code&) const;
-  /// Returns up to `max` dead-lettered entries with ids greater than `after`, sorted by id. Fewer than `max` results
-  /// mean that there are no more.
+  /// Returns up to `max` dead-lettered entries with ids greater than `after`, sorted by id. If fewer than `max` entries
+  /// are returned, this is the last page.
   std::vector<queue_entry> dead_letters(std::uint64_t after = 0, std::size_t max = 100) const {
     return aside(after, max);
   }
@@ -198,7 +212,8 @@ class [[gnu::visibility("default")]] queue {
   async_call<bool> async_drop();
   /// Sets the queue's options for all nodes. This is the asynchronous form of node::open_queue() with options.
   async_call<void> async_declare(const queue_options& options);
-  /// These overloads start the call with an Asio completion token. They require coterie/asio.hpp.
+  /// Adds an item asynchronously and delivers its id to an Asio completion token. Include coterie/asio.hpp to use any
+  /// overload that takes a token.
   auto async_add(const queue_item& item, auto token) { return async_add(item)(std::move(token)); }
   auto async_add(std::span<const queue_item> items, auto token) { return async_add(items)(std::move(token)); }
   auto async_info(auto token) const { return async_info()(std::move(token)); }
