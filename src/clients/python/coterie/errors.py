@@ -46,7 +46,10 @@ class Exists(Error):
 
 
 class Busy(Error):
-    """The lock, leadership or queue entry is held by someone else, and any wait has timed out."""
+    """Someone else holds the requested lock, leadership or queue entry.
+
+    If the call specified a `wait` time, that time has elapsed.
+    """
 
     code = "held"
 
@@ -112,8 +115,8 @@ _BY_STATUS: dict[int, type[Error]] = {
 def error_of(problem: Mapping[str, Any]) -> Error:
     """Converts an HTTP error response (RFC 9457 problem details) into an exception.
 
-    A 5xx response that is not marked safe to retry becomes Indeterminate, because it may come from
-    a proxy that does not know the outcome.
+    A 5xx response becomes an Indeterminate (unknown outcome) exception unless it is marked safe to
+    retry, because it may come from a proxy that does not know whether the write was applied.
     """
     status = problem.get("status", 0)
     kind = _BY_CODE.get(problem.get("code", ""), _BY_STATUS.get(status, Error))

@@ -11,7 +11,10 @@ from typing import Any, Optional, Union
 
 @dataclass(frozen=True)
 class Guard:
-    """The condition of a fenced write: `lock` must still be held with the fencing token `fence`."""
+    """A condition that makes a write fail if you no longer hold a lock.
+
+    `lock` is the lock's name, and `fence` is the fencing token with which it must still be held.
+    """
 
     lock: str
     fence: int
@@ -31,8 +34,10 @@ class LockInfo:
     """The current state of a lock.
 
     `mode` is "exclusive", "shared" or "semaphore". `held` and `waiters` count holders and waiting
-    callers. `idle` means that the lock is free, but a node has cached it for its next caller.
-    `delayed` means that the holder is gone and its lock delay has not yet passed.
+    callers. `idle` means that no client holds the lock, but the node that last held it has cached
+    the grant so that it can reacquire the lock quickly. `delayed` means that the lock is
+    temporarily unavailable because its holder disappeared without releasing it. This lasts for the
+    `delay` that the holder specified.
     """
 
     name: str
@@ -77,7 +82,7 @@ class Value:
 
 @dataclass(frozen=True)
 class Removed:
-    """A watch event: the key was removed. `ended` is True if it expired."""
+    """A watch event reporting that a key was removed. `ended` is True if its TTL expired."""
 
     key: str
     revision: int
@@ -86,12 +91,19 @@ class Removed:
 
 @dataclass(frozen=True)
 class Reset:
-    """A watch event: discard your local copy of the watched keys, or clear the watched cache."""
+    """A watch event that tells you to discard your local data.
+
+    For a key-value watch, discard your copy of the watched keys; their current values follow. For a
+    cache watch, clear the cache.
+    """
 
 
 @dataclass(frozen=True)
 class Listed:
-    """A watch event: the initial listing is complete as of revision `after`. Changes follow."""
+    """A watch event that marks the end of the initial listing of existing keys.
+
+    `after` is the revision of that listing. Later events report changes made after it.
+    """
 
     after: int
 
@@ -133,7 +145,10 @@ class Add:
 
 @dataclass(frozen=True)
 class Touch:
-    """A transaction operation that makes a key expire `ttl` seconds from now (None: never)."""
+    """A transaction operation that makes a key expire `ttl` seconds from now.
+
+    If `ttl` is None, the key no longer expires.
+    """
 
     key: str
     ttl: Optional[float] = None
@@ -143,8 +158,8 @@ class Touch:
 class Committed:
     """The result of a transaction that was committed at `revision`.
 
-    `result` describes the last operation: the counter's new value for Add, and otherwise the number
-    of keys affected.
+    If the last operation was Add, `result` is the counter's new value. Otherwise, it is the number
+    of keys that the last operation affected.
     """
 
     revision: int
@@ -276,7 +291,10 @@ class Page:
 
 @dataclass(frozen=True)
 class Gap:
-    """Journal entries with ids from `first` to `last`, inclusive, may have been deleted unread."""
+    """Reports that journal entries may have been deleted before you read them.
+
+    The affected ids range from `first` to `last`, inclusive.
+    """
 
     first: int
     last: int
@@ -296,8 +314,8 @@ class Entries:
 class Message:
     """A message received on a publish/subscribe channel.
 
-    `sender` is the node on which it was published, `boot` changes when that node restarts, and
-    `seq` is the message's sequence number since that restart.
+    `sender` is the node on which it was published. `boot` is an identifier that changes whenever
+    that node restarts. `seq` is the message's sequence number, which starts over after a restart.
     """
 
     channel: str
@@ -314,12 +332,19 @@ class Message:
 
 @dataclass(frozen=True)
 class Missed:
-    """Messages may have been lost, because the subscriber reconnected or saw a sequence gap."""
+    """An event that tells a channel subscriber that it may have missed messages.
+
+    It occurs after a reconnect, or when a sender's sequence numbers have a gap.
+    """
 
 
 @dataclass(frozen=True)
 class Asked:
-    """A request from the node `sender`, which waits up to `patience` seconds for the reply."""
+    """An incoming request for your code to reply to.
+
+    `sender` is the name of the node that sent the request. That node waits up to `patience` seconds
+    for the reply.
+    """
 
     channel: str
     sender: str
@@ -338,7 +363,7 @@ class Answer:
 
     `result` is "answered" (`body` is the reply), "failed" (`body` is the handler's error), "nobody"
     (the node has no handler), "late" (timed out), "gone" (the node or handler went away),
-    "outdated" (the node's version lacks request/reply) or "busy" (too many pending requests).
+    "outdated" (the node is too old to support requests) or "busy" (too many pending requests).
     """
 
     node: str
@@ -353,7 +378,10 @@ class Answer:
 
 @dataclass(frozen=True)
 class Invalidated:
-    """A cache event: evict the entry `key`, or all entries that have the cache tag `mark`."""
+    """A cache watch event that tells you to evict entries from your local cache.
+
+    Evict the entry named in `key`, or all entries with the tag named in `mark`.
+    """
 
     key: Optional[str] = None
     mark: Optional[str] = None
@@ -361,7 +389,10 @@ class Invalidated:
 
 @dataclass(frozen=True)
 class Verified:
-    """A cache event: bypass the cache while `verified` is False, as invalidations may be lost."""
+    """A cache watch event that reports whether invalidations are being delivered reliably.
+
+    If `verified` is False, bypass your cache until you receive an event in which it is True.
+    """
 
     verified: bool
 
@@ -375,9 +406,9 @@ Invalidation = Union[Invalidated, Reset, Verified]
 class Job:
     """A scheduled job and its state.
 
-    `next` and `last` are the times of its next and last runs. `runnable` is True if an active node
-    has its runner, and `waiting` is True if a due run is waiting to start. Only `Jobs.get` fills in
-    `params`.
+    `next` and `last` are the times of its next and last runs. `runnable` is True if a handler for
+    the job is registered on an active (not standby) node. `waiting` is True if a due run is waiting
+    to start. Only `Jobs.get` fills in `params`.
     """
 
     id: str
@@ -412,7 +443,10 @@ class Scheduled:
 
 @dataclass(frozen=True)
 class DueRun:
-    """A job run to execute now. `fence` is a fencing token that increases with each attempt."""
+    """The details of one execution of a job, which the job's handler receives.
+
+    `fence` is a fencing token that increases with each attempt.
+    """
 
     job: str
     scheduled: datetime
@@ -447,10 +481,11 @@ class PastRun:
 
 @dataclass(frozen=True)
 class Status:
-    """The status of the responding node and its view of the cluster.
+    """The status of one node, and the state of the cluster as that node sees it.
 
-    `may_fail` is the number of further voters that can fail without loss of quorum. `level` is the
-    cluster's feature level.
+    `may_fail` is the number of additional voting nodes that can fail without the cluster losing its
+    quorum. `level` is the cluster's feature level, which identifies the features that all members
+    support.
     """
 
     cluster: str
@@ -475,7 +510,10 @@ class Status:
 
 @dataclass(frozen=True)
 class Member:
-    """A cluster member. Other nodes connect to `address`, which is not the HTTP API address."""
+    """A node that is a member of the cluster.
+
+    `address` is its address for node-to-node traffic, not the HTTP API address that clients use.
+    """
 
     name: str
     id: str

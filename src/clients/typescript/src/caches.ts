@@ -17,11 +17,12 @@ export interface InvalidateOptions extends CallOptions {
 }
 
 /**
- * An event to apply to your local cache. On `reset`, clear the cache. On `invalidated`, evict
- * `key`, or all entries that have the cache tag `mark`.
+ * An event that tells you how to update your local cache. On a `reset` event, clear the cache. On
+ * an `invalidated` event, evict the entry named in `key`, or all entries with the tag named in
+ * `mark`.
  *
- * Use the cache only while the latest `verified` event has `is: true`. At other times, including
- * before the first such event, invalidations may be lost.
+ * A `verified` event reports in its `is` field whether invalidations are being delivered reliably.
+ * Bypass the cache until you receive one with `is: true`, and again whenever `is` becomes false.
  */
 export type CacheEvent =
   | { type: "reset" }
@@ -56,7 +57,10 @@ export class Cache {
     await this.#transport.send(request, options);
   }
 
-  /** Returns a feed of this cache's invalidations, starting with a `reset` event. */
+  /**
+   * Returns a feed of this cache's invalidations. The first event is a `reset`, which tells you to
+   * clear your local cache.
+   */
   follow(options: FeedOptions = {}): Feed<CacheEvent> {
     let isNew = true;
     return Feed.open(this.#transport, options, {

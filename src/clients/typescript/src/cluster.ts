@@ -17,25 +17,32 @@ import { Values } from "./values.js";
 
 export interface ConnectOptions {
   /**
-   * Nodes of one cluster, as an array or a comma-separated string. Each is `http://host:port`,
-   * `https://host:port`, or the path of a Unix socket or data directory. Defaults to `COTERIE_API`,
-   * and then to the nodes running on this machine.
+   * The addresses of the nodes to connect to, all in the same cluster, as an array or a
+   * comma-separated string. Each is `http://host:port`, `https://host:port`, or the path of a Unix
+   * socket or data directory. Defaults to the environment variable `COTERIE_API`. If that is not
+   * set, the client discovers the nodes running on this machine.
    */
   addresses?: string | readonly string[] | undefined;
-  /** The API token for TCP connections; Unix sockets need none. Defaults to `COTERIE_TOKEN`. */
+  /**
+   * The API token for TCP connections; Unix sockets need none. Defaults to the environment variable
+   * `COTERIE_TOKEN`.
+   */
   token?: string | undefined;
   /**
-   * The path of a PEM file of trusted CA certificates. Defaults to `COTERIE_CA`, and then to the
-   * CAs that Node.js trusts.
+   * The path of a PEM file of trusted CA certificates. Defaults to the environment variable
+   * `COTERIE_CA`. If that is not set, the client uses the CAs that Node.js trusts.
    */
   caFile?: string | undefined;
-  /** The time limit for each call, including retries. Defaults to 30,000. */
+  /** The time limit for each call, including retries. Defaults to 30 seconds. */
   timeoutMs?: number | undefined;
   /** Cancels the `connect` call. It has no effect on the connected client. */
   signal?: AbortSignal | undefined;
 }
 
-/** A cluster member. Other nodes connect to `address`, which is not the HTTP API address. */
+/**
+ * A node that is a member of the cluster. `address` is its address for node-to-node traffic, not
+ * the HTTP API address that clients use.
+ */
 export interface Member {
   name: string;
   id: string;
@@ -83,8 +90,8 @@ async function addressesOf({ addresses, signal }: ConnectOptions): Promise<reado
  * Connects to a cluster, and resolves to a client once a node has responded.
  *
  * Throws a `CoterieError` with the code `unavailable` if no node responds, and with `bad_argument`
- * if an option is invalid or the local nodes belong to several clusters. An invalid token or an
- * untrusted certificate also fails here.
+ * if an option is invalid or the nodes discovered on this machine belong to different clusters. It
+ * also throws if the token is invalid or the node's certificate is not trusted.
  */
 export async function connect(options: ConnectOptions = {}): Promise<Cluster> {
   const credentials = await credentialsOf(options);
@@ -100,7 +107,8 @@ export async function connect(options: ConnectOptions = {}): Promise<Cluster> {
 }
 
 /**
- * A client of one cluster. Calls may run concurrently, but each worker thread needs its own client.
+ * A client of one cluster. Calls may run concurrently, but each Node.js worker thread needs its own
+ * client.
  *
  * Failed calls throw a `CoterieError`. Its `repeat` field says whether a retry is safe.
  */
@@ -119,8 +127,9 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Waits for a distributed lock and resolves to its `Hold`. The lock is not reentrant. Throws a
-   * `CoterieError` with the code `held` if the lock is not acquired within `waitMs`.
+   * Acquires a distributed lock, waiting if necessary, and resolves to a `Hold` that you use to
+   * release it. The lock is not reentrant. Throws a `CoterieError` with the code `held` if the lock
+   * is not acquired within `waitMs`.
    */
   lock(name: string, options: LockOptions = {}): Promise<Hold> {
     const { shared, permits, label, delayMs } = options;
@@ -166,7 +175,7 @@ export class Cluster implements AsyncDisposable {
     return this.#transport.json({ method: "GET", path: "status" }, options);
   }
 
-  /** Returns the cluster's members, as seen by the responding node. */
+  /** Returns the cluster's members, as seen by the node that handles the call. */
   async members(options: CallOptions = {}): Promise<Member[]> {
     const request = { method: "GET", path: "members" } as const;
     return (await this.#transport.json<{ items: Member[] }>(request, options)).items;
@@ -174,8 +183,8 @@ export class Cluster implements AsyncDisposable {
 
   /**
    * Shuts down all workers gracefully, cancels feeds and pending calls, and closes all sockets and
-   * timers. Any lock that is still held has its `lost` signal aborted, and is freed when its holder
-   * releases it or after one second.
+   * timers. If you still hold a lock, its `lost` signal is aborted. The client then gives you one
+   * second to release the lock before it frees the lock itself.
    */
   close(): Promise<void> {
     return this.#transport.close();

@@ -1,8 +1,9 @@
 // What the client throws, and what handlers throw to say how their work has ended.
 
 /**
- * A stable code that identifies an error. Newer nodes may return additional codes. Only the client
- * produces `bad_answer` (invalid response) and `bad_certificate` (TLS verification failed).
+ * A stable code that identifies an error. Newer nodes may return additional codes. The codes
+ * `bad_answer` (invalid response) and `bad_certificate` (TLS verification failed) come from the
+ * client library, never from a node.
  */
 export type ErrorCode =
   | "bad_answer" | "bad_argument" | "bad_certificate" | "bad_cron" | "bad_name" | "closed"
@@ -37,13 +38,22 @@ export class CoterieError extends Error {
   declare readonly status?: number;
   /** The node's suggestion for fixing the error. */
   declare readonly remedy?: string;
-  /** For `other_revision`, the key whose revision did not match. */
+  /**
+   * The key that failed a conditional write's revision check. It is set if `code` is
+   * "other_revision".
+   */
   declare readonly key?: string;
-  /** For `other_revision`, the key's current revision, or 0 if the key does not exist. */
+  /**
+   * The current revision of the key that failed a conditional write's revision check, or 0 if the
+   * key does not exist. It is set if `code` is "other_revision".
+   */
   declare readonly revision?: number;
-  /** For `bad_cron`, the position of the error in the cron expression. */
+  /** The position of the error in an invalid cron expression. It is set if `code` is "bad_cron". */
   declare readonly position?: number;
-  /** For a temporary `limit` error, how long to wait before retrying. */
+  /**
+   * How long to wait before retrying. It is set if `code` is "limit" and the condition is
+   * temporary.
+   */
   declare readonly retryAfterMs?: number;
 
   constructor(code: ErrorCode, message: string, { repeat = "no", cause, ...more }: Details = {}) {
@@ -79,7 +89,10 @@ export interface Problem extends Details {
   code: string;
   title: string;
   detail?: string;
-  /** Seconds. The last line of a stream has this in place of the header Retry-After. */
+  /**
+   * The number of seconds to wait before retrying. An error at the end of a streamed response uses
+   * this field instead of the Retry-After header.
+   */
   retryAfter?: number;
 }
 

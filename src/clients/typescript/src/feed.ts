@@ -14,7 +14,7 @@ export interface Cut {
 
 /** @internal */
 export interface Source<L extends Line, T> {
-  /** Is asked for each stream. */
+  /** Builds the HTTP request that opens the event stream. It is called again on each reconnect. */
   request(): Omit<Request, "method">;
   hear(line: L | Cut): Iterable<T>;
 }

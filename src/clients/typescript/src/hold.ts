@@ -12,7 +12,10 @@ const GRACE_MS = 1_000;
 export type HoldLine = Timed &
   ({ type: "held" | "leading"; fence: string } | { type: "beat" | "ending" });
 
-/** An acquired lock, semaphore permit or leadership. Free it with `release` or `await using`. */
+/**
+ * A handle for a lock, semaphore permit or election leadership that you have acquired. Free it with
+ * `release` or `await using`.
+ */
 export class Hold implements Guard, AsyncDisposable {
   readonly name: string;
   /**
@@ -21,13 +24,15 @@ export class Hold implements Guard, AsyncDisposable {
    */
   readonly fence: string;
   /**
-   * Aborts when the lock is lost, but not when you release it. If the lease expires, this happens
-   * before the lock is granted to anyone else, provided that the event loop is not blocked.
+   * A signal that is aborted when the lock is lost, but not when you release it. If the lock's
+   * lease expires, the signal is aborted before the lock is granted to anyone else, provided that
+   * the event loop is not blocked.
    */
   readonly lost: AbortSignal;
   /**
-   * Aborts when the node is stopping or becoming passive: finish your work and release the lock. It
-   * also aborts when the lock is lost.
+   * A signal that asks you to finish your work and release the lock. It is aborted when the node
+   * that granted the lock is shutting down or switching to passive (standby) mode. It is also
+   * aborted when the lock is lost.
    */
   readonly ending: AbortSignal;
 
@@ -60,8 +65,8 @@ export class Hold implements Guard, AsyncDisposable {
   }
 
   /**
-   * Whether the lock is still held. This checks the lease against the clock, so it detects expiry
-   * even while the event loop is blocked.
+   * Whether the lock is still held. Each access compares the lock's lease with the clock, so it
+   * detects expiry even if a blocked event loop has delayed the `lost` signal.
    */
   get valid(): boolean {
     this.#validity.check();

@@ -5,20 +5,30 @@ import type { CallOptions, ReadOptions } from "./types.js";
 import { toJson, type Request } from "./wire.js";
 import { Worker, type WorkContext, type WorkerOptions } from "./worker.js";
 
-/** The parameters that a job passes to its runner on each run. */
+/** A job's parameters, which its handler receives on each run. */
 export type JobParams = Record<string, string | number | boolean | (string | number | boolean)[]>;
 
-/** A job definition. Specify one of `cron`, `everyMs` and `at`, or use `after` alone. */
+/**
+ * Defines when a job runs and which runner (a named handler) executes it. Set the schedule with one
+ * of `cron`, `everyMs` and `at`. A job that is triggered by another job (`after`) needs no
+ * schedule.
+ */
 export interface JobOrder {
-  /** The name of the runner that executes the job. */
+  /** The name of the handler that executes the job, as registered with `Jobs.runner`. */
   runner: string;
   /** A Quartz cron expression: second, minute, hour, day, month, weekday and optional year. */
   cron?: string;
   /** The time zone of the cron expression, e.g. "Europe/Berlin". Defaults to UTC. */
   zone?: string;
-  /** How to handle a local time that is skipped when daylight saving time starts. */
+  /**
+   * What a cron job does if its scheduled time does not exist because the clocks go forward for
+   * daylight saving time. By default, the run shifts with the clocks, e.g. from 02:30 to 03:30.
+   */
   dstGap?: "shift" | "skip" | "at_transition";
-  /** How to handle a local time that occurs twice when daylight saving time ends. */
+  /**
+   * Whether a cron job runs once or twice if its scheduled time occurs twice because the clocks go
+   * back at the end of daylight saving time.
+   */
   dstOverlap?: "automatic" | "first" | "both";
   /** Runs the job repeatedly at this interval. */
   everyMs?: number;
@@ -31,7 +41,11 @@ export interface JobOrder {
   /** Runs the job after each successful run of the job with this id. */
   after?: string;
   params?: JobParams;
-  /** How to handle scheduled times missed during an outage. Defaults to "fire_once". */
+  /**
+   * What to do with job runs that were missed during an outage. "fire_once" (the default) executes
+   * only the most recent one, "skip" executes none, and "fire_all" executes up to 1,000, oldest
+   * first.
+   */
   onMisfire?: "fire_once" | "skip" | "fire_all";
   /** Missed runs that are overdue by more than this duration are skipped. Defaults to one hour. */
   catchUpMs?: number;
@@ -39,24 +53,34 @@ export interface JobOrder {
   onOverlap?: "skip" | "allow" | "queue_one" | "cancel_running";
   /** If true, a run that was interrupted by a crash or shutdown is started again. */
   rerunIfLost?: boolean;
-  /** The maximum start delay, used to spread out jobs that are due at the same time. */
+  /**
+   * Delays the job's runs by up to this many milliseconds, so that jobs with the same schedule do
+   * not all start at once.
+   */
   jitterMs?: number;
   /** How many times a failed run is retried. */
   retries?: number;
   /** The backoff before the first retry; it doubles each time. Defaults to 30 seconds. */
   retryPauseMs?: number;
-  /** How long a job with no future runs is retained. Defaults to seven days. */
+  /**
+   * How long the cluster keeps the job once it has no more runs scheduled. Defaults to seven days.
+   */
   keepMs?: number;
   /** Restricts the job to nodes that have these tags. */
   tags?: Record<string, string>;
-  /** The name of a runner to call when a run has failed and will not be retried. */
+  /**
+   * The job's failure handler. The job runner registered under this name is called when a run has
+   * failed and will not be retried.
+   */
   onFailure?: string;
 }
 
 export interface JobAdded {
   id: string;
   version: number;
-  /** False if an existing job was left unchanged. */
+  /**
+   * True if the call created or modified the job, and false if it left an existing job unchanged.
+   */
   changed: boolean;
   next: string | null;
 }
@@ -73,7 +97,7 @@ export interface Job {
   last: string | null;
   lastOutcome: string | null;
   paused: boolean;
-  /** Whether the job's runner is registered on an active node. */
+  /** Whether a handler for this job is registered on at least one active (not standby) node. */
   runnable: boolean;
   waiting: boolean;
   tags: Record<string, string>;
@@ -102,7 +126,10 @@ export interface Run {
   outputBytes: number;
 }
 
-/** A job run to execute now. `fence` is a fencing token that increases with each attempt. */
+/**
+ * The details of one execution of a job, which the job's handler receives. `fence` is a fencing
+ * token that increases with each attempt.
+ */
 export interface DueRun {
   job: string;
   scheduled: string;
@@ -111,7 +138,10 @@ export interface DueRun {
   params: JobParams;
 }
 
-/** The cluster's job scheduler. Jobs are stored in the cluster and executed by runners. */
+/**
+ * The cluster's job scheduler. Jobs are stored in the cluster. Your application executes them by
+ * registering a named handler, called a runner, with `Jobs.runner`.
+ */
 export class Jobs {
   readonly #transport: Transport;
 
@@ -140,14 +170,14 @@ export class Jobs {
     return unless("not_found", this.#transport.read<Job>({ path: "jobs", name: id }, options));
   }
 
-  /** Iterates over all jobs, or only those that use `runner`. */
+  /** Iterates over all jobs, or only those with the given `runner` name. */
   list(options: ReadOptions & { runner?: string } = {}): AsyncIterableIterator<Job> {
     return this.#transport.list({ path: "jobs", query: { runner: options.runner } }, options);
   }
 
   /**
-   * Skips the job's scheduled runs until `resume`. Throws a `CoterieError` with the code
-   * `not_found` for an unknown job.
+   * Pauses the job, so that its scheduled runs are skipped until you call `resume`. Throws a
+   * `CoterieError` with the code `not_found` for an unknown job.
    */
   pause(id: string, options: CallOptions = {}): Promise<void> {
     const body = toJson({ paused: true });
@@ -161,8 +191,8 @@ export class Jobs {
   }
 
   /**
-   * Triggers one extra run without waiting for it. Throws a `CoterieError` with the code
-   * `not_found` for an unknown job.
+   * Triggers one extra run of the job, without waiting for the run to finish. Throws a
+   * `CoterieError` with the code `not_found` for an unknown job.
    */
   run(id: string, options: CallOptions = {}): Promise<void> {
     return this.#order({ method: "POST", path: "runs", name: id }, options);
@@ -191,8 +221,9 @@ export class Jobs {
   }
 
   /**
-   * Registers `handler` as a job runner and resolves to its worker. A run succeeds if the handler
-   * returns and fails if it throws. A returned string is stored in the job's history.
+   * Registers `handler` as a runner, which executes the jobs that name it in their `runner` field.
+   * Resolves to a `Worker` that you can close to unregister the handler. A run succeeds if the
+   * handler returns and fails if it throws. A returned string is stored in the job's history.
    *
    * Each node accepts one runner per name. Throws a `CoterieError` with the code `exists` if every
    * node known to the client already has a runner with this name.

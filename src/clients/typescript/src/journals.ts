@@ -32,15 +32,24 @@ export interface AppendOptions extends GuardedOptions {
 
 export interface JournalPage {
   items: JournalEntry[];
-  /** The position of the next page, or null if there are currently no more entries. */
+  /**
+   * The value to pass as `after` to read the journal's next page, or null if there are currently no
+   * more entries.
+   */
   next: number | null;
-  /** Pass this as `after` to continue reading, even if there are no more entries yet. */
+  /**
+   * The journal position at which this page ends. Pass it as the `after` option of `Journal.read`
+   * to continue reading. Unlike `next`, it is set even if there are no more entries yet.
+   */
   after: number;
   /** True if some entries before this page were deleted before you read them. */
   gap: boolean;
 }
 
-/** Journal entries with ids from `first` to `last`, inclusive, may have been deleted unread. */
+/**
+ * Reports that journal entries may have been deleted before you read them. The affected ids range
+ * from `first` to `last`, inclusive.
+ */
 export interface Gap {
   first: number;
   last: number;
@@ -50,8 +59,8 @@ export type JournalEvent = { type: "entry"; entry: JournalEntry } | ({ type: "ga
 
 export interface Position {
   /**
-   * Starts after this entry id, or after the newest entry for "now". By default, reading starts at
-   * the oldest entry.
+   * Reads only the journal entries with ids greater than this one. Pass "now" to skip all existing
+   * entries. By default, reading starts at the oldest entry.
    */
   after?: number | "now" | undefined;
 }
@@ -154,11 +163,11 @@ export class Journal {
   }
 
   /**
-   * Starts a worker that passes batches of entries to `handler`. The named consumer's position
-   * advances when the handler returns. If the handler throws, the batch is redelivered.
+   * Starts a worker that passes batches of entries to `handler`. When the handler returns, the read
+   * position is saved under the consumer's name. If the handler throws, the batch is redelivered.
    *
-   * Each node stores its own positions, so this worker does not fail over: it always uses the
-   * client's first address.
+   * The position is stored only on the first node in the client's address list, so the worker does
+   * not fail over to other nodes.
    */
   process(
     consumer: string,

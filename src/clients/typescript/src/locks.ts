@@ -8,26 +8,35 @@ import { now } from "./waiting.js";
 import type { Request } from "./wire.js";
 
 export interface WaitOptions extends CallOptions {
-  /** Cancels the wait. It has no effect once the lock or leadership has been acquired. */
+  /**
+   * Abort this signal to stop waiting for the lock or leadership. Aborting has no effect after the
+   * acquisition has succeeded.
+   */
   signal?: AbortSignal | undefined;
   /**
-   * How long to retry while no node is available. Time spent waiting for the current holder does
-   * not count toward this limit.
+   * How long to retry while no node is available. Time spent waiting for someone else to release
+   * the lock or leadership does not count toward this limit.
    */
   timeoutMs?: number | undefined;
   /**
-   * How long to wait for the current holder before failing with the error code `held`. By default,
-   * `lock` and `campaign` wait indefinitely.
+   * How long to wait for the lock or leadership to become free before failing with the error code
+   * `held`. By default, `lock` and `campaign` wait indefinitely.
    */
   waitMs?: number | undefined;
-  /** A description of the holder that other clients can see, e.g. its address. */
+  /**
+   * A description of this client, e.g. its address. Other clients can see it while this client
+   * holds the lock or leadership.
+   */
   label?: string | undefined;
 }
 
 export interface LockOptions extends WaitOptions {
   /** If true, acquires a shared (read) lock, which several clients can hold at once. */
   shared?: boolean | undefined;
-  /** Acquires one permit of a semaphore of this size. All users must specify the same size. */
+  /**
+   * Treats the lock as a semaphore with this many permits, and acquires one of them. All clients of
+   * the semaphore must specify the same number.
+   */
   permits?: number | undefined;
   /** How long the lock stays unavailable if its holder disappears without releasing it. */
   delayMs?: number | undefined;
@@ -37,13 +46,19 @@ export interface LockInfo {
   name: string;
   mode: "exclusive" | "shared" | "semaphore";
   holders: { node: string; fence: string; label: string }[];
-  /** The number of current holders. */
+  /** The number of callers that currently hold the lock. */
   held: number;
   waiters: number;
   acquired: string | null;
-  /** True if the lock is free, but a node has cached it for its next caller. */
+  /**
+   * True if no client holds the lock, but the node that last held it has cached the grant so that
+   * it can reacquire the lock quickly.
+   */
   idle: boolean;
-  /** True if the holder is gone and its `delayMs` has not yet passed. */
+  /**
+   * True if the lock is temporarily unavailable because its holder disappeared without releasing
+   * it. This lasts for the `delayMs` that the holder specified.
+   */
   delayed: boolean;
   permits?: number;
 }
@@ -141,8 +156,8 @@ export class Election {
   }
 
   /**
-   * Returns a feed that yields the current leader and then each change of leader. A very brief
-   * leadership may be skipped.
+   * Returns a feed that yields the current leader and then each change of leader. A leader that is
+   * replaced very quickly may not be reported.
    */
   watch(options: FeedOptions = {}): Feed<Leader> {
     let told: Leader | undefined;

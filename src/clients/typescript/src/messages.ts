@@ -17,7 +17,9 @@ export interface Message extends Content {
   readonly sender: string;
   /** An identifier that changes whenever the sending node restarts. */
   readonly boot: string;
-  /** The sender's sequence number for this message. A jump means that messages were lost. */
+  /**
+   * The sender's sequence number for this message. A skipped number means that messages were lost.
+   */
   readonly seq: number;
 }
 
@@ -29,7 +31,10 @@ export interface ListenOptions extends FeedOptions {
   remote?: boolean | undefined;
 }
 
-/** A request from the node `sender`, which waits up to `patienceMs` for the reply. */
+/**
+ * An incoming request for your code to reply to. `sender` is the name of the node that sent the
+ * request. That node waits up to `patienceMs` for the reply.
+ */
 export interface Question extends Content {
   readonly channel: string;
   readonly sender: string;
@@ -42,7 +47,7 @@ export interface Answer extends Content {
   /**
    * The outcome: `answered` (`text` is the reply), `failed` (`text` is the handler's error),
    * `nobody` (the node has no handler), `late` (timed out), `gone` (the node or handler went away),
-   * `outdated` (the node's version lacks request/reply) or `busy` (too many pending requests).
+   * `outdated` (the node is too old to support requests) or `busy` (too many pending requests).
    */
   readonly result: "answered" | "failed" | "nobody" | "late" | "gone" | "outdated" | "busy";
 }
@@ -50,7 +55,10 @@ export interface Answer extends Content {
 export interface AskOptions extends CallOptions {
   /** Sends the request only to the node with this name, instead of to all nodes. */
   node?: string | undefined;
-  /** How long to wait for replies before reporting a node as `late`. Defaults to 5,000. */
+  /**
+   * How long to wait for replies. If a node does not reply in time, the `result` of its answer is
+   * "late". Defaults to 5 seconds.
+   */
   patienceMs?: number | undefined;
 }
 
@@ -77,7 +85,10 @@ export class Channel {
     await this.#transport.send({ method: "POST", path: "messages", name, body }, options);
   }
 
-  /** Subscribes to the channel. The feed yields messages published after its `ready` resolves. */
+  /**
+   * Subscribes to the channel. The returned feed yields the messages that are published after its
+   * `ready` promise resolves.
+   */
   listen(options: ListenOptions = {}): Feed<MessageEvent> {
     const last = new Map<string, { boot: string; seq: number }>();
     return Feed.open(this.#transport, options, {
@@ -107,11 +118,12 @@ export class Channel {
   }
 
   /**
-   * Starts a worker that registers on one node and replies to the requests that `ask` sends there.
-   * The handler returns the reply, and handles up to 100 requests concurrently.
+   * Registers a handler with one node, to reply to the `ask` requests that the node receives on
+   * this channel. The handler's return value is the reply, and up to 100 requests are handled
+   * concurrently. Close the returned worker to unregister the handler.
    *
-   * Each node accepts one responder per channel. Throws a `CoterieError` with the code `exists` if
-   * every node known to the client already has one.
+   * Each node accepts only one request handler per channel. Throws a `CoterieError` with the code
+   * `exists` if every node known to the client already has a handler for this channel.
    */
   answer(
     handler: (question: Question, context: WorkContext) => Data | Promise<Data>,

@@ -15,13 +15,16 @@ export interface NewQueueEntry {
    * adds nothing and returns the original id.
    */
   key?: string;
-  /** Entries with the same group are processed one at a time. */
+  /** The name of the entry's group. Entries in the same group are processed one at a time. */
   group?: string;
   /** The priority, from 0 to 9. Higher priorities are delivered first. Defaults to 4. */
   priority?: number;
   /** How long to wait before the entry becomes ready for delivery. */
   delayMs?: number;
-  /** Discards the entry if processing has not started within this time after it was added. */
+  /**
+   * Sets the entry's time to live, measured from when it is added. The entry is discarded if no
+   * worker has started processing it by then.
+   */
   expiresMs?: number;
 }
 
@@ -68,11 +71,14 @@ export interface QueueSettings {
 
 export interface QueueInfo {
   name: string;
-  /** The number of waiting entries: the sum of `due`, `behind` and `later`. */
+  /**
+   * The total number of waiting entries, whether they are ready (`due`), blocked by another entry
+   * of their group (`behind`), or delayed (`later`).
+   */
   length: number;
   /** The number of entries that are ready for delivery. */
   due: number;
-  /** The number of entries that are blocked by another entry of their group. */
+  /** The number of entries that are waiting for another entry with the same `group` to finish. */
   behind: number;
   /** The number of delayed entries. */
   later: number;
@@ -81,7 +87,7 @@ export interface QueueInfo {
   /** The number of dead letters. */
   aside: number;
   bytes: number;
-  /** The total concurrency of the queue's workers. */
+  /** The number of entries that all of the queue's workers together can process at once. */
   places: number;
   /** The age of the oldest entry that is ready for delivery. */
   oldestMs: number;
@@ -121,7 +127,7 @@ export class Queue {
 
   /**
    * Adds the entries atomically and returns their ids. Throws a `CoterieError` with the code
-   * `limit` if they do not fit.
+   * `limit` if the entries would exceed the queue's size limits.
    */
   async addAll(all: (string | NewQueueEntry)[], options: CallOptions = {}): Promise<number[]> {
     const entries = all.map((one) => (typeof one === "string" ? { message: one } : one));
@@ -141,8 +147,8 @@ export class Queue {
    *
    * If the handler returns, the entry is complete. If it throws, the entry is retried after a
    * backoff, and dead-lettered after its last attempt. Throw `Reject` to dead-letter it
-   * immediately. Any other error thrown after the handler's signal has aborted requeues the entry
-   * without counting the attempt.
+   * immediately. If the handler throws any other error after its `signal` has asked it to stop, the
+   * entry is requeued and the attempt does not count as a failure.
    */
   work(
     handler: (entry: QueueEntry, context: WorkContext) => unknown,
@@ -177,7 +183,10 @@ export class Queue {
     return this.#transport.json({ method: "PUT", path: "queues", name: this.name, body }, options);
   }
 
-  /** Iterates over the entries that were rejected or that failed too many times. */
+  /**
+   * Iterates over the queue's dead letters: entries that a worker rejected or that failed too many
+   * times.
+   */
   deadLetters(options: CallOptions = {}): AsyncIterableIterator<QueueEntry> {
     return this.#transport.list({ path: "aside", name: this.name }, options);
   }

@@ -13,30 +13,42 @@ export interface Content {
 }
 
 export interface CallOptions {
-  /** Cancels the call, which throws the signal's reason. A cancelled write may still be applied. */
+  /**
+   * Abort this signal to cancel the call. The call then throws the signal's `reason`. A cancelled
+   * write may still be applied.
+   */
   signal?: AbortSignal | undefined;
   /** The time limit for this call, including retries. Defaults to the client's `timeoutMs`. */
   timeoutMs?: number | undefined;
 }
 
 export interface ReadOptions extends CallOptions {
-  /** If true, reads the node's local copy, which needs no quorum but may be out of date. */
+  /**
+   * If true, the node answers from its local replica. Such a read works without a quorum, but may
+   * return outdated data.
+   */
   stale?: boolean | undefined;
   /**
-   * Reads the node's local copy, but fails if that copy may be more than this many milliseconds
-   * old.
+   * Allows a stale read from the node's local replica. The read fails unless the replica is known
+   * to be at most this many milliseconds out of date.
    */
   maxAgeMs?: number | undefined;
 }
 
-/** A lock name and fencing token, used for fenced writes. Every `Hold` is a `Guard`. */
+/**
+ * A lock name and fencing token. Pass it as a write's `guard` option to make the write fail if you
+ * no longer hold the lock. You can use the `Hold` that `Cluster.lock` returns as a `Guard`.
+ */
 export interface Guard {
   readonly name: string;
   readonly fence: string;
 }
 
 export interface GuardedOptions extends CallOptions {
-  /** Makes the write fail with `lock_lost` unless the lock is held with this fencing token. */
+  /**
+   * A lock that you hold, usually the result of `Cluster.lock`. The write fails with the error code
+   * `lock_lost` if the lock is no longer held with the same fencing token.
+   */
   guard?: Guard | undefined;
 }
 
@@ -45,7 +57,7 @@ export interface FeedOptions {
   signal?: AbortSignal | undefined;
 }
 
-/** The status of the responding node and its view of the cluster. */
+/** The status of one node, and the state of the cluster as that node sees it. */
 export interface Status {
   cluster: string;
   clusterId: string | null;
@@ -63,7 +75,7 @@ export interface Status {
   warnings: string[];
   voters: number;
   votersInContact: number;
-  /** The number of further voters that can fail without loss of quorum. */
+  /** The number of additional voting nodes that can fail without the cluster losing its quorum. */
   mayFail: number | null;
   role: string;
   parent: string | null;

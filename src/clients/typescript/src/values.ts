@@ -13,8 +13,8 @@ export interface Value extends Content {
 
 export interface RemoveOptions extends GuardedOptions {
   /**
-   * Makes the write fail with `other_revision` unless the key has this revision. 0 means that the
-   * key must not exist.
+   * Makes the write fail with the error code `other_revision` unless the key has this revision.
+   * Pass 0 to require that the key does not exist.
    */
   ifRevision?: number | undefined;
 }
@@ -35,7 +35,10 @@ export type Change =
   | { op: "touch"; key: string; ttlMs?: number };
 
 export interface Transaction {
-  /** The revisions that keys must have for the transaction to commit. Use 0 for a missing key. */
+  /**
+   * The revisions that keys must have for the transaction to commit. Use revision 0 to require that
+   * a key does not exist.
+   */
   if?: { key: string; revision: number }[];
   /** The operations to apply, in order. */
   then: Change[];
@@ -43,18 +46,20 @@ export interface Transaction {
 
 export interface WatchOptions extends FeedOptions {
   /**
-   * Skips the initial listing and yields only changes after this revision. "now" starts from the
-   * moment when the feed is ready.
+   * Makes the watch yield only changes after this revision, instead of first listing the existing
+   * keys. Pass "now" to receive only changes made after the watch has connected.
    */
   after?: number | "now" | undefined;
 }
 
 /**
- * An event of a key-value watch. On `reset`, discard your local copy: a `value` for each existing
- * key follows, and then `listed`. After that, `put` and `removed` report changes; `ended` is true
- * if the key expired.
+ * An event of a key-value watch. A `reset` event tells you to discard your local copy of the keys.
+ * It is followed by one `value` event per existing key, and a `listed` event that ends the listing.
+ * After that, `put` and `removed` events report changes. In a `removed` event, `ended` is true if
+ * the key expired.
  *
- * The last event of each revision has `after`, which you can pass to a new watch to resume.
+ * The last event of each revision has an `after` field. To resume from that point, pass it as the
+ * `after` option of a new watch.
  */
 export type ValueEvent =
   | { type: "reset" }
@@ -129,8 +134,8 @@ export class Values {
   }
 
   /**
-   * Sets the key only if it has the given revision; 0 means that it must not exist. Returns the new
-   * revision, or `undefined` on a revision mismatch.
+   * Sets the key only if it has the given revision. Pass 0 to set the key only if it does not
+   * exist. Returns the new revision, or `undefined` on a revision mismatch.
    */
   compareAndSet(
     key: string,
@@ -168,8 +173,9 @@ export class Values {
 
   /**
    * Commits a transaction atomically. If a condition fails, it throws a `CoterieError` with the
-   * code `other_revision` and changes nothing. Returns the new revision and the `result` of the
-   * last operation: the counter's new value for `add`, and otherwise the number of keys affected.
+   * code `other_revision` and changes nothing. Returns the new revision and a `result`. If the last
+   * operation was `add`, `result` is the counter's new value. Otherwise, it is the number of keys
+   * that the last operation affected.
    */
   async transact(
     transaction: Transaction,
@@ -185,12 +191,18 @@ export class Values {
     return this.#transport.json({ method: "POST", path: "transactions", query, body }, options);
   }
 
-  /** Returns a feed that lists the keys that start with `prefix`, then yields each change once. */
+  /**
+   * Returns a feed that first yields all existing keys that start with `prefix`, and then every
+   * change under the prefix. No change is reported twice.
+   */
   watch(prefix = "", options: WatchOptions = {}): Feed<ValueEvent> {
     return this.#watch({ query: { prefix } }, options);
   }
 
-  /** Returns a feed that yields one key's current value, and then each change to it once. */
+  /**
+   * Returns a feed that yields one key's current value, and then every change to that key. No
+   * change is reported twice.
+   */
   watchKey(key: string, options: WatchOptions = {}): Feed<ValueEvent> {
     return this.#watch({ name: key }, options);
   }

@@ -7,15 +7,19 @@ import { later, Scope } from "./waiting.js";
 
 export interface WorkContext {
   /**
-   * Aborts when the handler must stop, because of a cancellation, a shutdown or an expiring lease.
-   * A handler that stops early must throw, because returning reports success.
+   * A signal that is aborted when the handler must stop, because its work was cancelled, a shutdown
+   * has begun, or its lease is about to expire. A handler that stops early must throw, because
+   * returning reports success.
    */
   readonly signal: AbortSignal;
 }
 
 /** Options for a worker. `signal` and `timeoutMs` apply only while the worker is starting. */
 export interface WorkerOptions extends CallOptions {
-  /** How long `close()` waits before it aborts running handlers' signals. Defaults to 10,000. */
+  /**
+   * How long `close()` lets running handlers continue before it asks them to stop through their
+   * `signal`. Defaults to 10 seconds.
+   */
   graceMs?: number | undefined;
   /**
    * Called with errors thrown by handlers, and with errors that disconnect or stop the worker. By
@@ -28,7 +32,10 @@ function warn(error: unknown): void {
   process.emitWarning(messageOf(error), "CoterieWorker");
 }
 
-/** A running queue worker, job runner, journal consumer or responder. It reconnects as needed. */
+/**
+ * A background worker that calls your handler for queue entries, job runs, journal batches or
+ * requests. It reconnects automatically until you close it.
+ */
 export class Worker implements AsyncDisposable {
   /** Resolves when the worker has closed. Rejects on a permanent error, e.g. a revoked token. */
   readonly done: Promise<void>;

@@ -16,14 +16,16 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
     """Creates a blocking, thread-safe client. Close it with `with` or `close()`.
 
     `nodes` lists nodes of one cluster, each as http://HOST:PORT, https://HOST:PORT, or the path of
-    a Unix socket or data directory. It defaults to COTERIE_API, and then to the nodes running on
-    this machine. `token` is the API token (default: COTERIE_TOKEN). `ca` is a PEM file of trusted
-    CA certificates or an SSLContext (default: COTERIE_CA, then the system's CAs). `timeout` limits
-    each call, including retries, in seconds.
+    a Unix socket or data directory. It defaults to the environment variable COTERIE_API. If that is
+    not set, the client discovers the nodes running on this machine.
 
-    Raises BadArgument for an invalid setting or if the local nodes belong to several clusters, and
-    Unavailable if no local node is found. Nodes that you list are not contacted until the first
-    call.
+    `token` is the API token (default: COTERIE_TOKEN). `ca` is a PEM file of trusted CA certificates
+    or an SSLContext (default: COTERIE_CA if set, otherwise the system's CAs). `timeout` limits each
+    call, including retries, in seconds.
+
+    Raises BadArgument for an invalid setting or if the nodes discovered on this machine belong to
+    different clusters, and Unavailable if no local node is found. Nodes that you list are not
+    contacted until the first call.
     """
     thread = LoopThread()
     try:
@@ -141,8 +143,9 @@ class Cluster(Facade[aio.Cluster]):
     def close(self) -> None:
         """Closes all workers and watches, releases all locks, and disconnects.
 
-        Waits for running handlers first. Any lock that is still held has its `lost` event set
-        before it is released. Later calls raise Closed.
+        This method first waits for work items that are being processed. If you still hold a lock,
+        the client sets its `lost` event and then releases it. Later calls on the client raise
+        Closed.
         """
         self._thread.stop(self._inner.close)
 

@@ -18,16 +18,18 @@ if TYPE_CHECKING:
 
 
 class Hold(HoldFacts):
-    """An acquired lock, semaphore permit or leadership.
+    """A handle for a lock, semaphore permit or election leadership that you have acquired.
 
     `fence` is the fencing token, which increases with each new holder. Pass `guard` to a write to
     make it fail if the lock is no longer held.
 
-    The `ending` event is set when the node is stopping or becoming passive: finish your work and
-    release the lock. The `lost` event is set, along with `ending`, when the lock is lost. Stop
-    working then; leaving the `with` block raises LockLost.
+    The `ending` event asks you to finish your work and release the lock. It is set when the node
+    that granted the lock is shutting down or switching to passive (standby) mode. The `lost` event
+    is set, along with `ending`, when the lock is lost. In that case, stop working immediately. The
+    `with` block then raises LockLost when it exits.
 
-    A Hold is thread-safe. It represents one acquisition, so a second `with` raises RuntimeError.
+    A Hold is thread-safe. It represents one acquisition, so using it in a second `with` block
+    raises RuntimeError.
     """
 
     def __init__(self, thread: LoopThread, inner: aio.Hold) -> None:
@@ -39,8 +41,8 @@ class Hold(HoldFacts):
     def release(self) -> None:
         """Releases the lock, or raises LockLost if it had already been lost.
 
-        The lock is free on return if its node is reachable. Otherwise it is freed when the
-        connection closes or the node's lease expires.
+        If the node that granted the lock is reachable, the lock is free when this method returns.
+        Otherwise it is freed when the connection closes or the node's lease expires.
         """
         try:
             self._thread.run(self._held.release)

@@ -25,8 +25,8 @@ S = TypeVar("S", bound="Watch[Any]")
 class Watch(Generic[T]):
     """A thread-safe stream of events that reconnects automatically. Read it with `for` or `take`.
 
-    The stream is already open when you receive it. Leaving a `for` loop closes it, unless you have
-    entered it in a `with` block.
+    The stream is already open when you receive it. Inside a `with watch:` block, it stays open
+    until the block ends. Otherwise, it closes as soon as a `for` loop over it exits.
     """
 
     def __init__(self, thread: LoopThread, feed: Feed[Any],
@@ -74,11 +74,14 @@ class Watch(Generic[T]):
 
 
 class Worker(Watch[T]):
-    """A stream of work items that several threads may share. Process each item in `with`.
+    """A stream of work items: queue entries, job runs, journal batches or requests.
 
-    Closing the worker stops new deliveries, requeues items that have not started, and waits for
-    running handlers (unless a handler itself closes the worker). Handlers that are still running
-    after the client's timeout have their `stop` event set.
+    Iterate over the worker, and process each item inside a `with item:` block. Several threads may
+    share one worker.
+
+    Closing the worker stops new deliveries and requeues items that have not started. It then waits
+    for the items in progress, unless you close it from inside an item's block. If an item is still
+    in progress after the client's timeout, its `stop` event is set.
     """
 
     _feed: WorkFeed

@@ -29,11 +29,13 @@ class Work(Facade[aio.Work]):
     The client sets the item's `stop` event when processing must end early, e.g. because the lease
     is expiring. Check `stop` regularly, and leave the block once it is set.
 
-    After `stop` is set, the outcome depends on whether your code has ever accessed that attribute.
-    If it has, or if the block raises an exception, the item counts as interrupted. Otherwise, the
-    client assumes that the block finished its work and reports the item as done. An interrupted
-    item is requeued, except that a job run is recorded as lost or aborted and a request gets an
-    error reply.
+    If the block ends after `stop` was set, the item normally counts as interrupted. However, if
+    your code never read `stop` and raised no exception, it cannot have stopped early in response,
+    so the item is reported as done.
+
+    An interrupted queue entry or journal batch is delivered again. An interrupted job run is
+    recorded in the job's history as "lost" or "aborted". An interrupted request gets an error
+    reply.
     """
 
     def __init__(self, thread: LoopThread, piece: Piece) -> None:
@@ -43,7 +45,7 @@ class Work(Facade[aio.Work]):
 
     @functools.cached_property
     def stop(self) -> threading.Event:
-        """An event that is set when the handler must stop, e.g. because its lease is expiring."""
+        """An event that is set when you must stop processing this item, e.g. on lease expiry."""
         self._piece.may_see_stop = True
         return self._piece.stop.for_threads
 
@@ -70,11 +72,19 @@ class Work(Facade[aio.Work]):
 
 
 class Task(Work, QueueEntry):
-    """A queue entry delivered to a worker. See QueueEntry for fields and Work for outcomes."""
+    """A queue entry delivered to a worker.
+
+    It has the fields of QueueEntry. Process it inside a `with` block, which reports success or
+    failure to the cluster. See Work for details.
+    """
 
 
 class Run(Work, DueRun):
-    """A job run delivered to a runner. See DueRun for fields and Work for outcomes."""
+    """One execution of a scheduled job, which your code should perform now.
+
+    It has the fields of DueRun. Execute the job inside a `with` block on this object, which reports
+    success or failure to the cluster. See Work for details.
+    """
 
 
 class Question(Work, Asked):
@@ -82,7 +92,11 @@ class Question(Work, Asked):
 
 
 class Batch(Work, Entries):
-    """Journal entries delivered to a consumer, in `entries`. See Work for outcomes."""
+    """A batch of journal entries that `Journal.process` has delivered.
+
+    Process its `entries` inside a `with` block on the batch, which reports success or failure to
+    the cluster. See Work for details.
+    """
 
     def done_upto(self, id: int) -> None:
         """Marks the entries up to and including `id` as processed. The rest are redelivered."""

@@ -25,14 +25,16 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
     """Creates a client on the running event loop. Use it with `async with` or `await`.
 
     `nodes` lists nodes of one cluster, each as http://HOST:PORT, https://HOST:PORT, or the path of
-    a Unix socket or data directory. It defaults to COTERIE_API, and then to the nodes running on
-    this machine. `token` is the API token (default: COTERIE_TOKEN). `ca` is a PEM file of trusted
-    CA certificates or an SSLContext (default: COTERIE_CA, then the system's CAs). `timeout` limits
-    each call, including retries, in seconds.
+    a Unix socket or data directory. It defaults to the environment variable COTERIE_API. If that is
+    not set, the client discovers the nodes running on this machine.
 
-    Raises BadArgument for an invalid setting or if the local nodes belong to several clusters, and
-    Unavailable if no local node is found. Nodes that you list are not contacted until the first
-    call.
+    `token` is the API token (default: COTERIE_TOKEN). `ca` is a PEM file of trusted CA certificates
+    or an SSLContext (default: COTERIE_CA if set, otherwise the system's CAs). `timeout` limits each
+    call, including retries, in seconds.
+
+    Raises BadArgument for an invalid setting or if the nodes discovered on this machine belong to
+    different clusters, and Unavailable if no local node is found. Nodes that you list are not
+    contacted until the first call.
     """
     async def make() -> Cluster:
         return Cluster(await client_for(nodes, token, ca, timeout))
@@ -59,9 +61,9 @@ class Cluster:
         Raises Busy if the lock is not acquired within `wait` seconds. None waits indefinitely, and
         0 does not wait.
 
-        `shared` acquires a shared (read) lock. `permits` acquires one permit of a semaphore of that
-        size. `label` identifies the holder in listings. If the holder disappears without releasing
-        the lock, nobody can acquire it for `delay` seconds.
+        `shared` acquires a shared (read) lock. `permits` treats the lock as a semaphore with that
+        many permits, and acquires one of them. `label` identifies the holder in listings. If the
+        holder disappears without releasing the lock, nobody can acquire it for `delay` seconds.
         """
         query = {"shared": shared, "permits": permits, "label": label, "delay_ms": ms(delay)}
         return self._hold(Request("POST", "locks", name, query), wait)
@@ -124,14 +126,15 @@ class Cluster:
         return parse(Status, await self._client.json(Request("GET", "status")))
 
     async def members(self) -> list[Member]:
-        """Returns the cluster's members, as seen by the responding node."""
+        """Returns the cluster's members, as seen by the node that handles the call."""
         return [one async for one in self._client.items(Member, Request("GET", "members"))]
 
     async def close(self) -> None:
         """Closes all workers and watches, releases all locks, and disconnects.
 
-        Waits for running handlers first. Any lock that is still held has its `lost` event set
-        before it is released. Later calls raise Closed.
+        This method first waits for work items that are being processed. If you still hold a lock,
+        the client sets its `lost` event and then releases it. Later calls on the client raise
+        Closed.
         """
         await self._client.close()
 

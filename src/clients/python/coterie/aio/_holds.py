@@ -14,7 +14,7 @@ T = TypeVar("T", bound=AsyncContextManager[Any])
 
 
 class Opening(Generic[T]):
-    """A lock to acquire or a client to open, for use with `async with` or `await`.
+    """An awaitable that acquires a lock or opens a client. It also supports `async with`.
 
     `async with` releases or closes the result automatically; after `await` you must do so yourself.
     Each use acquires its own lock or client, so tasks may share this object.
@@ -54,7 +54,7 @@ class HoldFacts:
 
     @property
     def valid_for(self) -> float:
-        """The seconds until the lock expires unless renewed, or 0 if it was lost or released."""
+        """The seconds left on the lock's lease, or 0 if the lock was lost or released."""
         return self._held.validity.left()
 
     def __repr__(self) -> str:
@@ -62,14 +62,15 @@ class HoldFacts:
 
 
 class Hold(HoldFacts):
-    """An acquired lock, semaphore permit or leadership.
+    """A handle for a lock, semaphore permit or election leadership that you have acquired.
 
     `fence` is the fencing token, which increases with each new holder. Pass `guard` to a write to
     make it fail if the lock is no longer held.
 
-    The `ending` event is set when the node is stopping or becoming passive: finish your work and
-    release the lock. The `lost` event is set, along with `ending`, when the lock is lost. The body
-    of the `async with` is then cancelled, and LockLost is raised.
+    The `ending` event asks you to finish your work and release the lock. It is set when the node
+    that granted the lock is shutting down or switching to passive (standby) mode. The `lost` event
+    is set, along with `ending`, when the lock is lost. The body of the `async with` is then
+    cancelled, and LockLost is raised.
     """
 
     def __init__(self, held: Held) -> None:
@@ -80,8 +81,8 @@ class Hold(HoldFacts):
     async def release(self) -> None:
         """Releases the lock, or raises LockLost if it had already been lost.
 
-        The lock is free on return if its node is reachable. Otherwise it is freed when the
-        connection closes or the node's lease expires.
+        If the node that granted the lock is reachable, the lock is free when this method returns.
+        Otherwise it is freed when the connection closes or the node's lease expires.
         """
         await self._held.release()
 

@@ -16,7 +16,11 @@ from ._work import Run
 
 
 class Jobs:
-    """The cluster's job scheduler. Jobs are stored in the cluster and executed by runners."""
+    """The cluster's job scheduler.
+
+    Jobs are stored in the cluster. Your application executes them by registering a named handler,
+    called a runner, with `Jobs.runner`.
+    """
 
     def __init__(self, client: Client) -> None:
         self._client = client
@@ -36,8 +40,9 @@ class Jobs:
     ) -> Scheduled:
         """Creates or replaces a job, and returns its version and next run time.
 
-        `runner` names the runner that executes the job and receives `params`. Only nodes with the
-        given `tags` run it. With `replace=False`, an existing job is left unchanged.
+        `runner` is the name of the handler that executes the job, as registered with `Jobs.runner`.
+        The handler receives `params`. Only nodes with the given `tags` run it. With
+        `replace=False`, an existing job is left unchanged.
 
         Specify at most one schedule: `cron` (Quartz syntax, seconds first, in `zone` or UTC),
         `every` (an interval) or `at` (a single time). `after` runs the job after each success of
@@ -73,11 +78,14 @@ class Jobs:
             return None
 
     def all(self, *, runner: str | None = None) -> AsyncIterator[Job]:
-        """Iterates over all jobs, or only those that use `runner`."""
+        """Iterates over all jobs, or only those with the given `runner` name."""
         return self._client.items(Job, Request("GET", "jobs", query={"runner": runner}))
 
     async def pause(self, id: str) -> None:
-        """Skips the job's scheduled runs until `resume`. Raises NotFound for an unknown job."""
+        """Pauses the job, so that its scheduled runs are skipped until you call `resume`.
+
+        Raises NotFound for an unknown job.
+        """
         await self._client.call(Request("PATCH", "jobs", id, body=encoded({"paused": True})))
 
     async def resume(self, id: str) -> None:
@@ -85,7 +93,10 @@ class Jobs:
         await self._client.call(Request("PATCH", "jobs", id, body=encoded({"paused": False})))
 
     async def run(self, id: str) -> None:
-        """Triggers one extra run without waiting for it. Raises NotFound for an unknown job."""
+        """Triggers one extra run of the job, without waiting for the run to finish.
+
+        Raises NotFound for an unknown job.
+        """
         await self._client.call(Request("POST", "runs", id))
 
     async def cancel(self, id: str) -> int:
@@ -102,7 +113,9 @@ class Jobs:
         return [parse(PastRun, run) for run in page["items"]]
 
     def runner(self, name: str) -> Worker[Run]:
-        """Registers a job runner and returns a worker that yields the runs to execute.
+        """Registers this client to execute the jobs that have the given runner name.
+
+        Returns a worker that yields a Run each time that this client should execute such a job.
 
         Each node accepts one runner per name. Raises Exists if every node known to the client
         already has a runner with this name.

@@ -27,7 +27,8 @@ class Journal:
 
         `key` is an idempotency key: a retry with the same key appends nothing and returns the
         original id. By default the client generates a key so that it can retry safely; pass "" to
-        send none. With `guard`, raises LockLost if that lock is no longer held.
+        send none. If you pass a lock's `guard`, the call raises LockLost if you no longer hold that
+        lock.
         """
         request = Request("POST", "journals", self.name, {"type": type, **guarded(guard)},
                           as_bytes(message), key=key_or_new(key))
@@ -43,13 +44,16 @@ class Journal:
         return list((await self._client.json(request))["ids"])
 
     async def read(self, after: int = 0, *, limit: int = 100) -> Page:
-        """Returns up to `limit` entries with ids greater than `after` (0: from the oldest)."""
+        """Returns up to `limit` entries with ids greater than `after`.
+
+        Pass 0 to start at the oldest entry.
+        """
         page = await self._client.json(
             Request("GET", "journals", self.name, {"after": after, "limit": limit}))
         return parse(Page, {**page, "entries": page["items"], "more": page["next"] is not None})
 
     def follow(self, after: int | Literal["now"] = 0) -> Watch[Entry | Gap]:
-        """Returns a watch that yields each entry with an id greater than `after`, once.
+        """Returns a watch that yields the entries after the id `after`, without duplicates.
 
         Pass 0 to start at the oldest entry, or "now" for new entries only. The watch yields a Gap
         if entries were deleted before they could be read.
@@ -60,9 +64,11 @@ class Journal:
     def process(self, consumer: str, *, limit: int = 100) -> Worker[Batch | Gap]:
         """Returns a worker that yields batches of up to `limit` entries for a named consumer.
 
-        The consumer's position advances when a batch is reported as done. A Gap reports entries
-        that were deleted unprocessed. Each node stores its own positions, so this worker does not
-        fail over: it waits for the node on which it started.
+        When a batch is reported as done, the read position is saved under the consumer's name. The
+        worker yields a Gap if entries were deleted before they were processed.
+
+        The position is stored only on the node to which the worker first connected. If that node
+        goes down, the worker waits for it instead of failing over.
         """
         query = {"consumer": consumer, "limit": limit}
         request = Request("POST", "work/journals", self.name, query)

@@ -26,8 +26,8 @@ class Channel:
     def listen(self, *, remote: bool = False) -> Watch[Message | Missed]:
         """Subscribes to the channel and returns a watch that yields its messages.
 
-        The watch yields Missed where messages may have been lost. `remote` excludes messages
-        published on the node that the watch is connected to.
+        The watch yields a Missed event whenever messages may have been lost. `remote=True` excludes
+        messages published on the node that the watch is connected to.
         """
         request = Request("GET", "messages", self.name, {"remote": remote})
         return Watch(MessageWatch(self._client, request))
@@ -36,7 +36,7 @@ class Channel:
                   wait: float = 5) -> list[Answer]:
         """Sends a request to all nodes, or only to `node`, and returns one Answer per node.
 
-        A node that does not reply within `wait` seconds has the result "late".
+        If a node does not reply within `wait` seconds, the `result` of its Answer is "late".
         """
         query = {"node": node, "timeout_ms": ms(wait)}
         request = Request("POST", "questions", self.name, query, as_bytes(body))
@@ -44,11 +44,13 @@ class Channel:
         return [parse(Answer, one) for one in reply.json["items"]]
 
     def questions(self) -> Worker[Question]:
-        """Returns a worker that registers on one node and yields the requests that `ask` sends
-        there.
+        """Returns a worker that yields this channel's incoming requests for you to reply to.
 
-        Each node accepts one responder per channel. Raises Exists if every node known to the client
-        already has one.
+        The worker registers as the request handler of one node, and receives the requests that
+        `ask` sends to that node.
+
+        Each node accepts only one request handler per channel. Raises Exists if every node known to
+        the client already has a handler for this channel.
         """
         request = Request("POST", "work/questions", self.name)
         return Worker(WorkFeed(self._client, request), Question)
@@ -72,9 +74,10 @@ class Cache:
         await self._client.call(Request("DELETE", "caches", self.name, query, is_idempotent=True))
 
     def watch(self) -> Watch[Invalidation]:
-        """Returns a watch that yields Reset and then each invalidation of this cache.
+        """Returns a watch that yields the invalidations of this cache.
 
-        Bypass the cache between Verified(False) and Verified(True): the watch is disconnected or
-        its node is partitioned, so invalidations may be lost.
+        The first event is a Reset, which tells you to clear your local cache. A Verified(False)
+        event means that invalidations may be lost, because the watch is disconnected or its node is
+        partitioned. Bypass the cache from then until you receive Verified(True).
         """
         return Watch(CacheWatch(self._client, Request("GET", "caches", self.name)))

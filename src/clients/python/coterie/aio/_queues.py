@@ -42,7 +42,9 @@ class Queue:
 
     async def add_all(self, entries: Iterable[NewTask | str], *,
                       key: str | None = None) -> list[int]:
-        """Adds the entries atomically and returns their ids. Raises Limit if they do not fit.
+        """Adds the entries atomically and returns their ids.
+
+        Raises Limit if the entries would exceed the queue's size limits.
 
         An entry without its own idempotency key gets one derived from `key` and its index. By
         default the client generates a key so that it can retry safely; pass "" to send none.
@@ -73,7 +75,7 @@ class Queue:
         return parse(QueueOptions, await self._client.json(request))
 
     def dead_letters(self) -> AsyncIterator[QueueEntry]:
-        """Iterates over the entries that were rejected or that failed too many times."""
+        """Iterates over the dead letters: entries that were rejected or failed too many times."""
         return self._client.items(QueueEntry, Request("GET", "aside", self.name))
 
     aside = dead_letters

@@ -61,11 +61,14 @@ class Watch(Generic[T]):
 
 
 class Worker(Watch[T]):
-    """A stream of work items that several tasks may share. Process each item in `async with`.
+    """A stream of work items: queue entries, job runs, journal batches or requests.
 
-    Closing the worker stops new deliveries, requeues items that have not started, and waits for
-    running handlers (unless a handler itself closes the worker). Handlers that are still running
-    after the client's timeout have their `stop` event set.
+    Iterate over the worker, and process each item inside an `async with item:` block. Several tasks
+    may share one worker.
+
+    Closing the worker stops new deliveries and requeues items that have not started. It then waits
+    for the items in progress, unless you close it from inside an item's block. If an item is still
+    in progress after the client's timeout, its `stop` event is set.
     """
 
     _feed: WorkFeed

@@ -25,8 +25,9 @@ class Values:
                   max_age: float | None = None) -> Value | None:
         """Returns the key's value and revision, or None if the key does not exist.
 
-        `stale` reads the node's local copy, which needs no quorum but may be out of date. `max_age`
-        also reads the local copy, but fails if that copy may be more than `max_age` seconds old.
+        With `stale=True`, the node answers from its local replica. Such a read works without a
+        quorum, but may return outdated data. Setting `max_age` also allows a stale read, but the
+        read fails unless the replica is known to be at most that many seconds out of date.
         """
         request = Request("GET", "values", key, {"stale": stale, "max_age_ms": ms(max_age)})
         try:
@@ -37,11 +38,13 @@ class Values:
 
     async def put(self, key: str, value: bytes | str, *, ttl: float | None = None,
                   if_revision: int | None = None, guard: Guard | None = None) -> int:
-        """Sets the key and returns its new revision. With `ttl` (seconds), the key expires.
+        """Sets the key and returns its new revision.
+
+        If `ttl` is given, the key expires after that many seconds.
 
         With `if_revision` (compare-and-set), raises OtherRevision unless the key has that revision;
-        0 means that the key must not exist. With `guard`, raises LockLost if that lock is no longer
-        held.
+        0 means that the key must not exist. If you pass a lock's `guard`, the call raises LockLost
+        if you no longer hold that lock.
         """
         request = Request("PUT", "values", key, {"ttl_ms": ms(ttl), **guarded(guard)},
                           as_bytes(value), _condition(if_revision))
@@ -51,8 +54,8 @@ class Values:
                      guard: Guard | None = None) -> bool:
         """Removes the key and returns whether it existed.
 
-        With `if_revision`, raises OtherRevision unless the key has that revision. With `guard`,
-        raises LockLost if that lock is no longer held.
+        With `if_revision`, raises OtherRevision unless the key has that revision. If you pass a
+        lock's `guard`, the call raises LockLost if you no longer hold that lock.
         """
         try:
             await self._client.call(
@@ -64,8 +67,9 @@ class Values:
     def items(self, prefix: str = "", *, stale: bool = False) -> AsyncIterator[Value]:
         """Iterates in key order over the values whose keys start with `prefix`.
 
-        Results are fetched in pages, so they are not a consistent snapshot. `stale` reads the
-        node's local copy, which needs no quorum but may be out of date.
+        Results are fetched in pages, so they are not a consistent snapshot. With `stale=True`, the
+        node answers from its local replica. Such a read works without a quorum, but may return
+        outdated data.
         """
         query = {"prefix": prefix, "stale": stale}
         return self._client.items(Value, Request("GET", "values", query=query))
@@ -82,7 +86,8 @@ class Values:
 
         Returns the new revision and the result of the last operation. Raises OtherRevision, and
         changes nothing, unless each key in `if_revisions` has the given revision; 0 means that the
-        key must not exist. With `guard`, raises LockLost if that lock is no longer held.
+        key must not exist. If you pass a lock's `guard`, the call raises LockLost if you no longer
+        hold that lock.
         """
         body = encoded({
             "if": [{"key": key, "revision": n} for key, n in (if_revisions or {}).items()],
@@ -94,10 +99,10 @@ class Values:
               after: int | Literal["now"] | None = None) -> Watch[Change]:
         """Returns a watch of the keys that start with `prefix`.
 
-        The watch yields Reset, a Value for each existing key, and Listed. It then yields a Value or
-        Removed once for each change. With `after`, it skips the listing and starts after that
-        revision. If the cluster no longer retains the required changes, the watch starts again with
-        Reset.
+        The watch first lists the existing keys: it yields a Reset event, one Value per key, and a
+        Listed event. It then yields one Value or Removed event for each change. With `after`, it
+        skips the listing and starts after that revision. If the cluster no longer retains the
+        required changes, the watch yields Reset and lists the keys again.
         """
         query = {"prefix": prefix, "watch": True, "after": after}
         return Watch(ValueWatch(self._client, Request("GET", "values", query=query)))

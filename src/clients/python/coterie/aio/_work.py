@@ -22,8 +22,10 @@ class Work:
     the item already has an outcome or no longer belongs to this worker.
 
     The client sets the item's `stop` event when processing must end early, e.g. because the lease
-    is expiring. It then interrupts the item by cancelling the block. An interrupted item is
-    requeued, except that a job run is recorded as lost or aborted and a request gets an error
+    is expiring. It then interrupts the item by cancelling the block.
+
+    An interrupted queue entry or journal batch is delivered again. An interrupted job run is
+    recorded in the job's history as "lost" or "aborted". An interrupted request gets an error
     reply.
     """
 
@@ -41,7 +43,7 @@ class Work:
 
         A queue entry or journal batch is redelivered after `backoff` seconds, or after the default
         backoff. A queue entry with no attempts left is dead-lettered. A job run fails, and is
-        retried only if the job has `retries`. A request gets an error reply.
+        retried only if the job was configured with `retries`. A request gets an error reply.
         """
         await self._piece.settle("again", message, backoff)
 
@@ -53,7 +55,7 @@ class Work:
         await self._piece.settle("failed", message)
 
     async def requeue(self) -> None:
-        """Returns the item unprocessed for redelivery, without counting a failed attempt.
+        """Hands the item back to be delivered again, without counting a failed attempt.
 
         Requeue a job run only if it has had no effect yet, because another node will start it. A
         request cannot be redelivered and gets an error reply.
@@ -80,11 +82,19 @@ class Work:
 
 
 class Task(Work, QueueEntry):
-    """A queue entry delivered to a worker. See QueueEntry for fields and Work for outcomes."""
+    """A queue entry delivered to a worker.
+
+    It has the fields of QueueEntry. Process it inside an `async with` block, which reports success
+    or failure to the cluster. See Work for details.
+    """
 
 
 class Run(Work, DueRun):
-    """A job run delivered to a runner. See DueRun for fields and Work for outcomes."""
+    """One execution of a scheduled job, which your code should perform now.
+
+    It has the fields of DueRun. Execute the job inside an `async with` block on this object, which
+    reports success or failure to the cluster. See Work for details.
+    """
 
 
 class Question(Work, Asked):
@@ -92,7 +102,11 @@ class Question(Work, Asked):
 
 
 class Batch(Work, Entries):
-    """Journal entries delivered to a consumer, in `entries`. See Work for outcomes."""
+    """A batch of journal entries that `Journal.process` has delivered.
+
+    Process its `entries` inside an `async with` block on the batch, which reports success or
+    failure to the cluster. See Work for details.
+    """
 
     async def done_upto(self, id: int) -> None:
         """Marks the entries up to and including `id` as processed. The rest are redelivered."""

@@ -15,9 +15,9 @@ import java.util.function.Function;
 /**
  * An in-memory loading cache with cluster-wide invalidation. This class is thread-safe.
  *
- * <p>A value is not cached if its key is invalidated while it is loading. While invalidations may
- * be lost, e.g. during a network partition, nothing is cached and every {@code get} calls the
- * loader.
+ * <p>A value is not cached if its key is invalidated while it is loading. Whenever the client
+ * cannot be sure of receiving invalidations, e.g. during a network partition, nothing is cached and
+ * every {@code get} calls the loader.
  *
  * @param <V> the type of the cached values
  */

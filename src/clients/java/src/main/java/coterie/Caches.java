@@ -47,7 +47,10 @@ public final class Caches {
     return (Cache<V>) one.cache();
   }
 
-  /** Invalidates a key: immediately in this client, and asynchronously in all others. */
+  /**
+   * Invalidates a key of the named cache. This client evicts the key immediately, and all other
+   * clients evict it asynchronously.
+   */
   public void invalidate(String cache, String key) {
     tell(cache, Objects.requireNonNull(key, "key"), null, false);
   }
@@ -61,8 +64,8 @@ public final class Caches {
   }
 
   /**
-   * Invalidates all entries with this cache tag, cluster-wide. Java's {@link Cache} does not track
-   * tags, so it evicts all its entries.
+   * Invalidates all entries of the named cache that are labelled with {@code tag}, cluster-wide. A
+   * Java {@link Cache} does not store tags, so it is cleared completely instead.
    */
   public void invalidateTagged(String cache, String tag) {
     tell(cache, null, Objects.requireNonNull(tag, "tag"), false);

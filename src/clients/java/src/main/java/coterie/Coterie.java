@@ -36,8 +36,9 @@ public final class Coterie implements AutoCloseable {
   }
 
   /**
-   * Creates a client for the given nodes. Without addresses, it uses {@code COTERIE_API}, and then
-   * the nodes running on this machine. See {@link Builder#connect()} for errors.
+   * Creates a client for the given nodes. If you pass no addresses, it reads them from the
+   * environment variable {@code COTERIE_API}. If that is not set, it discovers the nodes running on
+   * this machine. See {@link Builder#connect()} for errors.
    */
   public static Coterie connect(String... addresses) {
     return builder().addresses(addresses).connect();
@@ -49,8 +50,8 @@ public final class Coterie implements AutoCloseable {
   }
 
   /**
-   * Blocks until it acquires an exclusive, non-reentrant lock. Close the returned hold to release
-   * the lock.
+   * Blocks until it acquires an exclusive, non-reentrant lock. Close the returned {@link Hold} to
+   * release the lock.
    *
    * @throws InterruptedException if the thread is interrupted while waiting
    */
@@ -59,8 +60,8 @@ public final class Coterie implements AutoCloseable {
   }
 
   /**
-   * Blocks until it acquires a non-reentrant lock with the given options. Close the returned hold
-   * to release the lock.
+   * Blocks until it acquires a non-reentrant lock with the given options. Close the returned
+   * {@link Hold} to release the lock.
    *
    * @throws CoterieException with the code {@code held} if {@link LockOptions#waitAtMost} elapses
    *     first
@@ -77,7 +78,7 @@ public final class Coterie implements AutoCloseable {
 
   /**
    * Acquires a lock, or returns empty if it is not available within {@link LockOptions#waitAtMost}.
-   * Without that option, this call does not wait for the holder.
+   * Without that option, this call returns empty immediately if the lock is taken.
    */
   public Optional<Hold> tryLock(String name, LockOptions options) throws InterruptedException {
     var patience = options.patience() == null ? Duration.ZERO : options.patience();
@@ -158,7 +159,7 @@ public final class Coterie implements AutoCloseable {
     return Status.of(client.transport().json(Request.get("status")));
   }
 
-  /** Returns the cluster's members, as seen by the responding node. */
+  /** Returns the cluster's members, as seen by the node that handles the call. */
   public List<Member> members() {
     return client.transport().items(Request.get("members"), Member::of).toList();
   }

@@ -16,9 +16,10 @@ public class CoterieException extends RuntimeException {
   }
 
   /**
-   * Returns the stable error code. Nodes return codes such as {@code held}, {@code not_found} and
-   * {@code no_quorum}. The client adds {@code no_node}, {@code several_clusters},
-   * {@code unreachable}, {@code tls}, {@code bad_answer} and {@code client_closed}.
+   * Returns a code that identifies the error and is stable across releases. Errors reported by a
+   * node have codes such as {@code held}, {@code not_found} and {@code no_quorum}. Errors detected
+   * by the client itself also use {@code no_node}, {@code several_clusters}, {@code unreachable},
+   * {@code tls}, {@code bad_answer} and {@code client_closed}.
    */
   public String code() {
     return code;

@@ -25,7 +25,8 @@ public final class Election {
   }
 
   /**
-   * Joins the election and blocks until the caller is elected. Close the returned hold to resign.
+   * Joins the election and blocks until the caller is elected. Close the returned {@link Hold} to
+   * resign.
    *
    * @param label a description that all observers can see, e.g. the leader's address
    * @throws InterruptedException if the thread is interrupted while waiting
@@ -40,8 +41,8 @@ public final class Election {
   }
 
   /**
-   * Joins the election and returns the leadership, or empty if the caller is not elected within
-   * {@code wait}.
+   * Joins the election and waits up to {@code wait} to be elected. Returns a {@link Hold} that you
+   * close to resign, or empty if the caller was not elected in time.
    *
    * @throws InterruptedException if the thread is interrupted while waiting
    */

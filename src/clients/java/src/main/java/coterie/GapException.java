@@ -1,8 +1,8 @@
 package coterie;
 
 /**
- * Thrown when journal entries were deleted before a consumer processed them. Each gap is reported
- * only once.
+ * Thrown when journal entries were deleted before a consumer processed them. It is thrown only once
+ * for each deleted range.
  */
 public final class GapException extends CoterieException {
   private static final long serialVersionUID = 1;

@@ -1,8 +1,9 @@
 package coterie;
 
 /**
- * An acquired lock, semaphore permit or leadership. If it is lost, the client does not reacquire
- * it. This class is thread-safe.
+ * A handle for a lock, semaphore permit or election leadership that you have acquired. The client
+ * does not automatically reacquire a lock, permit or leadership that it has lost. This class is
+ * thread-safe.
  */
 public final class Hold implements AutoCloseable {
   private final Holding holding;
@@ -26,12 +27,18 @@ public final class Hold implements AutoCloseable {
     return guard.fence();
   }
 
-  /** Returns a guard that makes a key-value or journal write fail if the lock is no longer held. */
+  /**
+   * Returns a guard to pass to a key-value or journal write. The write then fails if this lock is
+   * no longer held.
+   */
   public Guard guard() {
     return guard;
   }
 
-  /** Returns false if the lock was released or lost, or its lease expired by the local clock. */
+  /**
+   * Returns whether the lock is still held. The result is false once the lock has been released or
+   * lost, or its lease has expired according to this machine's clock.
+   */
   public boolean isValid() {
     return holding.lease().isValid();
   }
@@ -45,8 +52,9 @@ public final class Hold implements AutoCloseable {
   }
 
   /**
-   * Returns a signal that is set when the node is stopping or becoming passive. The lock is still
-   * valid at that point: finish your work and release it.
+   * Returns a signal that is set when the node that granted the lock is shutting down or switching
+   * to passive (standby) mode. The lock is still valid at that point: finish your work and release
+   * it.
    */
   public Signal ending() {
     return holding.ending();

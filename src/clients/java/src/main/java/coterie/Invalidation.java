@@ -3,12 +3,14 @@ package coterie;
 import java.nio.charset.StandardCharsets;
 
 /**
- * An event to apply to your own cache. {@code bytes} contains the key for {@code KEY} and the cache
- * tag for {@code MARK}, and is otherwise empty.
+ * An invalidation event from {@link Caches#watch}, for applications that implement their own cache.
+ * {@code bytes} is the key to evict if {@code kind} is {@code KEY}, or the tag whose entries to
+ * evict if {@code kind} is {@code MARK}. For other kinds, it is empty.
  */
 public record Invalidation(Kind kind, byte[] bytes) {
   /**
-   * The action that the cache must take. Do not cache anything before the first {@code VERIFIED}.
+   * The type of a cache invalidation event. Do not cache anything until you receive a
+   * {@code VERIFIED} event, which confirms that invalidations are being delivered.
    */
   public enum Kind {
     /** Evict the entry with this key. */

@@ -7,32 +7,49 @@ import java.util.Locale;
 import java.util.Map;
 
 /**
- * A job's runner, schedule and options. Specify one of {@link #cron}, {@link #every} and
- * {@link #at}, or use {@link #after} alone. This builder is not thread-safe.
+ * Defines when a job runs and which runner (a named handler) executes it. Set the schedule with one
+ * of {@link #cron}, {@link #every} and {@link #at}. A job that is triggered by another job
+ * ({@link #after}) needs no schedule. This builder is not thread-safe.
  */
 public final class JobConfig {
   private final Map<String, Object> members = new HashMap<>();
 
-  /** How to handle scheduled times missed during an outage: run the newest, none, or all. */
+  /**
+   * What to do with job runs that were missed during an outage. {@code FIRE_ONCE} executes only the
+   * most recent one, {@code SKIP} executes none, and {@code FIRE_ALL} executes up to 1,000, oldest
+   * first.
+   */
   public enum Misfire { FIRE_ONCE, SKIP, FIRE_ALL }
 
   /** What to do if a run is due while the previous run is still in progress. */
   public enum Overlap { SKIP, ALLOW, QUEUE_ONE, CANCEL_RUNNING }
 
-  /** How to handle a local time that is skipped when daylight saving time starts. */
+  /**
+   * What a cron job does if its scheduled time does not exist because the clocks go forward for
+   * daylight saving time. By default, the run shifts with the clocks, e.g. from 02:30 to 03:30.
+   */
   public enum DstGap { SHIFT, SKIP, AT_TRANSITION }
 
-  /** How to handle a local time that occurs twice when daylight saving time ends. */
+  /**
+   * Whether a cron job runs once or twice if its scheduled time occurs twice because the clocks go
+   * back at the end of daylight saving time.
+   */
   public enum DstOverlap { AUTOMATIC, FIRST, BOTH }
 
   private JobConfig() { }
 
-  /** Creates the configuration of a job that the named runner executes. */
+  /**
+   * Creates a job configuration. {@code runner} is the name of the handler that will execute the
+   * job, as registered with {@link Scheduler#registerJobRunner}.
+   */
   public static JobConfig forJobRunnerKey(String runner) {
     return new JobConfig().with("runner", runner);
   }
 
-  /** Sets a Quartz cron schedule (seconds first). It uses UTC unless {@link #zone} is set. */
+  /**
+   * Schedules the job with a Quartz cron expression, whose first field is the second. Times are in
+   * UTC unless {@link #zone} is set.
+   */
   public JobConfig cron(String expression) {
     return with("cron", expression);
   }
@@ -57,12 +74,12 @@ public final class JobConfig {
     return with("at", time);
   }
 
-  /** Schedules no runs before this time. */
+  /** Sets the start of the job's schedule. No runs are scheduled before this time. */
   public JobConfig begin(Instant time) {
     return with("begin", time);
   }
 
-  /** Schedules no runs after this time. */
+  /** Sets the end of the job's schedule. No runs are scheduled after this time. */
   public JobConfig end(Instant time) {
     return with("end", time);
   }
@@ -72,35 +89,49 @@ public final class JobConfig {
     return with("after", job);
   }
 
-  /** Names a runner to call when a run has failed and will not be retried. */
+  /**
+   * Sets the job's failure handler. The job runner registered under this name is called when a run
+   * has failed and will not be retried.
+   */
   public JobConfig onFailure(String runner) {
     return with("on_failure", runner);
   }
 
   /**
    * Sets the parameters passed to each run: strings, numbers, booleans, or lists of these. The
-   * runner receives numbers as {@code Long} or {@code Double}.
+   * job's handler receives numbers as {@code Long} or {@code Double}.
    */
   public JobConfig withParameters(Map<String, ?> parameters) {
     return with("params", Map.copyOf(parameters));
   }
 
-  /** Sets the policy for missed runs. Those older than {@code catchUp} are always skipped. */
+  /**
+   * Sets what happens to runs that were missed, e.g. during an outage. A run that is overdue by
+   * more than {@code catchUp} is always skipped.
+   */
   public JobConfig onMisfire(Misfire what, Duration catchUp) {
     return with("on_misfire", what).with("catch_up_ms", catchUp);
   }
 
-  /** Sets the policy for a run that is due during the previous run. The default is to skip it. */
+  /**
+   * Sets what happens if a run becomes due while the previous run is still in progress. By default,
+   * the new run is skipped.
+   */
   public JobConfig onOverlap(Overlap what) {
     return with("on_overlap", what);
   }
 
-  /** Starts a run again if it was interrupted by a crash or shutdown. */
+  /**
+   * Makes the scheduler restart any run of this job that was interrupted by a crash or shutdown.
+   */
   public JobConfig rerunIfLost() {
     return with("rerun_if_lost", true);
   }
 
-  /** Sets the maximum start delay, used to spread out jobs that are due at the same time. */
+  /**
+   * Delays the job's runs by up to this duration, so that jobs with the same schedule do not all
+   * start at once.
+   */
   public JobConfig jitter(Duration most) {
     return with("jitter_ms", most);
   }
@@ -113,7 +144,10 @@ public final class JobConfig {
     return with("retries", count).with("retry_pause_ms", pause);
   }
 
-  /** Sets how long a job with no future runs is retained. The default is seven days. */
+  /**
+   * Sets how long the cluster keeps the job once it has no more runs scheduled. The default is
+   * seven days.
+   */
   public JobConfig keep(Duration span) {
     return with("keep_ms", span);
   }

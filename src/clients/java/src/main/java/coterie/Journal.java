@@ -30,14 +30,17 @@ public final class Journal {
     }
   }
 
-  /** An inclusive range of ids whose entries may have been deleted before they were read. */
+  /**
+   * Reports that journal entries may have been deleted before you read them. The affected ids range
+   * from {@code first} to {@code last}, inclusive.
+   */
   public record Gap(long first, long last) implements Event {
     static Gap of(Json j) {
       return new Gap(j.number("first"), j.number("last"));
     }
   }
 
-  /** An entry to append. */
+  /** An entry to append to a journal, with an application-defined type and a message. */
   public record Item(String type, String message) { }
 
   /**
@@ -81,7 +84,7 @@ public final class Journal {
    * @param key an idempotency key, or null to generate one; a retry with the same key appends
    *     nothing and returns the original ids
    * @param guard a lock that must still be held, or null
-   * @throws LockLostException if the guarding lock is no longer held
+   * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
    */
   public List<Long> append(List<Item> items, String key, Guard guard) {
     var entries = items.stream()
@@ -92,8 +95,8 @@ public final class Journal {
   }
 
   /**
-   * Returns up to {@code limit} entries with ids greater than {@code after}, from the responding
-   * node's copy. Pass 0 to start at the oldest entry.
+   * Returns up to {@code limit} entries with ids greater than {@code after}. Pass 0 to start at the
+   * oldest entry. The node that handles the call reads its local replica of the journal.
    */
   public Page read(long after, int limit) {
     var page = transport.json(
@@ -102,23 +105,29 @@ public final class Journal {
         page.flag("gap"));
   }
 
-  /** Returns a watch of the entries that are appended after you subscribe to it. */
+  /**
+   * Returns a watch of new journal entries. Each subscriber receives the entries that are appended
+   * after it subscribes.
+   */
   public Watch<Event> follow() {
     return following("now");
   }
 
-  /** Returns a watch of the entries with ids greater than {@code after} (0: from the oldest). */
+  /**
+   * Returns a watch of the entries with ids greater than {@code after}. Pass 0 to start at the
+   * oldest entry.
+   */
   public Watch<Event> follow(long after) {
     return following(Long.toString(after));
   }
 
   /**
-   * Delivers batches to the processor, at least once each, until the returned subscription is
-   * closed.
+   * Passes batches of journal entries to {@code processor} until the returned subscription is
+   * closed. Each entry is delivered at least once.
    *
-   * <p>Each node stores its own consumer positions, so the consumer always uses the client's first
-   * node and waits while that node is down. Clients that use the same node and consumer name split
-   * the entries between them.
+   * <p>The read position is saved under the name {@code consumer}, only on the first node in the
+   * client's address list. Processing therefore pauses while that node is down. Clients that use
+   * the same node and consumer name split the entries between them.
    */
   public Subscription process(String consumer, int batchSize, Processor processor) {
     Objects.requireNonNull(processor);

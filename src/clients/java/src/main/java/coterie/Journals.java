@@ -13,8 +13,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
 /**
- * Polls journals one batch at a time. Use {@link Journal} for continuous processing. This class is
- * thread-safe.
+ * A polling API for journals (durable, append-only logs), which processes one batch of entries per
+ * call. Use {@link Journal} for continuous processing. This class is thread-safe.
  */
 public final class Journals {
   private final Client client;
@@ -29,8 +29,9 @@ public final class Journals {
   }
 
   /**
-   * Processes one batch of up to {@code most} entries as the consumer named {@code default}.
-   * Returns the number of entries completed, or 0 if none arrive within one second.
+   * Passes the journal's next batch of up to {@code most} entries to the processor, and saves the
+   * read position under the consumer name {@code default}. Returns the number of entries processed,
+   * or 0 if none arrive within one second.
    */
   public int processEntries(String journal, int most,
       Function<List<Journal.Entry>, Result> processor) {
@@ -38,14 +39,15 @@ public final class Journals {
   }
 
   /**
-   * Passes the consumer's next batch to the processor on the calling thread, advances the
-   * consumer's position, and returns the number of entries completed. The client's first node
-   * stores the position. If the processor throws, the exception propagates and the batch is
-   * redelivered.
+   * Passes the journal's next batch of entries to the processor on the calling thread, and returns
+   * the number of entries processed. The read position is saved under the name {@code consumer}, on
+   * the first node in the client's address list. If the processor throws, the exception propagates
+   * and the batch is redelivered.
    *
    * @param most the maximum number of entries in the batch
    * @param wait how long to wait for entries before returning 0 without calling the processor
-   * @throws GapException once per gap, if entries were deleted before they were processed
+   * @throws GapException if entries were deleted before they were processed; each deleted range is
+   *     reported once
    */
   public int processEntries(String journal, String consumer, int most, Duration wait,
       Function<List<Journal.Entry>, Result> processor) {

@@ -26,7 +26,10 @@ public final class LockOptions {
     return this;
   }
 
-  /** Requests one permit of a semaphore of this size. All users must specify the same size. */
+  /**
+   * Treats the lock as a semaphore with {@code count} permits, and requests one of them. All
+   * clients of the semaphore must specify the same count.
+   */
   public LockOptions permits(int count) {
     permits = count;
     return this;

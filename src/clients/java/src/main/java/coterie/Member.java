@@ -3,7 +3,10 @@ package coterie;
 import coterie.internal.Json;
 import java.util.Map;
 
-/** A cluster member. Other nodes connect to {@code address}, which is not the HTTP API address. */
+/**
+ * A node that is a member of the cluster. {@code address} is its address for node-to-node traffic,
+ * not the HTTP API address that clients use.
+ */
 public record Member(String name, String id, String address, String state, String role,
     boolean leader, boolean passive, String version, Map<String, String> tags) {
   static Member of(Json j) {

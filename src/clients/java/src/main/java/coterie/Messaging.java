@@ -4,7 +4,10 @@ import coterie.internal.Json;
 import coterie.internal.Request;
 import java.util.function.Consumer;
 
-/** Publish/subscribe with at-most-once delivery and no storage. This class is thread-safe. */
+/**
+ * The publish/subscribe service. Messages are not stored, and each subscriber receives a message at
+ * most once. This class is thread-safe.
+ */
 public final class Messaging {
   private final Client client;
   private final Registry<Listening> listeners = new Registry<>();
@@ -31,8 +34,9 @@ public final class Messaging {
   }
 
   /**
-   * Subscribes to the messages published on other nodes. The listener does not receive messages
-   * from any client of the node that it is connected to; use {@link #watch} to receive those too.
+   * Calls the listener for each message that is published to the channel through another node.
+   * Messages published through the node that the listener is connected to are skipped, whichever
+   * client sent them. To receive all messages, use {@link #watch}.
    *
    * @throws CoterieException with the code {@code exists} if this listener is already registered
    *     for the channel

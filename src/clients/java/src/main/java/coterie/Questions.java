@@ -6,11 +6,17 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 
-/** Request/reply messaging with one node or all nodes. This class is thread-safe. */
+/**
+ * The request/reply service, which sends a request to one node or to all nodes and collects the
+ * replies. This class is thread-safe.
+ */
 public final class Questions {
   private final Client client;
 
-  /** A request from the node {@code sender}, which waits up to {@code patience} for the reply. */
+  /**
+   * An incoming request for your code to reply to. {@code sender} is the name of the node that sent
+   * the request. That node waits up to {@code patience} for the reply.
+   */
   public record Question(String sender, Duration patience, byte[] bytes) {
     /** Returns the body decoded as UTF-8. */
     public String text() {
@@ -23,7 +29,7 @@ public final class Questions {
    *
    * @param result {@code answered}, {@code failed} (the body is the handler's error),
    *     {@code nobody} (the node has no handler), {@code late} (timed out), {@code gone} (the node
-   *     or handler went away), {@code outdated} (the node's version lacks request/reply) or
+   *     or handler went away), {@code outdated} (the node is too old to support requests) or
    *     {@code busy} (too many pending requests)
    */
   public record Answer(String node, String result, byte[] bytes) {
@@ -50,16 +56,17 @@ public final class Questions {
   }
 
   /**
-   * Sends a request to all live nodes and returns one answer per node. A node that does not reply
-   * within the timeout {@code patience} has the result {@code late}.
+   * Sends a request to all live nodes and returns one answer per node. {@code patience} is the
+   * reply timeout. If a node does not reply in time, the {@code result} of its answer is
+   * {@code late}.
    */
   public List<Answer> askAll(String channel, byte[] question, Duration patience) {
     return asking(null, channel, question, patience);
   }
 
   /**
-   * Sends a request to the named node and returns its answer. The result is {@code late} if the
-   * node does not reply within the timeout {@code patience}.
+   * Sends a request to the named node and returns its answer. {@code patience} is the reply
+   * timeout. If the node does not reply in time, the {@code result} of the answer is {@code late}.
    */
   public Answer ask(String node, String channel, byte[] question, Duration patience) {
     if (node.isEmpty()) {
@@ -69,11 +76,12 @@ public final class Questions {
   }
 
   /**
-   * Registers a responder on one node and returns its subscription. Each node accepts one responder
-   * per channel.
+   * Registers {@code answerer} with one node, to reply to the requests that the node receives on
+   * this channel. Close the returned subscription to unregister it. Each node accepts only one
+   * request handler per channel.
    *
    * @throws CoterieException with the code {@code exists} if every node known to the client already
-   *     has one
+   *     has a handler for this channel
    */
   public Subscription answer(String channel, Answerer answerer) {
     Objects.requireNonNull(answerer);

@@ -40,7 +40,10 @@ public final class QueueItem {
     return with("delay_ms", span);
   }
 
-  /** Discards the entry if processing has not started within this time after it was added. */
+  /**
+   * Sets the entry's time to live, measured from when it is added. The entry is discarded if no
+   * worker has started processing it by then.
+   */
   public QueueItem expires(Duration span) {
     return with("expires_ms", span);
   }

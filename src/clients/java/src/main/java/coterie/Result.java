@@ -7,8 +7,8 @@ import java.util.HexFormat;
 import java.util.Map;
 
 /**
- * The immutable outcome that a {@link Handler} returns for a work item. Throwing from a handler has
- * the same effect as {@link #retry(String)}.
+ * An immutable value that a {@link Handler} returns to report the outcome of a queue entry, job run
+ * or journal batch. Throwing from a handler has the same effect as {@link #retry(String)}.
  */
 public final class Result {
   private static final int MOST_CHARACTERS = 1000;
@@ -34,7 +34,7 @@ public final class Result {
   /**
    * Reports a failure that should be retried. A queue entry or journal batch is redelivered after a
    * backoff; a queue entry with no attempts left is dead-lettered. A job run fails, and is retried
-   * only if the job has {@link JobConfig#retries}.
+   * only if the job was configured with {@link JobConfig#retries}.
    */
   public static Result retry(String why) {
     return new Result("again", Map.of("message", shortened(why)));
@@ -74,8 +74,9 @@ public final class Result {
   }
 
   /**
-   * Returns the work item for redelivery without counting a failed attempt. A job run that was
-   * asked to stop is recorded as lost or aborted instead.
+   * Hands the queue entry, job run or journal batch back to be delivered again, without counting a
+   * failed attempt. If a job run has already been asked to stop, it ends instead, and the job's
+   * history records it as {@code lost} or {@code aborted}.
    */
   public static Result requeue() {
     return new Result("back", Map.of());

@@ -14,7 +14,8 @@ import java.util.stream.Stream;
 
 /**
  * The cluster's job scheduler. Jobs are stored in the cluster, and each run is executed by one
- * registered runner. This class is thread-safe.
+ * runner: a handler that an application has registered with {@link #registerJobRunner}. This class
+ * is thread-safe.
  */
 public final class Scheduler {
   /** The node has the real limit: its places. */
@@ -25,7 +26,7 @@ public final class Scheduler {
   private final Registry<String> runners = new Registry<>();
 
   /**
-   * A job run to execute now.
+   * The details of one execution of a job, which the job's handler receives.
    *
    * @param fence a fencing token that increases with each attempt
    * @param stop set when the handler must return, because of a cancellation, a shutdown or an
@@ -37,8 +38,10 @@ public final class Scheduler {
   /**
    * A scheduled job and its state.
    *
-   * @param runnable whether the job's runner is registered on an active node
-   * @param parameters filled in only by {@link Scheduler#getJobDetails}
+   * @param runnable whether a handler for this job is registered on at least one active (not
+   *     standby) node
+   * @param parameters the job's parameters, which are included only if the job was fetched with
+   *     {@link Scheduler#getJobDetails}
    */
   public record Job(String id, String runner, String schedule, Optional<Instant> next,
       Optional<Instant> last, Optional<String> lastOutcome, boolean paused, boolean runnable,
@@ -66,11 +69,12 @@ public final class Scheduler {
   }
 
   /**
-   * Registers a job runner under the name {@code key} on one node, and returns its subscription.
-   * The handler may be called concurrently. Each node accepts one runner per name.
+   * Registers a handler, called a runner, to execute the jobs whose runner name is {@code key}. The
+   * handler may be called concurrently. It is registered with one node, and each node accepts only
+   * one runner per name. Close the returned subscription to unregister it.
    *
-   * @throws CoterieException with the code {@code exists} if this client, or every node known to
-   *     it, already has a runner with this name
+   * @throws CoterieException with the code {@code exists} if this client has already registered the
+   *     name, or if the name is taken on every node known to the client
    */
   public Subscription registerJobRunner(String key, Handler<Run> runner) {
     Objects.requireNonNull(runner);
@@ -82,7 +86,10 @@ public final class Scheduler {
         }));
   }
 
-  /** Closes the runner's subscription, if it is registered. Its jobs remain scheduled. */
+  /**
+   * Unregisters the job handler that this client registered under the name {@code key}, if any.
+   * Jobs that use the handler remain scheduled.
+   */
   public void unregisterJobRunner(String key) {
     runners.close(key);
   }
@@ -104,8 +111,8 @@ public final class Scheduler {
   }
 
   /**
-   * Creates or replaces a job, without skipping or duplicating a scheduled run. Returns false if an
-   * identical job already existed.
+   * Creates or replaces a job. Replacing a job does not cause a scheduled run to be skipped or
+   * executed twice. Returns false if an identical job already existed.
    */
   public boolean putJob(String id, JobConfig config) {
     return transport.json(putting(id, config)).flag("changed");
@@ -127,13 +134,16 @@ public final class Scheduler {
     return transport.items(Request.get("jobs"), Job::of);
   }
 
-  /** Returns the jobs that use the named runner, without their parameters. */
+  /**
+   * Returns the jobs that are executed by the runner (job handler) named {@code key}. The results
+   * omit the jobs' parameters.
+   */
   public Stream<Job> getJobsByJobRunnerKey(String key) {
     return transport.items(Request.get("jobs").option("runner", key), Job::of);
   }
 
   /**
-   * Skips the job's scheduled runs until {@link #resume} is called.
+   * Pauses the job, so that its scheduled runs are skipped until {@link #resume} is called.
    *
    * @throws CoterieException with the code {@code not_found} if the job does not exist
    */

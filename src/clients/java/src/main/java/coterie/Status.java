@@ -6,8 +6,8 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * The status of the responding node and its view of the cluster. {@code details} contains the
- * complete JSON response.
+ * The status of one node, and the state of the cluster as that node sees it. {@code details}
+ * contains the complete JSON response.
  */
 public record Status(String cluster, String node, String state, boolean ready, boolean quorum,
     Optional<String> leader, List<String> warnings, String version, Map<String, Object> details) {

@@ -2,7 +2,10 @@ package coterie;
 
 import java.util.Optional;
 
-/** A thread-safe handle for a listener or worker, which reconnects as needed until it is closed. */
+/**
+ * A thread-safe handle for a running listener or worker. The listener or worker reconnects
+ * automatically until you close this handle.
+ */
 public interface Subscription extends AutoCloseable {
   /** Returns a signal that is set when the subscription has closed or has failed permanently. */
   Signal ended();

@@ -19,8 +19,8 @@ public final class Transaction {
   private Guard guard;
 
   /**
-   * The result of a committed transaction. {@code result} describes the last operation: the
-   * counter's new value for {@code add}, and otherwise the number of keys affected.
+   * The result of a committed transaction. If the last operation was {@code add}, {@code result} is
+   * the counter's new value. Otherwise, it is the number of keys that the last operation affected.
    */
   public record Done(long revision, long result) { }
 
@@ -28,13 +28,19 @@ public final class Transaction {
     this.transport = transport;
   }
 
-  /** Requires the key to have this revision. 0 means that the key must not exist. */
+  /**
+   * Makes the transaction commit only if the key has this revision. Pass 0 to require that the key
+   * does not exist.
+   */
   public Transaction ifRevision(String key, long revision) {
     conditions.add(Map.of("key", key, "revision", revision));
     return this;
   }
 
-  /** Requires the guard's lock to still be held when the transaction commits. */
+  /**
+   * Makes the commit throw {@link LockLostException} if the lock that the guard identifies is no
+   * longer held. Get the guard from {@link Hold#guard}.
+   */
   public Transaction guard(Guard by) {
     guard = by;
     return this;
@@ -66,7 +72,10 @@ public final class Transaction {
     return then(Map.of("op", "remove_prefix", "key", prefix));
   }
 
-  /** Adds an operation that increments a decimal counter. A missing key counts as 0. */
+  /**
+   * Adds an operation that increments the key's value, a decimal integer, by {@code amount}. A
+   * missing key counts as 0.
+   */
   public Transaction add(String key, long amount) {
     return then(Map.of("op", "add", "key", key, "amount", amount));
   }
@@ -81,7 +90,7 @@ public final class Transaction {
    * result.
    *
    * @throws OtherRevisionException if a key does not have the expected revision
-   * @throws LockLostException if the guarding lock is no longer held
+   * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
    */
   public Done commit() {
     var done = transport.json(new Request("POST", "transactions").guard(guard)

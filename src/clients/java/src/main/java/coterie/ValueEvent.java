@@ -2,11 +2,15 @@ package coterie;
 
 import java.nio.charset.StandardCharsets;
 
-/** An event of a key-value watch. {@code key} and {@code bytes} are empty if they do not apply. */
+/**
+ * An event of a key-value watch. {@code bytes} is the key's value, or empty if the event carries no
+ * value. {@code key} is empty if the event is not about a single key.
+ */
 public record ValueEvent(Kind kind, String key, long revision, byte[] bytes) {
   /**
-   * The type of a watch event. A watch starts with {@code RESET}, one {@code VALUE} per key, and
-   * {@code LISTED}. It repeats that sequence if it has missed changes.
+   * The type of a key-value watch event. A watch starts by listing the existing keys: it sends
+   * {@code RESET}, then one {@code VALUE} per key, and finally {@code LISTED}. If the watch later
+   * misses changes, it sends a new listing.
    */
   public enum Kind {
     /** Discard your local copy of the watched keys. A full listing follows. */

@@ -37,7 +37,7 @@ public final class Values {
    * Sets the key to a string, with a TTL or conditions, and returns its new revision.
    *
    * @throws OtherRevisionException if the key does not have the expected revision
-   * @throws LockLostException if the guarding lock is no longer held
+   * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
    */
   public long put(String key, String text, WriteOptions options) {
     return put(key, Request.utf8(text), options);
@@ -47,7 +47,7 @@ public final class Values {
    * Sets the key to a binary value, with a TTL or conditions, and returns its new revision.
    *
    * @throws OtherRevisionException if the key does not have the expected revision
-   * @throws LockLostException if the guarding lock is no longer held
+   * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
    */
   public long put(String key, byte[] bytes, WriteOptions options) {
     return transport.json(options.on(new Request("PUT", "values", key).body(bytes)))
@@ -55,8 +55,8 @@ public final class Values {
   }
 
   /**
-   * Sets the key only if it has the given revision; 0 means that it must not exist. Returns false
-   * on a revision mismatch.
+   * Sets the key only if it has the given revision. Pass 0 to set the key only if it does not
+   * exist. Returns false on a revision mismatch.
    */
   public boolean compareAndPut(String key, long revision, String text) {
     try {
@@ -76,7 +76,7 @@ public final class Values {
    * Removes the key if the conditions are met, and returns whether it existed.
    *
    * @throws OtherRevisionException if the key does not have the expected revision
-   * @throws LockLostException if the guarding lock is no longer held
+   * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
    */
   public boolean remove(String key, WriteOptions options) {
     var request = options.on(new Request("DELETE", "values", key));
@@ -103,20 +103,27 @@ public final class Values {
     return new Transaction(transport);
   }
 
-  /** Returns a watch that lists the keys with this prefix and then reports each change once. */
+  /**
+   * Returns a watch that first reports all existing keys with this prefix, and then every change
+   * under the prefix. No change is reported twice.
+   */
   public Watch<ValueEvent> watch(String prefix) {
     return new Watch<>(client, () -> new ValueSource(() -> below(prefix), null));
   }
 
   /**
    * Returns a watch of the changes under this prefix after the given revision. If the cluster no
-   * longer retains those changes, the watch starts with {@code RESET} and a full listing.
+   * longer retains those changes, the watch instead starts with a {@code RESET} event, followed by
+   * the current value of every matching key.
    */
   public Watch<ValueEvent> watch(String prefix, long after) {
     return new Watch<>(client, () -> new ValueSource(() -> below(prefix), after));
   }
 
-  /** Returns a watch that reports one key's current value and then each change to it once. */
+  /**
+   * Returns a watch that reports one key's current value and then every change to that key. No
+   * change is reported twice.
+   */
   public Watch<ValueEvent> watchKey(String key) {
     return new Watch<>(client, () -> new ValueSource(() -> Request.get("values", key), null));
   }

@@ -8,9 +8,9 @@ import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /**
- * A thread-safe source of events. Each subscriber has its own connection, which fails over
- * automatically, and receives events in order, one at a time. The client stops reading from that
- * connection while 1 MiB of events is waiting for the subscriber.
+ * A thread-safe source of events. Each subscriber receives events in order, one at a time, over its
+ * own connection. The connection fails over to another node automatically. If a subscriber falls 1
+ * MiB behind, the client pauses reading from its connection until the backlog shrinks.
  *
  * @param <T> the type of the events
  */

@@ -40,8 +40,9 @@ public final class WorkQueue {
   }
 
   /**
-   * A queue entry delivered to a handler. Return promptly once {@code stop} is set, because the
-   * entry may then be delivered to another worker.
+   * The argument of a queue handler: the entry to process and a {@code stop} signal. Once
+   * {@code stop} is set, the handler should return promptly, because the entry may be delivered to
+   * another worker.
    */
   public record Work(Entry entry, Signal stop) {
     public String message() {
@@ -52,7 +53,8 @@ public final class WorkQueue {
   /**
    * The statistics of a queue.
    *
-   * @param length the number of entries that are ready, delayed, or blocked by their group
+   * @param length the number of waiting entries, whether they are ready, delayed, or blocked by
+   *     another entry of the same group
    * @param due the number of entries that are ready for delivery
    * @param taken the number of entries being processed
    * @param aside the number of dead letters
@@ -94,7 +96,8 @@ public final class WorkQueue {
   /**
    * Adds the entries atomically and returns their ids once they are durable.
    *
-   * @throws CoterieException with the code {@code limit} if they do not fit
+   * @throws CoterieException with the code {@code limit} if the entries would exceed the queue's
+   *     size limits
    */
   public List<Long> addAll(List<QueueItem> items) {
     var request = new Request("POST", "queues", name).option("batch", true)
@@ -105,7 +108,8 @@ public final class WorkQueue {
 
   /**
    * Starts a worker that calls the handler for each entry, on up to {@code concurrency} threads at
-   * once. Returns when the worker is registered. Close the subscription to stop it.
+   * once. This method returns once the worker is registered with a node. Close the returned
+   * subscription to stop the worker.
    */
   public Subscription work(int concurrency, Handler<Work> handler) {
     Objects.requireNonNull(handler);
@@ -125,7 +129,9 @@ public final class WorkQueue {
     transport.call(new Request("PUT", "queues", name).json(options.members()));
   }
 
-  /** Returns the entries that were rejected or that failed too many times. */
+  /**
+   * Returns the queue's dead letters: entries that a worker rejected or that failed too many times.
+   */
   public Stream<Entry> deadLetters() {
     return transport.items(Request.get("aside", name), Entry::of);
   }

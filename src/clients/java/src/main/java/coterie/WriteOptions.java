@@ -10,8 +10,8 @@ public final class WriteOptions {
   private Guard guard;
 
   /**
-   * Makes the write throw {@link OtherRevisionException} unless the key has this revision. 0 means
-   * that the key must not exist.
+   * Makes the write throw {@link OtherRevisionException} unless the key has this revision. Pass 0
+   * to require that the key does not exist.
    */
   public WriteOptions ifRevision(long revision) {
     expected = revision;
@@ -24,7 +24,10 @@ public final class WriteOptions {
     return this;
   }
 
-  /** Makes the write throw {@link LockLostException} if the guard's lock is no longer held. */
+  /**
+   * Makes the write throw {@link LockLostException} if the lock that the guard identifies is no
+   * longer held. Get the guard from {@link Hold#guard}.
+   */
   public WriteOptions guard(Guard by) {
     guard = by;
     return this;
