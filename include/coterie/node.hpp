@@ -156,7 +156,7 @@ struct [[gnu::abi_tag("since_0_4")]] start_terms {
   /// nodes.
   bool non_voter = false;
   /// The maximum memory, in MiB, for in-flight requests, responses and watches. Work that would exceed this budget
-  /// waits or is refused. If this is 0, the budget is derived from the cgroup's memory limit.
+  /// waits or is refused. If this is 0, the budget is 256 MiB.
   std::size_t memory_budget_mib = 0;
 };
 
