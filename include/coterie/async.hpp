@@ -97,8 +97,9 @@ class [[nodiscard("the call does nothing until you call start() or pass a comple
   async_call& operator=(async_call&&) noexcept = default;
   ~async_call() = default;
 
-  /// Sets this call's timeout and returns the call for chaining, as in `kv.async_get(key).within(200ms).start(f)`. A
-  /// per-thread timeout set with coterie::call_within does not apply to asynchronous calls.
+  /// Sets this call's timeout and returns the call for chaining, as in `kv.async_get(key).within(200ms).start(f)`. It
+  /// has no effect on a call that has its own timeout argument. A per-thread timeout set with coterie::call_within does
+  /// not apply to asynchronous calls.
   async_call within(ms limit)&& {
     limit_ = limit < ms(1) ? ms(1) : limit;
     return std::move(*this);

@@ -46,8 +46,9 @@ struct restored {
 /// only if the old cluster can never regain its quorum.
 ///
 /// Every entry in the member's log is treated as committed. Acknowledged writes that the member had not received are
-/// lost, so choose the member whose status shows the highest `applied` index. The function fails with the same errors
-/// as restore_snapshot(), and with errc::exists if a running node is using `home`.
+/// lost, so choose the member whose status shows the highest `applied` index. The function fails with
+/// errc::bad_argument if `home` is not a member's data directory, errc::unavailable if its data is corrupt, and
+/// errc::exists if a running node is using it. Errors for the new directory are the same as in restore_snapshot().
 [[gnu::visibility("default")]] restored recover_from_home(const std::filesystem::path& home, const new_home&);
 [[gnu::visibility("default")]] restored recover_from_home(const std::filesystem::path& home, const new_home&,
                                                           std::error_code&);

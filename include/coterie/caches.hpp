@@ -207,7 +207,8 @@ K decode_key(const std::string& key) {
 }  // namespace detail
 
 /// A handle to a read-through cache. All handles with the same name refer to the same cache. Values are immutable and
-/// shared. Thread-safe. Calls fail with errc::closed after the node has stopped.
+/// shared. Thread-safe. Calls that can load, store or invalidate values fail with errc::closed after the node has
+/// stopped.
 ///
 /// Each node stores its own entries. Writes and removals also invalidate the key on the other nodes, but wait for those
 /// nodes only if cache_settings::synchronous is set. If too many background invalidations are waiting to be sent, calls
@@ -504,8 +505,8 @@ class [[gnu::visibility("default")]] cache_manager {
   /// entry's TTL and tags. `S` serializes values for cache_settings::by_copy.
   ///
   /// Fails with errc::exists if the cache was created with other types or settings, errc::limit if the node has 1,024
-  /// caches, and errc::bad_argument for invalid settings. It can also fail with errc::bad_name, errc::closed or
-  /// errc::in_callback.
+  /// non-local caches, and errc::bad_argument for invalid settings. It can also fail with errc::bad_name, errc::closed
+  /// or errc::in_callback.
   template <class K, class V, class S = default_serializer<V>>
   requires serializer_for<default_serializer<K>, K> cache<K, V> get(
       std::string_view name, std::function<V(const K&)> loader, cache_settings settings = {},

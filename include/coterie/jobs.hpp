@@ -119,7 +119,7 @@ enum class outcome {
   /// The run did not start. Either no active node had registered the job's callback, or the assigned node could not
   /// start the work. In the second case, the run is reassigned to another node.
   unavailable,
-  skipped,  ///< The run was skipped because of the overlap policy or because the job was paused.
+  skipped,  ///< The run was skipped, for example by the overlap or misfire policy or because the job was paused.
   lost,     ///< The node crashed, stopped, became passive or lost its lease before the run finished.
 };
 

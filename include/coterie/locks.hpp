@@ -72,7 +72,7 @@ struct lock_info {
 struct lock_event {
   /// The reason why the lock is no longer held.
   enum class kind {
-    lost,                        ///< The lease expired before the lock was released.
+    lost,                        ///< The lease expired, or the lock was revoked, for example by break_lock().
     released_at_exit_of_thread,  ///< The owning thread exited while it held the lock.
   };
   kind what = kind::lost;

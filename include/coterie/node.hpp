@@ -58,7 +58,8 @@ struct node_options {
   // The replication topology. Use the same values on all nodes. The defaults suit clusters of all sizes.
   unsigned max_voters = 5;  ///< The maximum number of voting members: 1, 3, 5 or 7.
   unsigned standbys = 2;    ///< The number of non-voters kept ready to replace a voter, from 0 to 8.
-  /// The maximum number of peers to which each node forwards replicated log entries, from 1 to 64.
+  /// The maximum number of observers (members that are neither voters nor standbys) to which each node forwards
+  /// replicated log entries, from 1 to 64.
   unsigned relay_fan_out = 8;
 
   /// If true, the node starts passive: it is a cluster member but takes no work until you call node::activate(). Even
@@ -134,7 +135,8 @@ struct [[gnu::abi_tag("since_0_4")]] start_terms {
   /// such as `node_options::local_home`.
   bool names_of_the_command = false;
   /// If true, the event loop never busy-waits. By default, under a load of thousands of calls per second, it polls for
-  /// up to 300 microseconds before it sleeps. That polling lowers latency but can roughly triple CPU usage.
+  /// up to 300 microseconds before it sleeps. That polling lowers latency but can roughly triple the event loop's CPU
+  /// usage.
   bool no_busy_wait = false;
 
   // Settings of the HTTP API (see docs/how-to/use-the-http-api.md). The user who runs the node can always reach the API
@@ -143,7 +145,8 @@ struct [[gnu::abi_tag("since_0_4")]] start_terms {
   /// the address is empty, this listener is disabled.
   std::string api{};
   /// The PEM files with the HTTP API's TLS certificate chain and private key. A certificate is required unless `api` is
-  /// a loopback address. Leave api_certificate_key empty if the certificate file also contains the key.
+  /// a loopback address or node_options::insecure is set. Leave api_certificate_key empty if the certificate file also
+  /// contains the key.
   std::filesystem::path api_certificate{}, api_certificate_key{};
   std::vector<std::string> api_names{};  ///< The host names that clients use to reach the HTTP API.
   /// The path of an optional Unix socket that serves the HTTP API to users in this process's Unix group.
@@ -203,7 +206,7 @@ struct member {
   std::string id;
   std::string address;  ///< The member's address, as HOST:PORT.
   std::string state;    ///< One of "alive", "suspect", "stopping", "unreachable", "failed" and "left".
-  /// The member's consensus role: "voter", "standby" or "observer". Empty if the member has no replicated log.
+  /// The member's consensus role: "voter", "standby" or "observer". Empty while the local node has no replicated log.
   std::string role;
   std::string version;
   wall_time since;               ///< When the member entered its current state.
@@ -255,8 +258,8 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Puts a passive node back into service, clears its caches, and blocks until it can acquire locks and run jobs. Does
   /// nothing if the node is already active.
   ///
-  /// The call also waits until the on_state() callbacks have been notified of `activating` and `active`. It skips that
-  /// wait if the calling thread is the only one that can run those callbacks.
+  /// The call also waits up to 5 s until the on_state() callbacks have been notified of `activating` and `active`. It
+  /// waits at most 100 ms if the calling thread is the only one that can run those callbacks.
   ///
   /// Fails with errc::timeout, errc::closed or errc::in_callback, or with errc::unavailable if
   /// node_options::refuse_on_plugin_mismatch prevents activation. The node stays passive after an error.
@@ -271,8 +274,8 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// 3. The node loses its locks and asks the remaining jobs to stop. A job that is still running 2 s later is recorded
   ///    as aborted, unless it has job_config::rerun_if_lost set.
   ///
-  /// The call also waits until the on_state() callbacks have been notified of `passivating` and `passive`. It skips
-  /// that wait if the calling thread is the only one that can run those callbacks.
+  /// The call also waits up to 5 s until the on_state() callbacks have been notified of `passivating` and `passive`. It
+  /// waits at most 100 ms if the calling thread is the only one that can run those callbacks.
   ///
   /// By default, the node is active again after a restart. Pass passive_until::activated to keep it passive, as
   /// `coterie passivate` does. A node that is already passive is not drained again. Fails with errc::closed or

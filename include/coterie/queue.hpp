@@ -64,8 +64,8 @@ struct queue_item {
 struct queue_entry : queue_item {
   std::uint64_t id = 0;     ///< The id that queue::add() returned.
   std::uint64_t fence = 0;  ///< The fencing token, which increases with every delivery from this queue.
-  /// The number of this delivery attempt, starting at 1. For a dead-lettered entry, this is the number of its final
-  /// attempt.
+  /// The attempt number, which starts at 1 and increases with each failed attempt. A redelivery after a worker was
+  /// stopped or lost does not increase it. For a dead-lettered entry, this is the number of its final attempt.
   std::uint64_t attempt = 1;
   wall_time created{};  ///< When the entry was added, according to the cluster's clock.
   std::string error{};  ///< The error message of the last failed attempt.
@@ -133,8 +133,8 @@ struct queue_info {
   double rate = 0;           ///< The recent throughput, in completed entries per second.
   /// The numbers of added entries, completed entries, failed attempts and expired entries since the queue was created.
   std::uint64_t added = 0, done = 0, failed = 0, expired = 0;
-  /// A warning message if the backlog exceeds queue_options::warn_length or queue_options::warn_age, and otherwise
-  /// empty.
+  /// A warning message if the backlog exceeds queue_options::warn_length or queue_options::warn_age, or if the queue is
+  /// at its limit of active groups or near its limit of idempotency keys. Otherwise empty.
   std::string warning{};
   std::vector<running_entry> here{};  ///< The entries that this node is processing.
 };
