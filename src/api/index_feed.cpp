@@ -121,7 +121,7 @@ constexpr ms count_period{1'000};
 
 result<void> check_feed(const index_functions& f, const index_feed_options& o) {
   if (!f.position || !f.add || !f.rebuild)
-    return fail(errc::bad_argument, "an index needs all three functions: position, add and rebuild");
+    return fail(errc::bad_argument, "an index feed needs three callbacks: set 'position', 'add' and 'rebuild'");
   if (o.batch < 1 || o.batch > 10'000) return fail(errc::bad_argument, "the batch size must be 1 to 10000 entries");
   if (o.first_pause < ms(1) || o.longest_pause < o.first_pause)
     return fail(errc::bad_argument,

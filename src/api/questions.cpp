@@ -78,7 +78,8 @@ result<std::string> only_answer(const detail::node_core& n, answers all) {
 }
 
 tl::unexpected<failure> names_no_node() {
-  return fail(errc::bad_argument, "the request needs a node name: use ask_all to send it to every node");
+  return fail(errc::bad_argument,
+              "the request needs a node name: specify one, or use ask_all to send the request to every node");
 }
 
 result<std::string> ask_one(detail::node_core& n, std::string_view node, std::string_view channel,

@@ -161,8 +161,9 @@ void shared_home::work(const std::shared_ptr<state>& p, home_marker marker, cons
 result<fs::path> shared_home::folder(shared_folder f, milliseconds patience) {
   const auto* name = name_of(f);
   if (name == nullptr)
-    return fail(errc::bad_argument,
-                "there is no such folder in a shared home: pass one of the values of coterie::shared_folder");
+    return fail(
+        errc::bad_argument,
+        "the folder argument is not a valid coterie::shared_folder value: pass one of that enum's named values");
   const auto p = path_ / name;
   const auto late =
       fail(errc::timeout, fmt::format("the shared home {} is not responding: check its mount", path_.string()));

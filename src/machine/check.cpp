@@ -20,7 +20,9 @@ result<void> check_points(std::string_view what, std::string_view text, std::siz
   if (text.size() > most * 4)
     return fail_too_large(fmt::format("the {} is longer than {} characters: shorten it", what, most));
   const auto points = points_of(text);
-  if (!points) return fail(errc::bad_argument, fmt::format("the {} is not UTF-8: encode it", what));
+  if (!points)
+    return fail(errc::bad_argument,
+                fmt::format("the {} is not UTF-8: convert it to UTF-8, or encode binary data as text", what));
   if (*points > most)
     return fail_too_large(fmt::format("the {} has {} characters, at most {} are allowed", what, *points, most));
   return {};
@@ -45,7 +47,10 @@ result<void> check_params(const job_params& params, const limits& max) {
     const std::size_t n = list != nullptr ? list->size() : 1;
     for (std::size_t i = 0; i < n; ++i) {
       const auto size = size_of(first[i]);
-      if (!size) return fail(errc::bad_argument, fmt::format("the parameter '{}' is not UTF-8: encode it", name));
+      if (!size)
+        return fail(
+            errc::bad_argument,
+            fmt::format("the parameter '{}' is not UTF-8: convert it to UTF-8, or encode binary data as text", name));
       total += *size;
     }
   }
@@ -56,7 +61,7 @@ result<void> check_params(const job_params& params, const limits& max) {
 
 result<void> check_span(std::string_view what, milliseconds span, const limits& max) {
   if (span >= milliseconds(0) && span <= max.queue_span_max) return {};
-  return fail(errc::bad_argument, fmt::format("{} is not between 0 and {} ms", what, max.queue_span_max.count()));
+  return fail(errc::bad_argument, fmt::format("{} must be between 0 and {} ms", what, max.queue_span_max.count()));
 }
 
 result<void> check_options(const queue_options& o, const limits& max) {
@@ -64,7 +69,7 @@ result<void> check_options(const queue_options& o, const limits& max) {
     return fail(errc::bad_argument,
                 fmt::format("the number of attempts must be 1 to {}, not {}", max.queue_attempts, o.attempts));
   if (o.most_entries == 0 || o.most_bytes == 0)
-    return fail(errc::bad_argument, "the queue would have no room: allow at least one entry and one byte");
+    return fail(errc::bad_argument, "the queue's size limits must allow at least one entry and one byte");
   for (const auto& [what, span] :
        {std::pair("the backoff", o.pause), std::pair("the maximum backoff", o.longest_pause),
         std::pair("the deduplication window", o.key_window), std::pair("the warning age", o.warn_age)})
@@ -83,12 +88,14 @@ result<void> check_item(const queue_item& item, const limits& max) {
   if (!item.group.empty())
     if (const auto r = check_name("group", item.group); !r) return r;
   if (item.priority >= priorities)
-    return fail(errc::bad_argument, fmt::format("priorities are 0 to {}, not {}", priorities - 1, item.priority));
+    return fail(errc::bad_argument,
+                fmt::format("a queue entry's priority must be 0 to {}, not {}", priorities - 1, item.priority));
   if (const auto r = check_span("the delay", item.delay, max); !r) return r;
   if (const auto r = check_span("the entry's TTL", item.expires, max); !r) return r;
   if (item.expires > milliseconds(0) && item.expires <= item.delay)
     return fail(errc::bad_argument,
-                "the entry would expire before its delay is over: both count from when it is added");
+                "the queue entry would expire before its delay is over: set a TTL longer than the delay (both are "
+                "measured from when the entry is added)");
   return {};
 }
 
@@ -98,7 +105,8 @@ result<void> check_token(const token_record& t, const limits& max) {
       t.id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-") != t.id.npos)
     return fail(errc::bad_name, "a token name must have 1 to 64 characters from a-z, 0-9, '.' and '-'");
   if (t.hash.size() != hash_digits || t.may > role::operate)
-    return fail(errc::bad_argument, "the token has an invalid hash or role");
+    return fail(errc::bad_argument,
+                "the API token cannot be added, because its role or the hash of its secret is invalid");
   if (t.may == role::operate && !t.names.empty())
     return fail(errc::bad_argument,
                 "a token with the operate role cannot be limited to prefixes, because that role can create "
@@ -113,7 +121,8 @@ result<void> check_token(const token_record& t, const limits& max) {
 /// One that was read from the disk.
 result<void> check_filed(const entry_card& c) {
   if (c.id != 0 && c.priority < priorities && c.place != entry_place::taken) return {};
-  return fail(errc::bad_argument, "internal error: the stored metadata of a queue entry is invalid");
+  return fail(errc::bad_argument,
+              "internal error: the stored metadata of a queue entry is invalid; report this as a bug in coterie");
 }
 
 result<void> check_tags(const std::map<std::string, std::string>& tags, const limits& max) {
@@ -138,16 +147,18 @@ result<void> check_config(const job_config& c, const limits& max) {
   if (const auto r = c.after.empty() ? result<void>() : check_name("job", c.after); !r) return r;
   if (const auto r = c.on_failure.empty() ? result<void>() : check_name("runner", c.on_failure); !r) return r;
   if (c.on_misfire > misfire_policy::fire_all || c.on_overlap > overlap_policy::cancel_running)
-    return fail(errc::bad_argument, "the misfire or overlap policy is unknown");
+    return fail(errc::bad_argument, "the job's misfire or overlap policy is not one that this version supports");
   if (c.catch_up < milliseconds(0) || c.catch_up > max.catch_up_max)
-    return fail(errc::bad_argument, fmt::format("catch-up is not between 0 and {} ms", max.catch_up_max.count()));
+    return fail(errc::bad_argument, fmt::format("the job's catch-up window for missed runs must be between 0 and {} ms",
+                                                max.catch_up_max.count()));
   if (c.jitter < milliseconds(0) || c.jitter > max.jitter_max)
-    return fail(errc::bad_argument, fmt::format("the jitter is not between 0 and {} ms", max.jitter_max.count()));
+    return fail(errc::bad_argument,
+                fmt::format("the job's jitter must be between 0 and {} ms", max.jitter_max.count()));
   if (c.retries >= max.attempts)
     return fail_too_large(fmt::format("{} retries, at most {} are allowed", c.retries, max.attempts - 1));
   if (c.retry_pause < milliseconds(0) || c.retry_pause > max.retry_pause_max)
     return fail(errc::bad_argument,
-                fmt::format("the retry backoff is not between 0 and {} ms", max.retry_pause_max.count()));
+                fmt::format("the retry backoff must be between 0 and {} ms", max.retry_pause_max.count()));
   if (c.keep < milliseconds(0) || c.keep > max.keep_max)
     return fail(errc::bad_argument,
                 fmt::format("the retention of a finished job must be between 0 and {} ms", max.keep_max.count()));
@@ -176,15 +187,18 @@ struct checker {
   const limits& max;
 
   result<void> operator()(const add_member& c) const {
-    if (!c.id) return fail(errc::bad_argument, "internal error: the node id is zero");
-    if (c.at.host.size() > 255) return fail(errc::bad_argument, "the host is longer than 255 bytes");
+    if (!c.id) return fail(errc::bad_argument, "internal error: the node id is zero; report this as a bug in coterie");
+    if (c.at.host.size() > 255)
+      return fail(errc::bad_argument, "the host name in the node's address is longer than 255 bytes");
     return c.name.empty() ? result<void>{} : check_name("node", c.name);
   }
   result<void> operator()(const remove_member&) const { return {}; }
   result<void> operator()(const change_view& c) const {
     if (c.failed.size() + c.back.size() > max.members)
-      return fail(errc::bad_argument,
-                  fmt::format("internal error: a membership update lists more than {} members", max.members));
+      return fail(
+          errc::bad_argument,
+          fmt::format("internal error: a membership update lists more than {} members; report this as a bug in coterie",
+                      max.members));
     return {};
   }
   result<void> operator()(const set_read_lease& c) const {
@@ -198,16 +212,18 @@ struct checker {
   }
   result<void> operator()(const raise_level& c) const {
     if (c.level < first_level)
-      return fail(errc::bad_argument, "internal error: the requested feature level does not exist");
+      return fail(errc::bad_argument,
+                  "internal error: the requested feature level does not exist; report this as a bug in coterie");
     return {};
   }
   result<void> operator()(const set_time&) const { return {}; }
   result<void> operator()(const correct_jobs&) const { return {}; }
   result<void> operator()(const retime_jobs&) const { return {}; }
   result<void> operator()(const open_session& c) const {
-    if (!c.node) return fail(errc::bad_argument, "internal error: the node id is zero");
+    if (!c.node)
+      return fail(errc::bad_argument, "internal error: the node id is zero; report this as a bug in coterie");
     if (c.ttl < max.session_ttl_min || c.ttl > max.session_ttl_max)
-      return fail(errc::bad_argument, fmt::format("the session TTL is not between {} and {} ms",
+      return fail(errc::bad_argument, fmt::format("the session TTL must be between {} and {} ms",
                                                   max.session_ttl_min.count(), max.session_ttl_max.count()));
     return {};
   }
@@ -221,7 +237,8 @@ struct checker {
       return fail(errc::bad_argument,
                   fmt::format("a node's job concurrency must be 1 to {}, not {}", max.places, c.places));
     if (c.apart.size() > max.runners_per_session || !std::is_sorted(c.apart.begin(), c.apart.end()))
-      return fail(errc::bad_argument, "internal error: the list of runners is too long or is not sorted");
+      return fail(errc::bad_argument,
+                  "internal error: the list of runners is too long or is not sorted; report this as a bug in coterie");
     for (const auto& runner : c.apart)
       if (const auto r = check_name("runner", runner); !r) return r;
     return {};
@@ -230,12 +247,14 @@ struct checker {
 
   result<void> operator()(const lock_acquire& c) const {
     if (const auto r = check_name("lock", c.name); !r) return r;
-    if (c.permits != 0 && !c.shared) return fail(errc::bad_argument, "a semaphore cannot be acquired exclusively");
+    if (c.permits != 0 && !c.shared)
+      return fail(errc::bad_argument,
+                  "a semaphore cannot be acquired exclusively: acquire a permit, or use a lock instead");
     if (c.permits > max.sharers_per_lock)
       return fail_too_large(fmt::format("{} permits, at most {} are allowed", c.permits, max.sharers_per_lock));
     if (c.delay < milliseconds(0) || c.delay > max.lock_delay_max)
       return fail(errc::bad_argument,
-                  fmt::format("the delay of a lock is not between 0 and {} ms", max.lock_delay_max.count()));
+                  fmt::format("the lock delay must be between 0 and {} ms", max.lock_delay_max.count()));
     return check_label(c.label);
   }
   result<void> operator()(const lock_release& c) const { return check_name("lock", c.name); }
@@ -247,12 +266,15 @@ struct checker {
     if (c.due.size() > due_limit(max))
       return fail_too_large(fmt::format("{} runs of the job are due at once, which is over the limit", c.due.size()));
     for (const auto& f : c.due)
-      if (f.id != c.id) return fail(errc::bad_argument, "internal error: a job update includes a run of another job");
+      if (f.id != c.id)
+        return fail(errc::bad_argument,
+                    "internal error: a job update includes a run of another job; report this as a bug in coterie");
     return check_config(c.config, max);
   }
   result<void> operator()(const unschedule_job& c) const { return check_name("job", c.id); }
   result<void> operator()(const order_job& c) const {
-    if (c.what > job_order::cancel) return fail(errc::bad_argument, "internal error: the job operation is unknown");
+    if (c.what > job_order::cancel)
+      return fail(errc::bad_argument, "internal error: the job operation is unknown; report this as a bug in coterie");
     return check_name("job", c.id);
   }
   result<void> operator()(const assign_job& c) const { return check_name("job", c.id); }
@@ -289,7 +311,9 @@ struct checker {
     if (const auto r = check_name("key", c.key); !r) return r;
     if (c.guard)
       if (const auto r = check_name("lock", c.guard->lock); !r) return r;
-    if (c.ends && !c.value) return fail(errc::bad_argument, "a removal cannot be ephemeral");
+    if (c.ends && !c.value)
+      return fail(errc::bad_argument,
+                  "the ephemeral option applies only when a key is written: omit it when you remove a key");
     return c.value ? check_value(*c.value, max) : result<void>();
   }
   result<void> operator()(const step_kv& c) const {
@@ -314,8 +338,8 @@ struct checker {
   result<void> operator()(const journal_trim& c) const { return check_journal(c.journal); }
   result<void> operator()(const journal_retention& c) const {
     if (c.keep < milliseconds(1'000) || c.keep > max.journal_keep_max)
-      return fail(errc::bad_argument,
-                  fmt::format("the retention is not between 1000 and {} ms", max.journal_keep_max.count()));
+      return fail(errc::bad_argument, fmt::format("the retention of a journal must be between 1000 and {} ms",
+                                                  max.journal_keep_max.count()));
     return check_journal(c.journal);
   }
   result<void> operator()(const journal_message_limit& c) const {
@@ -354,19 +378,23 @@ struct checker {
   result<void> operator()(const queue_load& c) const {
     if (c.lane.priority >= priorities || c.lane.place >= entry_place::aside || c.cards.size() > max.line_cards)
       return fail(errc::bad_argument,
-                  "internal error: a request to load queue entries has an invalid priority, state or size");
+                  "internal error: a request to load queue entries has an invalid priority, state or size; report this "
+                  "as a bug in coterie");
     std::set<std::uint64_t> ids;
     for (const auto& card : c.cards) {
       if (const auto r = check_filed(card); !r) return r;
       if (lane_of(card) != c.lane || !ids.insert(card.id).second)
         return fail(errc::bad_argument,
-                    "internal error: a loaded queue entry is a duplicate, or has the wrong priority or state");
+                    "internal error: a loaded queue entry is a duplicate, or has the wrong priority or state; report "
+                    "this as a bug in coterie");
     }
     return {};
   }
   result<void> operator()(const queue_order& c) const {
     if (c.card && c.card->id != c.id)
-      return fail(errc::bad_argument, "internal error: the request contains the metadata of another queue entry");
+      return fail(
+          errc::bad_argument,
+          "internal error: the request contains the metadata of another queue entry; report this as a bug in coterie");
     if (c.card)
       if (const auto r = check_filed(*c.card); !r) return r;
     return check_journal(c.queue, "queue");
@@ -379,7 +407,7 @@ struct checker {
 result<void> check_name(std::string_view what, std::string_view name) {
   if (name.empty()) return fail(errc::bad_name, fmt::format("the {} name is empty: give 1 to 255 bytes", what));
   if (name.size() > 255)
-    return fail(errc::bad_name, fmt::format("the {} name has {} bytes: give 1 to 255", what, name.size()));
+    return fail(errc::bad_name, fmt::format("the {} name has {} bytes: give 1 to 255 bytes", what, name.size()));
   for (std::size_t at = 0; at < name.size();) {
     const auto start = at;
     const auto point = next_point(name, at);
@@ -391,7 +419,8 @@ result<void> check_name(std::string_view what, std::string_view name) {
 
 result<void> check_journal(std::string_view name, std::string_view what) {
   if (name.empty() || name.size() > 255)
-    return fail(errc::bad_name, fmt::format("the {} name has {} characters: give 1 to 255", what, name.size()));
+    return fail(errc::bad_name,
+                fmt::format("the {} name has {} characters: give 1 to 255 characters", what, name.size()));
   const auto bad = std::find_if_not(name.begin(), name.end(), [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '.';
   });

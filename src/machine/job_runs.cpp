@@ -111,7 +111,9 @@ bool job_table::is_troubled(const job_record& job) {
 std::optional<answer> job_table::too_early(const job_record& job, const turn& t) {
   const auto left = job.last ? *job.last + delay_of(job) - t.stamp : milliseconds(0);
   if (t.level < level_with::job_claims || left <= milliseconds(0) || left > t.max.claim_ahead) return std::nullopt;
-  auto wait = refuse(errc::unavailable, fmt::format("a run of the job '{}' is about to begin: retry the call", job.id));
+  auto wait = refuse(
+      errc::unavailable,
+      fmt::format("a run of the job '{}' is about to begin, so the request was not applied: retry the call", job.id));
   wait.value = static_cast<std::uint64_t>(left.count());
   return wait;
 }
@@ -133,15 +135,23 @@ answer job_table::fire(turn& t, const fire_job& f, const registry& who) {
   const bool may_be_ahead = t.level >= level_with::job_claims && !f.what && job.running.empty();
   const auto latest = due_until(job, t) + (may_be_ahead ? t.max.claim_ahead : milliseconds(0));
   if (again ? !may_begin(job, *owed) : job.paused)
-    return refuse(errc::held, fmt::format("the job '{}' is paused, or its previous run has not finished", f.id));
+    return refuse(
+        errc::held,
+        fmt::format("a new run cannot start, because the job '{}' is paused or its previous run has not finished",
+                    f.id));
   if (!again && (f.attempt != 1 || !claimable(job, job.next, f, latest)))
     return refuse(
         errc::not_found,
-        fmt::format("this run of the job '{}' is no longer due: it was claimed already, or the job has changed", f.id));
+        fmt::format("this run of the job '{}' is no longer due: a node has already started it, or the job has changed",
+                    f.id));
   // What only waits for the run before, or is skipped for it, needs no node.
   const bool goes_on = !owners_ && !job.running.empty() && job.config.on_overlap != overlap_policy::allow;
   if (!f.what && !goes_on && ((owners_ && job.owner != f.owner) || !who.may_own(f.owner, job.config.runner)))
-    return refuse(errc::not_owner, fmt::format("the job '{}' has another owner, or that node can't run it", f.id));
+    return refuse(
+        errc::not_owner,
+        fmt::format(
+            "the run was not started: the job '{}' is assigned to another node, or the chosen node cannot run it",
+            f.id));
   return start(t, it, f, who);
 }
 
@@ -152,8 +162,11 @@ answer job_table::start(turn& t, map::iterator it, const fire_job& f, const regi
   const bool owed = before != job.owed.end();
   if (t.level >= level_with::job_claims && !owed && is_claimed(job, f.scheduled)) {
     change(it, [&](job_record& j) { set_next(j, f); });
-    return refuse(errc::not_found,
-                  fmt::format("this run of the job '{}' was already claimed before the clock was set back", f.id));
+    return refuse(
+        errc::not_found,
+        fmt::format(
+            "this run of the job '{}' was already started before the clock was set back, so it is not started again",
+            f.id));
   }
   if (!f.what && !owed && waits_for_end(job) && !job.running.empty()) return wait(t, it, f);
   auto run = run_of(f, t.stamp);
@@ -286,9 +299,13 @@ answer job_table::finish(turn& t, const finish_run& c) {
   const auto& running = it->second.running;
   const auto at = std::ranges::find(running, c.fence, &job_run_record::fence);
   if (at == running.end())
-    return refuse(errc::not_found, fmt::format("the job '{}' has no such run: it was finished or lost before", c.id));
+    return refuse(
+        errc::not_found,
+        fmt::format("the job '{}' has no such run: the run has already finished or was recorded as lost", c.id));
   if (at->session != t.session)
-    return refuse(errc::not_owner, fmt::format("this run of '{}' belongs to another session", c.id));
+    return refuse(errc::not_owner, fmt::format("this run of the job '{}' belongs to another session: only the node "
+                                               "session that started a run can report its outcome",
+                                               c.id));
   auto run = *at;
   run.what = c.what;
   // What the cluster interrupted is lost, unless it may be tried again as a failure.
@@ -384,7 +401,7 @@ answer job_table::order(turn& t, const order_job& c, const registry& who) {
     case job_order::cancel:
       return cancel(t, it);
   }
-  return refuse(errc::bad_argument, "internal error: the job operation is unknown");
+  return refuse(errc::bad_argument, "internal error: the job operation is unknown; report this as a bug in coterie");
 }
 
 answer job_table::pause(turn& t, map::iterator it) {
@@ -421,8 +438,9 @@ answer job_table::resume(turn& t, map::iterator it, const order_job& c, const re
 answer job_table::run(turn& t, map::iterator it, const registry& who) {
   const auto& job = it->second;
   if (!who.runnable(job.config.runner))
-    return refuse(errc::no_runner, fmt::format("no active node has runner '{}': start one that has it",
-                                               cut_text(job.config.runner, t.max.message_bytes)));
+    return refuse(errc::no_runner,
+                  fmt::format("no active node has runner '{}': start a node that registers this job runner",
+                              cut_text(job.config.runner, t.max.message_bytes)));
   if (job.owed.size() >= t.max.running_per_job)
     return refuse(errc::limit,
                   fmt::format("{} runs of the job '{}' are already waiting, which is the limit: retry later",

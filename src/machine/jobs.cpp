@@ -158,8 +158,11 @@ answer job_table::schedule(turn& t, const schedule_job& c, const registry& who) 
       !(known && it->second.config.when == c.config.when))
     return refuse(errc::bad_argument, time_has_passed);
   if (other_rules || (c.next && *c.next < t.stamp) || (known && !settles(it->second, c, t, who)))
-    return refuse(errc::unavailable,
-                  fmt::format("the job '{}' or the clock changed concurrently: retry the call", c.id));
+    return refuse(
+        errc::unavailable,
+        fmt::format(
+            "the job '{}' was modified, or the clock changed, while the request was being processed: retry the call",
+            c.id));
   if (known) {
     replace(t, it, c, who);
     return done(it->second.version, 1);
@@ -305,9 +308,13 @@ answer job_table::assign(turn& t, const assign_job& c, const registry& who) {
   if (it == jobs_.end()) return none(c.id);
   const auto& job = it->second;
   if (c.owner == job.owner) return done();
-  if (!owners_) return refuse(errc::not_owner, "a job cannot be assigned to a node between its runs");
+  if (!owners_)
+    return refuse(errc::not_owner,
+                  "a job cannot be assigned to a node in advance: a node is chosen separately for each run");
   if (c.version != job.version || (c.owner && (!is_free(job, t, who) || !who.may_own(c.owner, job.config.runner))))
-    return refuse(errc::not_owner, fmt::format("the job '{}' or the session changed meanwhile", c.id));
+    return refuse(errc::not_owner, fmt::format("the job '{}' or its node's session changed while the request was being "
+                                               "processed, so the request was not applied",
+                                               c.id));
   set_owner(t, it, c.owner);
   return done();
 }

@@ -55,7 +55,8 @@ result<std::int64_t> kv_draft::add(kv_op&& op) {
       return 1;
     }
   }
-  return fail(errc::bad_argument, "internal error: the transaction contains an unknown operation");
+  return fail(errc::bad_argument,
+              "internal error: the transaction contains an unknown operation; report this as a bug in coterie");
 }
 
 // What is over goes, too, and is counted against the limit: else a step could have to look at millions.

@@ -54,7 +54,7 @@ void lock_table::grant(turn& t, lock_record& l, const lock_waiter& to, grant_id 
 
 answer lock_table::acquire(turn& t, const lock_acquire& c, const registry& who) {
   if (!who.takes_work(t.session))
-    return refuse(errc::passive, "the node is stopping and acquires no locks: use another node");
+    return refuse(errc::passive, "the node is stopping and cannot acquire locks: use another node");
   auto it = locks_.find(c.name);
   if (t.level >= level_with::gradual_freeing && it != locks_.end()) {
     // Sessions that have ended, and whose turn in end_session has not come yet.
@@ -80,7 +80,9 @@ answer lock_table::acquire(turn& t, const lock_acquire& c, const registry& who) 
   // Who shares it waits behind those who came before, so that nobody who wants it alone waits for ever.
   const bool free_now = l.waiters.empty() && has_room(l, c.shared, t.max);
   if (!free_now && c.try_only)
-    return refuse(errc::held, fmt::format("the lock '{}' is held by another owner: try later or wait", c.name));
+    return refuse(
+        errc::held,
+        fmt::format("the lock '{}' is held by another owner: try again later, or wait for it to be released", c.name));
   if (!free_now && l.waiters.size() >= t.max.waiters_per_lock)
     return refuse(errc::limit, fmt::format("{} requests are waiting for the lock '{}', which is the limit: retry later",
                                            l.waiters.size(), c.name));
@@ -134,7 +136,9 @@ answer lock_table::end(turn& t, const lock_end& c, const registry& who) {
                                                "owner has it; see coterie lock show",
                                                c.name, c.fence));
   if (!c.by_hand && (!h->until || *h->until > t.lived))
-    return refuse(errc::held, "the lock cannot be freed until its lock delay is over");
+    return refuse(errc::held,
+                  "the lock cannot be freed until its lock delay is over: this waiting period gives the previous owner "
+                  "time to stop");
   if (c.by_hand && !h->until) t.happened.emplace_back(lock_broken{it->second.name, *h});
   const auto fence = fence_of(*h);
   free(t, it, who, false, [&](const lock_holder& x) { return fence_of(x) == fence; });

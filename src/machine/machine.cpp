@@ -188,13 +188,14 @@ applied machine::apply(log_index index, term_number term, command c) {
     if (s == nullptr) {
       out.result = closes_itself(c) ? done()
                                     : refuse(errc::indeterminate,
-                                             "the session has ended, so the outcome is unknown: check whether the "
-                                             "change was made before you retry");
+                                             "the node's session has ended, so the outcome of the request is unknown: "
+                                             "check whether the change was made before you retry");
       stats_.add("dead_session");
       return out;
     }
     if (!c.seq) {
-      out.result = refuse(errc::bad_argument, "internal error: the request has no sequence number");
+      out.result = refuse(errc::bad_argument,
+                          "internal error: the request has no sequence number; report this as a bug in coterie");
       return out;
     }
     const auto used = s->used.find(c.seq);
@@ -214,7 +215,7 @@ applied machine::apply(log_index index, term_number term, command c) {
       stats_.add("beyond_window");
       out.result =
           refuse(errc::indeterminate,
-                 fmt::format("more than {} requests of this node are not acknowledged: make fewer concurrent calls",
+                 fmt::format("more than {} requests from this node are outstanding: make fewer concurrent calls",
                              max_.used_per_session));
       return out;
     }
@@ -360,13 +361,13 @@ answer machine::expire(turn& t, const expire_session& c) {
   if (registry_.session(c.epoch) == nullptr) {
     unfreed_.erase(c.epoch);
     if (t.level < level_with::gradual_freeing || !owns(c.epoch))
-      return refuse(errc::not_found, "the session has ended already");
+      return refuse(errc::not_found, "the node's session has already been closed or has expired");
     free(t, c.epoch, true);  // also of what was closed: a delay too many does no harm
     return done();
   }
   if (c.proposer != t.term)
     return refuse(errc::not_owner,
-                  "the session was not expired, because the node that requested its expiry is no longer the leader");
+                  "the request to expire a session was ignored, because the node that sent it is no longer the leader");
   end_session(t, c.epoch, true);
   return done();
 }
@@ -396,7 +397,10 @@ bool machine::owns(session_epoch epoch) const { return locks_.owns(epoch) || kv_
 
 answer machine::activity(turn& t, const set_activity& c) {
   auto* s = registry_.change(t.session);
-  if (s == nullptr) return refuse(errc::bad_argument, "internal error: the command needs a session");
+  if (s == nullptr)
+    return refuse(
+        errc::bad_argument,
+        "internal error: a command that needs a session was submitted without one; report this as a bug in coterie");
   s->active = c.active;
   s->stopping = c.stopping;
   t.happened.emplace_back(activity_changed{s->node});
@@ -444,7 +448,10 @@ std::optional<answer> machine::forbids(const std::optional<lock_guard>& g) {
 answer machine::cancel(turn& t, const lock_cancel& c) {
   if (const auto result = locks_.cancel(t, c, registry_)) return *result;
   auto* s = registry_.change(t.session);
-  if (s == nullptr) return refuse(errc::bad_argument, "internal error: the command needs a session");
+  if (s == nullptr)
+    return refuse(
+        errc::bad_argument,
+        "internal error: a command that needs a session was submitted without one; report this as a bug in coterie");
   if (c.request != t.seq && c.request > s->acked && c.request.value - s->acked.value <= max_.used_per_session)
     s->used.emplace(c.request, refuse(errc::timeout, "the request was cancelled before it was executed"));
   return done();

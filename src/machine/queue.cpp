@@ -183,7 +183,7 @@ answer queue::order(turn& t, const queue_order& o) {
   if (const auto* c = lanes_.find(o.id)) {
     if (retry) return came_to(order_outcome::nothing);
     if (c->place == entry_place::taken)
-      return refuse(errc::held, fmt::format("a worker is processing entry {}: wait until it completes", o.id));
+      return refuse(errc::held, fmt::format("a worker is processing queue entry {}: wait until it completes", o.id));
     forget(t, lanes_.extract(o.id));
     return came_to(order_outcome::done);
   }

@@ -86,7 +86,8 @@ answer queue_table::apply(turn& t, const queue_drop& c, const registry&) {
   const auto it = queues_.find(c.queue);
   if (it == queues_.end()) return done(0);
   if (!it->second.record().workers.empty() || !it->second.taken().empty())
-    return refuse(errc::held, fmt::format("the queue '{}' has workers: stop them first", c.queue));
+    return refuse(errc::held,
+                  fmt::format("the queue '{}' cannot be removed while it has workers: stop them first", c.queue));
   // Else the same key would add nothing to the next queue of this name.
   if (t.level >= level_with::atomic_queue_drops)
     keys_.drop_all(t, c.queue);
@@ -116,8 +117,8 @@ std::optional<answer> queue_table::no_room_for(const turn& t, const queue_add& c
   if (r.entries + entries > r.options.most_entries || r.bytes + size > r.options.most_bytes)
     return refuse(
         errc::limit,
-        fmt::format("the queue '{}' is full: it would have {} entries of {} bytes, and its limits are {} entries and "
-                    "{} bytes; add workers, remove dead letters, or raise the limits",
+        fmt::format("the queue '{}' is full: it would have {} entries totalling {} bytes, but its limits are {} "
+                    "entries and {} bytes; add workers, remove dead letters, or raise the limits",
                     c.queue, r.entries + entries, r.bytes + size, r.options.most_entries, r.options.most_bytes));
   return std::nullopt;
 }
@@ -143,7 +144,10 @@ answer queue_table::add(turn& t, queue_add&& c, const registry& who, std::uint64
 }
 
 answer queue_table::apply(turn& t, const queue_work& c, const registry& who) {
-  if (!t.session) return refuse(errc::bad_argument, "internal error: the command needs a session");
+  if (!t.session)
+    return refuse(
+        errc::bad_argument,
+        "internal error: a command that needs a session was submitted without one; report this as a bug in coterie");
   if (c.places == 0 && !queues_.contains(c.queue)) return done();
   if (auto no = no_room_for(t, c.queue)) return *no;
   auto& q = find_or_make(t, c.queue);
@@ -159,8 +163,9 @@ answer queue_table::apply(turn& t, queue_end&& c, const registry& who) {
     for (auto& e : c.ends)
       if (it->second.end(t, std::move(e))) ++ended;
   if (ended == 0)
-    return refuse(errc::lock_lost,
-                  "this node no longer holds the queue entries with these fencing tokens: they may be delivered again");
+    return refuse(
+        errc::lock_lost,
+        "this node no longer holds the queue entries that the request refers to, so they may be delivered again");
   settle(t, it->second, who);
   return done(ended);
 }

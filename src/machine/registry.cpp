@@ -36,7 +36,11 @@ auto* lookup(Map& map, const Key& key) {
   return it == map.end() ? nullptr : &it->second;
 }
 
-answer no_session() { return refuse(errc::bad_argument, "internal error: the command needs a session"); }
+answer no_session() {
+  return refuse(
+      errc::bad_argument,
+      "internal error: a command that needs a session was submitted without one; report this as a bug in coterie");
+}
 
 }  // namespace
 
@@ -65,7 +69,9 @@ answer registry::add(turn& t, const add_member& c, std::uint64_t& view) {
                   "this node was removed from the cluster: start it with --rejoin or an empty data directory to join "
                   "as a new node");
   if (known != nullptr && is_set(known->key) && is_set(c.key) && known->key != c.key)
-    return refuse(errc::exists, fmt::format("node {} is bound to another key", c.id.str()));
+    return refuse(errc::exists, fmt::format("node {} is already registered with a different identity key: start it "
+                                            "with an empty data directory to join as a new node",
+                                            c.id.str()));
   if (known != nullptr && known->level != c.level) {
     known->level = c.level;
     changed_members_.mark(c.id);
@@ -84,7 +90,7 @@ answer registry::add(turn& t, const add_member& c, std::uint64_t& view) {
     ++living;
     if (!c.name.empty() && m.name == c.name && id != c.id)
       return refuse(errc::exists,
-                    fmt::format("the name '{}' is taken by node {}: choose another", c.name, id.short_str()));
+                    fmt::format("the name '{}' is taken by node {}: choose another node name", c.name, id.short_str()));
   }
   const auto what = known == nullptr ? member_change::added : member_change::moved;
   if (known == nullptr) {
@@ -245,10 +251,14 @@ answer registry::register_runner(turn& t, const std::string& runner) {
   if (s == nullptr) return no_session();
   const auto at = std::lower_bound(s->runners.begin(), s->runners.end(), runner);
   if (at != s->runners.end() && *at == runner)
-    return refuse(errc::exists, fmt::format("the runner '{}' is registered on this node already", runner));
+    return refuse(
+        errc::exists,
+        fmt::format(
+            "the job runner '{}' is already registered on this node: unregister it first, or choose another name",
+            runner));
   if (s->runners.size() >= t.max.runners_per_session)
     return refuse(errc::limit,
-                  fmt::format("this node has {} runners, which is the limit: unregister some", s->runners.size()));
+                  fmt::format("this node has {} job runners, which is the limit: unregister some", s->runners.size()));
   s->runners.insert(at, runner);
   with_runner_[runner].insert(t.session);
   return done();
@@ -259,7 +269,7 @@ answer registry::unregister_runner(turn& t, const std::string& runner) {
   if (s == nullptr) return no_session();
   const auto at = std::lower_bound(s->runners.begin(), s->runners.end(), runner);
   if (at == s->runners.end() || *at != runner)
-    return refuse(errc::not_found, fmt::format("the runner '{}' is not registered on this node", runner));
+    return refuse(errc::not_found, fmt::format("the job runner '{}' is not registered on this node", runner));
   s->runners.erase(at);
   const auto with = with_runner_.find(runner);
   with->second.erase(t.session);

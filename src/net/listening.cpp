@@ -31,7 +31,7 @@ result<void> bind_failed(const address& at, const std::error_code& ec) {
                 fmt::format("{} is not an address of this machine: bind to one of its own addresses", at.host));
   if (ec == asio::error::access_denied)
     return fail(errc::bad_argument,
-                fmt::format("{} may not be bound by this user: choose a port from 1024 up", at.str()));
+                fmt::format("this user is not permitted to listen on {}: choose a port from 1024 up", at.str()));
   return fail(errc::bad_argument, fmt::format("cannot bind to {} ({}): check the address", at.str(), ec.message()));
 }
 

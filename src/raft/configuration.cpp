@@ -35,9 +35,13 @@ result<log_index> core::propose_configuration(std::vector<node_id> voters, std::
   std::vector<node_id> both;
   std::set_intersection(voters.begin(), voters.end(), learners.begin(), learners.end(), std::back_inserter(both));
   const auto has_zero = [](const auto& ids) { return !ids.empty() && !ids.front(); };
-  if (voters.empty()) return fail(errc::bad_argument, "internal error: a Raft configuration needs a voter");
+  if (voters.empty())
+    return fail(errc::bad_argument,
+                "internal error: a Raft configuration needs a voter; report this as a bug in coterie");
   if (!both.empty() || has_zero(voters) || has_zero(learners)) {
-    return fail(errc::bad_argument, "internal error: every member needs an id and is a voter or a learner, not both");
+    return fail(errc::bad_argument,
+                "internal error: a Raft configuration has a member without an id, or one that is both a voter and a "
+                "learner; report this as a bug in coterie");
   }
   configuration next{std::move(voters), {}, std::move(learners), log_.conf().read_lease};
   if (next == log_.conf())

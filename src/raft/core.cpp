@@ -147,7 +147,9 @@ result<log_index> core::propose(std::vector<shared_bytes> commands, instant now,
   if (role_ != role::leader) return fail(errc::unavailable, "this node is not the leader: ask the leader");
   if (lead_->handover)
     return fail(errc::unavailable, "leadership is being transferred to another node: retry on the new leader");
-  if (commands.empty()) return fail(errc::bad_argument, "internal error: a Raft proposal needs at least one command");
+  if (commands.empty())
+    return fail(errc::bad_argument,
+                "internal error: a Raft proposal needs at least one command; report this as a bug in coterie");
   auto bytes = lead_->uncommitted_bytes;
   for (const auto& c : commands) bytes += cost(c.size());
   if (bytes > options_.max_uncommitted_bytes) {

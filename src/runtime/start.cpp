@@ -26,8 +26,8 @@ result<void> check_bind(const driver_options& o) {
   const auto open_to_others = [](const auto& a) { return !net::unmapped(a).is_loopback(); };
   if (!o.insecure && o.key_file.empty() && std::any_of(hosts->begin(), hosts->end(), open_to_others))
     return fail(errc::bad_argument,
-                fmt::format("refusing to listen on {} without encryption: give all nodes a key with --key (coterie key "
-                            "generate creates one), or pass --insecure to run unencrypted",
+                fmt::format("refusing to listen on {} without encryption: give all nodes a key with --key ('coterie "
+                            "key generate' creates one), or pass --insecure to run unencrypted",
                             o.bind.host));
   if (!o.engine.advertise && hosts->front().is_unspecified())
     return fail(errc::bad_argument,

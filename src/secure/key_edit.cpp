@@ -62,7 +62,7 @@ result<secret_text> with_keys(std::string_view text, std::string_view more) {
 result<secret_text> with_first(std::string_view text, std::string_view name) {
   const auto lines = lines_of(text);
   const auto wanted = find_key(lines, name);
-  if (wanted == lines.end()) return fail(errc::not_found, fmt::format("it has no key {}", name));
+  if (wanted == lines.end()) return fail(errc::not_found, fmt::format("the file has no key {}", name));
   const auto first = std::ranges::find_if(lines, [](const auto& l) { return l.key.has_value(); });
   std::vector<std::string_view> parts;
   for (auto l = lines.begin(); l != lines.end(); ++l) {
@@ -79,7 +79,8 @@ result<secret_text> without(std::string_view text, std::string_view name) {
   const auto lines = lines_of(text);
   const auto first = std::ranges::find_if(lines, [](const auto& l) { return l.key.has_value(); });
   if (first != lines.end() && first->key->id.str() == name)
-    return fail(errc::bad_argument, fmt::format("it encrypts with the key {}: switch to another key first", name));
+    return fail(errc::bad_argument,
+                fmt::format("the node still encrypts with the key {}: switch to another key first", name));
   std::vector<std::string_view> parts;
   for (const auto& l : lines)
     if (!l.key || l.key->id.str() != name) parts.push_back(l.whole);

@@ -91,7 +91,8 @@ secret_memory::~secret_memory() {
 
 result<std::shared_ptr<const keyring>> keyring::parse(std::string_view text, std::string_view cluster) {
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff") || text.find('\0') != text.npos)
-    return fail(errc::bad_argument, "it is not plain text: save it as UTF-8, or make it with coterie key generate");
+    return fail(errc::bad_argument,
+                "the file is not plain text: save it as UTF-8, or make it with coterie key generate");
   if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
   if (auto able = check_algorithms(); !able) return tl::unexpected(able.error());
   const std::shared_ptr<keyring> ring(new keyring());
@@ -115,10 +116,10 @@ result<std::shared_ptr<const keyring>> keyring::parse(std::string_view text, std
     }
     if (again) continue;
     if (ring->count_ == max_keys)
-      return fail(errc::limit, fmt::format("it has more than {} keys: remove old ones", max_keys));
+      return fail(errc::limit, fmt::format("the file has more than {} keys: remove old ones", max_keys));
     ring->ids_[ring->count_++] = id;
   }
-  if (ring->count_ == 0) return fail(errc::bad_argument, "it has no key: make one with coterie key generate");
+  if (ring->count_ == 0) return fail(errc::bad_argument, "the file has no key: make one with coterie key generate");
   return ring;
 }
 

@@ -78,11 +78,16 @@ const genesis::slot* genesis::slot_of(node_id id) const {
 
 result<void> genesis::check_kind(const hello& h, std::string_view cluster) {
   if (h.cluster != cluster) {
-    return fail(errc::bad_argument, fmt::format("belongs to cluster '{}', this node to '{}'", h.cluster, cluster));
+    return fail(
+        errc::bad_argument,
+        fmt::format("belongs to cluster '{}', but this node belongs to '{}': check the cluster name and the seeds",
+                    h.cluster, cluster));
   }
   if (std::max(h.protocol_min, protocol_min) > std::min(h.protocol_max, protocol_max)) {
-    return fail(errc::bad_argument, fmt::format("speaks protocol {} to {}, this node {} to {}: upgrade one of them",
-                                                h.protocol_min, h.protocol_max, protocol_min, protocol_max));
+    return fail(
+        errc::bad_argument,
+        fmt::format("speaks protocol {} to {}, but this node supports only versions {} to {}: upgrade one of them",
+                    h.protocol_min, h.protocol_max, protocol_min, protocol_max));
   }
   return {};
 }
@@ -114,8 +119,8 @@ result<void> genesis::check_cluster(const hello& h, slot* at) {
   if (state_.id) {
     if (at) at->acknowledged = true;  // it has a cluster, and needs no word of this one
     stats_.add("other cluster ids");
-    return fail(errc::exists, fmt::format("is in cluster {}, this node in {}: these are two separate clusters, so "
-                                          "check that the seed list names the intended one",
+    return fail(errc::exists, fmt::format("is in cluster {}, but this node is in {}: these are two separate clusters, "
+                                          "so check that the seed list names the intended one",
                                           h.cluster_known.str(), state_.id.str()));
   }
   if (!at && !slot_of(h.id) && !leads_here(h)) {
@@ -498,11 +503,11 @@ result<std::uint64_t> genesis::discard(cluster_id record, instant now) {
                             state_.id.short_str()));
   }
   if (!state_.accepted || state_.accepted->id() != record) {
-    return fail(
-        errc::not_found,
-        fmt::format("no accepted bootstrap record {} is held here ({}): check the record id with coterie status",
-                    record.str(),
-                    state_.accepted ? "the one held is " + state_.accepted->id().str() : std::string("none is held")));
+    return fail(errc::not_found, fmt::format("this node has not accepted a bootstrap record with the id {} ({}): check "
+                                             "the record id with coterie status",
+                                             record.str(),
+                                             state_.accepted ? "the one held is " + state_.accepted->id().str()
+                                                             : std::string("none is held")));
   }
   say(log_level::warn, "init --discard: the accepted record " + record.str() + " was erased by the operator");
   state_.accepted.reset();

@@ -78,9 +78,9 @@ result<std::vector<address>> genesis::validate(const genesis_options& o) {
                 "single for a cluster of one node");
   }
   if (o.redial <= 0s || o.stable_margin <= o.redial || o.rank_delay <= 0s || o.ballot_timeout <= 0s || o.settle < 0s) {
-    return fail(
-        errc::bad_argument,
-        "internal error: the timeouts for forming a cluster must be positive, and stable_margin longer than redial");
+    return fail(errc::bad_argument,
+                "internal error: the timeouts for forming a cluster must be positive, and stable_margin longer than "
+                "redial; report this as a bug in coterie");
   }
   std::vector<address> list = o.seeds;
   for (address& a : list) {
@@ -97,8 +97,11 @@ result<std::vector<address>> genesis::validate(const genesis_options& o) {
     return fail(errc::bad_argument, "--without names a seed twice, or an address that is not in the seed list");
   }
   if (!without.empty() && without.size() > list.size() - (list.size() / 2 + 1)) {
-    return fail(errc::limit, fmt::format("--without may drop at most {} of {} seeds: a majority of the list must stay",
-                                         list.size() - (list.size() / 2 + 1), list.size()));
+    return fail(
+        errc::limit,
+        fmt::format(
+            "--without may drop at most {} of {} seeds: a majority of the seeds must remain to form the cluster",
+            list.size() - (list.size() / 2 + 1), list.size()));
   }
   return list;
 }

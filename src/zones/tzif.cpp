@@ -109,7 +109,9 @@ result<calendar::zone_rules> read_tzif(std::string name, byte_view file) {
   }
   const std::size_t time_size = first_version ? 4 : 8;
   if (head->leaps != 0)
-    return fail(errc::unavailable, fmt::format("time zone {} counts leap seconds: use the one without right/", name));
+    return fail(errc::unavailable, fmt::format("time zone {} counts leap seconds, which coterie does not support: use "
+                                               "the zone name without the prefix 'right/'",
+                                               name));
   auto found = listed(*head, data, time_size);
   if (!found) return damaged();
   auto& [initial, all] = *found;

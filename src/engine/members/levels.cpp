@@ -56,7 +56,8 @@ wire::level_info levels::report() const {
 result<void> levels::has(feature_level needed, bool& for_good) const {
   if (needed == first_level || (replica_ && replica_->machine().globals().level >= needed)) return {};
   for_good = ctx_.opt->level < needed;
-  if (for_good) return fail(errc::bad_argument, "this version does not support the operation");
+  if (for_good)
+    return fail(errc::bad_argument, "this node's version of coterie does not support the operation: upgrade the node");
   if (!replica_) return fail(errc::no_quorum, "the cluster is not formed yet: wait, or see coterie status");
   const auto names = fmt::format("{}", fmt::join(report().waits_for, ", "));
   return fail(errc::unavailable, fmt::format("this operation is unavailable until all nodes run a version that "

@@ -47,7 +47,7 @@ result<void> check_plugins(const wire::plugin_map& all) {
     if (auto ok = machine::check_name("plugin", name); !ok) return ok;
     if (!machine::check_name("version", version))
       return fail(errc::bad_name,
-                  fmt::format("the version of the plugin {} is not 1 to 255 bytes of printable UTF-8", name));
+                  fmt::format("the version of the plugin {} must be 1 to 255 bytes of printable UTF-8", name));
   }
   return {};
 }

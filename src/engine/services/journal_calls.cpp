@@ -296,9 +296,11 @@ void journal_calls::end(call_id id, const wire::end_process& e, replica& rep) {
   if (p == t.batch.end()) {
     // An id outside the batch is an error: nothing moves, and the batch is over (docs/services/journals.md).
     ctx_.reply(t.call, wire::done{});
-    ctx_.refuse(id, errc::bad_argument,
-                fmt::format("{} is not an id of this batch ({} to {}): the cursor was not moved", e.cursor,
-                            t.batch.front().id, t.batch.back().id));
+    ctx_.refuse(
+        id, errc::bad_argument,
+        fmt::format(
+            "entry id {} is outside the current batch ({} to {}), so the journal consumer's cursor was not moved",
+            e.cursor, t.batch.front().id, t.batch.back().id));
     return next(*place, rep);
   }
   ctx_.reply(t.call, wire::done{});

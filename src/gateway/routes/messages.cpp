@@ -85,7 +85,7 @@ void follow_cache(exchange& x) { x.start<cache_lines>(); }
 
 void invalidate(exchange& x) {
   if (x.query.has("mark") && x.query.text("mark").empty())
-    refuse(errc::bad_name, "'mark' is empty: specify a cache tag");
+    refuse(errc::bad_name, "the parameter 'mark' is empty: set it to the tag of the cache entries to invalidate");
   x.ask(
       wire::invalidate_cache{
           .cache = x.name, .key = x.query.bytes("key"), .wait = x.query.flag("wait"), .mark = x.query.text("mark")},

@@ -46,7 +46,7 @@ TEST_CASE("a job waits for zones that are not read yet, and not for ever") {
   w.cancel(0, gone);
   w.run(1'200ms);
   REQUIRE(w.answers(late).list.size() == 1);
-  CHECK(reason(w.answers(late).list.front()) == "this node has not read its time zones yet: try again");
+  CHECK(reason(w.answers(late).list.front()) == "this node has not loaded the time zone database yet: try again");
   CHECK(w.answers(patient).list.empty());
   w.tell(0, berlin_alone());
   w.run(1s);
@@ -59,7 +59,8 @@ TEST_CASE("while a node does not know of zones there are none") {
   active_nodes w(3, of_level(1));
   for (std::size_t i = 0; i < 3; ++i) w.tell(i, berlin_alone());
   w.settle();
-  CHECK(reason(w.ask(0, in_berlin())) == "this version does not support the operation");
+  CHECK(reason(w.ask(0, in_berlin())) ==
+        "this node's version of coterie does not support the operation: upgrade the node");
   w.exchange(0, 2);
   w.exchange(1, 2);
   REQUIRE(w.run_until_active());

@@ -136,7 +136,7 @@ TEST_CASE("an id outside the batch moves nothing and ends it") {
   const auto batch = w.process(1);
   const auto r = w.finish(batch.token, batch.list.front().id + 1);
   REQUIRE(refusal(r) == errc::bad_argument);
-  REQUIRE_THAT(reason(r), Contains("is not an id of this batch"));
+  REQUIRE_THAT(reason(r), Contains("is outside the current batch"));
   REQUIRE(w.count().cursor == 0);
   REQUIRE(refusal(w.finish(batch.token, batch.list.front().id)) == errc::bad_argument);
   REQUIRE(w.process(1).list.front().id == batch.list.front().id);

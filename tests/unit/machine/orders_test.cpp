@@ -178,7 +178,7 @@ TEST_CASE("run: refused when nobody can run it") {
   w.ask(w.a, unregister_runner{"r"});
   const auto refused = w.order(job_order::run);
   CHECK(refused.code == errc::no_runner);
-  CHECK(refused.text == "no active node has runner 'r': start one that has it");
+  CHECK(refused.text == "no active node has runner 'r': start a node that registers this job runner");
   CHECK(w.duty(order_job{"none", job_order::run}).code == errc::not_found);
 }
 

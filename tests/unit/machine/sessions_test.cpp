@@ -130,7 +130,7 @@ TEST_CASE("a request of a dead session is not executed: indeterminate (dragonboa
   w.expire(c);
   const auto a = w.ask(c, journal_append{"j", "", {{"t", "m"}}});
   CHECK(a.code == errc::indeterminate);
-  CHECK(a.text.find("the session has ended") != std::string::npos);
+  CHECK(a.text.find("the node's session has ended") != std::string::npos);
   CHECK(w.m.journals().empty());
 }
 

@@ -117,7 +117,7 @@ TEST_CASE("start refuses what can't work, and says what to do") {
   SECTION("an address open to the network") {
     o.bind = {"10.0.0.1", 7400};
     says =
-        "refusing to listen on 10.0.0.1 without encryption: give all nodes a key with --key (coterie key generate "
+        "refusing to listen on 10.0.0.1 without encryption: give all nodes a key with --key ('coterie key generate' "
         "creates one), or pass --insecure to run unencrypted";
   }
   SECTION("every address") {

@@ -49,7 +49,7 @@ TEST_CASE("the key to encrypt with takes the place of the first") {
         "# ours\n" + two + " # June\n" + one + "\n# new\n# end\n");
   CHECK(first(one + "\n" + two) == two + "\n" + one + "\n");
   CHECK(first("\xef\xbb\xbf" + one + "\r\n" + two) == "\xef\xbb\xbf" + two + "\r\n" + one + "\r\n");
-  CHECK(first(one + "\n") == "refused: it has no key " + name_of(two));
+  CHECK(first(one + "\n") == "refused: the file has no key " + name_of(two));
 }
 
 TEST_CASE("a key goes wherever it is written, but not the one in use") {
@@ -57,6 +57,6 @@ TEST_CASE("a key goes wherever it is written, but not the one in use") {
   CHECK(rest("# ours\r\n" + two + "\r\n" + one + " # old\r\n\r\n" + one_in_base64) == "# ours\r\n" + two + "\r\n\r\n");
   CHECK(rest(two + "\n" + one) == two + "\n");
   CHECK(rest("# ours\n" + one + "\n" + two + "\n") ==
-        "refused: it encrypts with the key " + name_of(one) + ": switch to another key first");
-  CHECK(rest(one) == "refused: it encrypts with the key " + name_of(one) + ": switch to another key first");
+        "refused: the node still encrypts with the key " + name_of(one) + ": switch to another key first");
+  CHECK(rest(one) == "refused: the node still encrypts with the key " + name_of(one) + ": switch to another key first");
 }

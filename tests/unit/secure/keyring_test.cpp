@@ -71,8 +71,8 @@ TEST_CASE("each use, each cluster and each key has secrets of its own") {
 }
 
 TEST_CASE("what is no key file is refused with the reason, and without its text") {
-  CHECK(refusal("") == "it has no key: make one with coterie key generate");
-  CHECK(refusal("# nothing\n\n") == "it has no key: make one with coterie key generate");
+  CHECK(refusal("") == "the file has no key: make one with coterie key generate");
+  CHECK(refusal("# nothing\n\n") == "the file has no key: make one with coterie key generate");
   CHECK(refusal("\n" + one.substr(1)) ==
         "line 2 is not a valid key: a key has 64 hexadecimal digits, and this line has 63 characters");
   CHECK(refusal(one.substr(1) + "x").find(one.substr(1, 8)) == std::string::npos);
@@ -81,11 +81,11 @@ TEST_CASE("what is no key file is refused with the reason, and without its text"
                             "0\0"
                             "0\0",
                             6))
-            .starts_with("it is not plain text"));
+            .starts_with("the file is not plain text"));
   std::string many;
   for (std::size_t i = 0; i < max_keys; ++i) many += new_key() + "\n";
   CHECK(ring(many)->size() == max_keys);
-  CHECK(refusal(many + one) == "it has more than 8 keys: remove old ones");
+  CHECK(refusal(many + one) == "the file has more than 8 keys: remove old ones");
 }
 
 TEST_CASE("keys are in memory that no core file and no child process has") {

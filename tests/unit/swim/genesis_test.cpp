@@ -181,7 +181,7 @@ TEST_CASE("genesis: not eligible", "[genesis]") {
     hello h = n.from(3);
     h.cluster = "foreign";
     CHECK_FALSE(n.g.on_hello(h, at(3), n.now));
-    CHECK(n.g.situation().find("10.0.0.3:7400 belongs to cluster 'foreign', this node to 'default'") !=
+    CHECK(n.g.situation().find("10.0.0.3:7400 belongs to cluster 'foreign', but this node belongs to 'default'") !=
           std::string::npos);
     CHECK(n.g.stats().get("hellos refused") == 1);
   }
@@ -200,7 +200,8 @@ TEST_CASE("genesis: hellos that are refused", "[genesis]") {
   SECTION("protocol") {
     h.protocol_min = h.protocol_max = 9;
     CHECK(n.g.on_hello(h, at(2), n.now).error().message ==
-          fmt::format("speaks protocol 9 to 9, this node 1 to {}: upgrade one of them", newest_level));
+          fmt::format("speaks protocol 9 to 9, but this node supports only versions 1 to {}: upgrade one of them",
+                      newest_level));
   }
   SECTION("digest and list do not belong together") {
     h.digest ^= 1;

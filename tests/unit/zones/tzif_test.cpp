@@ -82,7 +82,9 @@ TEST_CASE("damaged files are refused") {
   leaps[54 + 31] = 1;  // of the second header
   const auto refused = read(leaps);
   REQUIRE_FALSE(refused);
-  CHECK(refused.error().message == "time zone Test/Zone counts leap seconds: use the one without right/");
+  CHECK(refused.error().message ==
+        "time zone Test/Zone counts leap seconds, which coterie does not support: use the zone name without the prefix "
+        "'right/'");
   CHECK(read(std::string(300'000, 'x')).error().message ==
         "the rules of time zone Test/Zone are damaged: install tzdata again");
 }

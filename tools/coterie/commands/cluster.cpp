@@ -408,14 +408,14 @@ int cluster_lead_from(const common& c, std::optional<std::string> zone) {
 int cluster_init(const common& c, const cluster_init_options& o) {
   if (o.without.empty() == o.discard.empty())
     throw command_error(wrong_usage,
-                        "cluster init requires either --without SEED... or --discard RECORD; it is not needed when all "
-                        "seeds are reachable");
+                        "'coterie cluster init' requires either --without SEED... or --discard RECORD; it is not "
+                        "needed when all seeds are reachable");
   if (!o.discard.empty()) {
     const auto record = cluster_id::parse(o.discard);
     if (!record)
       throw command_error(
           wrong_usage,
-          fmt::format("--discard {}: expected a record id of 32 digits, as coterie status shows it", o.discard));
+          fmt::format("--discard {}: expected a record id of 32 digits, as shown by 'coterie status'", o.discard));
     c.connect().ask(wire::discard_record{*record}, c.patience());
     complain(
         fmt::format("the formation record {} is erased on this node. This is safe only if no node has formed a cluster "

@@ -107,7 +107,9 @@ machine::job_config config_of(const job_add_options& o) {
   c.on_failure = o.on_failure;
   if (const auto times = !o.cron.expression.empty() + !o.every.empty() + !o.at.empty();
       times > 1 || (times == 0 && o.after.empty()))
-    throw command_error(wrong_usage, "a job needs a schedule: specify one of --cron, --every and --at, or --after");
+    throw command_error(
+        wrong_usage,
+        "a job needs a schedule: specify one of --cron, --every and --at, or use --after to run it after another job");
   if (o.cron.expression.empty() && o.cron.zone != "UTC")
     throw command_error(wrong_usage,
                         "--zone requires --cron, because intervals and single times do not depend on a time zone");

@@ -53,7 +53,8 @@ int job_log(const common& c, const std::string& id, const std::string& time) {
   if (!time.empty() && !wanted)
     throw command_error(
         wrong_usage,
-        fmt::format("--run {}: expected a time such as 2026-11-21T02:30:00Z, as job history --json shows it", time));
+        fmt::format("--run {}: expected a time such as 2026-11-21T02:30:00Z, as shown by 'coterie job history --json'",
+                    time));
   const auto run = std::ranges::find_if(runs, [&](const wire::run_out& r) {
     return wanted ? r.run.scheduled == *wanted && r.run.fence != 0 : r.run.what.has_value() && r.run.fence != 0;
   });

@@ -357,7 +357,7 @@ int lock_exec(const common& c, const lock_exec_options& o) {
 int lead(const common& c, const std::string& name, const std::string& label, const std::vector<std::string>& command) {
   if (is_remote())
     throw command_error(wrong_usage,
-                        "coterie lead needs a node on this machine: run the command on the node's machine");
+                        "'coterie lead' needs a node on this machine: run the command on the node's machine");
   // An election is a semaphore with one permit, here as for hosts.
   const lock_exec_options o{.name = name,
                             .wait = {},

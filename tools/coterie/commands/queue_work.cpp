@@ -301,7 +301,7 @@ int finish_output(const workplace& at) {
 int queue_work(const common& c, const queue_work_options& o) {
   if (is_remote())  // deadlines are told by the clocks of the node's machine
     throw command_error(wrong_usage,
-                        "coterie queue work needs a node on this machine: run the command on the node's machine");
+                        "'coterie queue work' needs a node on this machine: run the command on the node's machine");
   ::signal(SIGTSTP, SIG_IGN);  // the commands would go on, and nobody would end them with their lease
   raise_descriptor_limit();
   workplace at;

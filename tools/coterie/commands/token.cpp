@@ -32,8 +32,8 @@ std::string token_in_file(const token_options& o) {
   text.remove_prefix(std::min(text.find_first_not_of(space), text.size()));
   text = text.substr(0, text.find_last_not_of(space) + 1);
   if (secure::id_in_token(text) != o.id)
-    throw command_error(wrong_usage, fmt::format("{} does not contain a token for that name: expected cot_{}_ followed "
-                                                 "by 32 to 256 random letters and digits",
+    throw command_error(wrong_usage, fmt::format("{} does not contain a token that matches the given token name: "
+                                                 "expected cot_{}_ followed by 32 to 256 random letters and digits",
                                                  o.from, o.id));
   return std::string(text);
 }

@@ -13,7 +13,7 @@ namespace coterie::engine {
 
 result<void> job_intake::spell_zone(calendar::cron_schedule& cron, bool& for_good) const {
   if (cron.zone == "UTC") return {};
-  if (!ctx_.zones) return fail(errc::unavailable, "this node has not read its time zones yet: try again");
+  if (!ctx_.zones) return fail(errc::unavailable, "this node has not loaded the time zone database yet: try again");
   const auto spelled = ctx_.zones->spelled(cron.zone);
   // Another node that leads may know a zone that has jobs, and it is its rules that count.
   const bool asks_another = replica_ && replica_->leader() && replica_->leader() != ctx_.self;

@@ -181,9 +181,10 @@ void local_jobs::answer(call_id id, const machine::answer& a, wire::response r) 
 void local_jobs::add(call_id id, machine::schedule_job job) {
   if (!job.config.after.empty() || !job.config.on_failure.empty())
     return ctx_.refuse(id, errc::bad_argument,
-                       "a local job cannot use after or on_failure: schedule it as a cluster job");
+                       "a local job cannot use the options 'after' and 'on_failure': schedule it as a cluster job");
   if (auto* cron = std::get_if<calendar::cron_schedule>(&job.config.when); cron != nullptr && cron->zone != "UTC") {
-    if (!ctx_.zones) return ctx_.refuse(id, errc::unavailable, "this node has not read its time zones yet: try again");
+    if (!ctx_.zones)
+      return ctx_.refuse(id, errc::unavailable, "this node has not loaded the time zone database yet: try again");
     const auto spelled = ctx_.zones->spelled(cron->zone);
     if (!spelled) return ctx_.reply(id, calendar::unknown_zone(*ctx_.zones, cron->zone));
     cron->zone = *spelled;

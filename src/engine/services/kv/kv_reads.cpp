@@ -121,7 +121,8 @@ void kv_reads::on_keys(page_read page, const read_done& r) {
   a.list.view = p.view;
   for (const auto& row : r.items) {
     const auto record = record_in<machine::kv_record>(row);
-    if (!record) return ctx_.refuse(id, errc::unavailable, "a key on this node's disk is damaged: use another node");
+    if (!record)
+      return ctx_.refuse(id, errc::unavailable, "a key-value entry on this node's disk is damaged: use another node");
     if (!a.add(record->key, record->is)) break;
     p.part.after = record->key;
   }
