@@ -34,14 +34,15 @@ class bench_words : word_group {
     reads->add_option("--nodes", bench_.nodes, "Start this many nodes")->check(CLI::Range(2, 9))->capture_default_str();
     add_duration(
         reads, "--read-lease", [this](ms d) { bench_.read_lease = d; },
-        "Measure reads on the leader too, then repeat all measurements with a read lease of this duration");
+        "Compare reads with and without a leader lease of this duration, on both the leader and a follower");
     auto* appends = add_bench("append", "Measure durable journal appends, acknowledged by a quorum");
-    appends->add_flag("--key", bench_.keyed, "Measure an encrypted cluster too, for comparison");
+    appends->add_flag("--key", bench_.keyed, "Compare an encrypted cluster with an unencrypted one");
     auto* kv = add_bench("kv", "Measure durable key-value writes, and reads on a follower");
-    kv->add_option("--keys", bench_.keys, "Cycle through this many keys")
+    kv->add_option("--keys", bench_.keys, "Spread the requests over this many different keys")
         ->check(CLI::Range(1, 1'000'000))
         ->capture_default_str();
-    auto* gone = add_bench("invalidate", "Measure how long a cache invalidation takes to reach another node's client");
+    auto* gone =
+        add_bench("invalidate", "Measure how long a cache invalidation takes to reach a client on another node");
     auto* queue = add_bench("queue", "Measure queue throughput and the latency of delivery to an idle worker");
     for (auto* b : {appends, reads, kv, gone, queue}) {
       b->add_option("--in-flight", bench_.in_flight,
@@ -51,9 +52,12 @@ class bench_words : word_group {
           ->capture_default_str();
       add_lasts(b, bench_.lasts, "Run each measurement for this long [default: 5s]");
       if (b == appends || b == reads)
-        b->add_flag("--host", bench_.hosted, "Send the requests through an embedded node instead of a client");
+        b->add_flag(
+            "--host", bench_.hosted,
+            "Embed a node in the benchmark process and call it directly, instead of connecting to a node as a client");
     }
-    add_bench("failover", "Measure how long writes pause when the leader is killed, stopped or changed")
+    add_bench("failover",
+              "Measure how long writes pause when the leader is killed, is stopped or hands over leadership")
         ->add_option("--times", bench_.times, "Repeat each kind of failover this many times")
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
@@ -62,14 +66,17 @@ class bench_words : word_group {
     lock->add_option("--clients", bench_.contenders, "Make this many clients contend for the lock")
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
-    auto* job = add_bench("job", "Measure how late jobs start, both singly and when many are due at once");
-    add_lasts(job, bench_.lasts, "Set how long to measure jobs that are due one at a time [default: 5s]");
-    job->add_option("--jobs", bench_.jobs, "Schedule this many jobs for the same time")
+    auto* job = add_bench(
+        "job", "Measure the start delay of scheduled jobs, for single jobs and for many that are due at once");
+    add_lasts(job, bench_.lasts,
+              "Set the length of the benchmark phase in which only one job is due at a time [default: 5s]");
+    job->add_option("--jobs", bench_.jobs, "Measure a burst of this many jobs that are all due at the same time")
         ->check(CLI::Range(1, 90'000))
         ->capture_default_str();
-    add_bench("grow", "Measure appends while the cluster grows from one voter to five and shrinks again");
-    auto* catchup = add_bench("catchup", "Measure how quickly a new node catches up while a client appends");
-    add_lasts(catchup, bench_.lasts, "Measure appends for this long before the node joins [default: 5s]");
+    add_bench("grow", "Measure journal appends while the cluster grows from one voter to five and shrinks again");
+    auto* catchup = add_bench("catchup", "Measure how quickly a new node catches up while a client keeps writing");
+    add_lasts(catchup, bench_.lasts,
+              "Measure baseline write performance for this long before the new node joins [default: 5s]");
     catchup->add_option("--state", bench_.state_mib, "Make the new node copy this many MiB of journal entries")
         ->check(CLI::Range(1, 65'536))
         ->capture_default_str();
@@ -77,20 +84,21 @@ class bench_words : word_group {
   }
 
   void without_log(CLI::App* g) {
-    auto* m = add(g, "membership", "Measure the convergence time and resource usage of gossip-only nodes",
+    auto* m = add(g, "membership",
+                  "Measure how quickly membership changes spread by gossip, and the resources that gossip uses",
                   [this] { return bench_membership(c, membership_); });
     m->add_option("--nodes", membership_.nodes, "Start this many nodes")
         ->check(CLI::Range(2, 500))
         ->capture_default_str();
-    m->add_option("--peer", membership_.peer,
-                  "Also benchmark the named membership system (Serf) with the same number of nodes, for comparison")
+    m->add_option("--peer", membership_.peer, "Compare coterie with HashiCorp Serf, using the same number of nodes")
         ->type_name("NAME")
         ->check(CLI::IsMember({"serf"}));
-    m->add_flag("--key", membership_.keyed, "Measure an encrypted cluster too, for comparison");
-    m->add_option("--rounds", membership_.rounds, "Start, kill and stop nodes this many times, and report the median")
+    m->add_flag("--key", membership_.keyed, "Compare an encrypted cluster with an unencrypted one");
+    m->add_option("--rounds", membership_.rounds,
+                  "Repeat the benchmark (starting, killing and stopping nodes) this many times, and report the median")
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
-    add_lasts(m, membership_.lasts, "Observe the idle cluster for this long [default: 20s]");
+    add_lasts(m, membership_.lasts, "Measure the idle cluster's resource usage for this long [default: 20s]");
     auto* k = add(g, "cache", "Measure the read speed and hit rate of an in-process cache",
                   [this] { return bench_cache(c, cache_); });
     k->add_option("--entries", cache_.entries, "Fill the cache with this many entries")
@@ -101,8 +109,7 @@ class bench_words : word_group {
         ->delimiter(',')
         ->check(CLI::Range(1, 1'024))
         ->capture_default_str();
-    k->add_option("--peer", cache_.peer,
-                  "Also benchmark the named cache library (Caffeine, for Java) with the same keys, for comparison")
+    k->add_option("--peer", cache_.peer, "Compare coterie's cache with the Java library Caffeine, using the same keys")
         ->type_name("NAME")
         ->check(CLI::IsMember({"caffeine"}));
     k->add_option("--rounds", cache_.rounds, "Repeat each measurement this many times, and report the median")

@@ -22,7 +22,7 @@ class cluster_words : word_group {
     auto* m = add(&app, "members", "List the members of the cluster", [this] { return members(c, watch_, wait_); });
     m->add_flag("--watch", watch_, "Print the list again every second");
     m->add_option("--wait", wait_,
-                  "Wait, for up to --timeout, until the cluster has formed and every member sees N members alive");
+                  "Wait until the cluster has formed and every member sees N live members; --timeout limits the wait");
     auto* status =
         add(&app, "status", "Show the health of the node and the cluster, with warnings and their fixes", [this] {
           return ready_ ? show_ready(c) : replaceable_ ? show_replaceable(c, gate_wait_) : show_status(c);
@@ -31,18 +31,20 @@ class cluster_words : word_group {
                                    "Check readiness without printing anything. Exit with 0 if the node is ready, 1 if "
                                    "it is not, or 3 if it does not respond");
     status
-        ->add_flag("--replaceable", replaceable_,
-                   "Check whether it is safe to take any one node down now. Exit with 0 if it is, 1 if it is not (and "
-                   "print why), 3 if the node does not respond, or 4 without a quorum")
+        ->add_flag(
+            "--replaceable", replaceable_,
+            "Check whether the cluster can safely lose one node now, and print the reason if it cannot. Exit with 0 if "
+            "it can, 1 if it cannot, 3 if the queried node does not respond, or 4 if there is no quorum")
         ->excludes(ready);
     add_duration(
         status, "--wait", [this](ms d) { gate_wait_ = d; },
-        "Wait up to this long for the --replaceable check to pass, if at least three nodes can vote [default: 0s]")
+        "Wait up to this long for the --replaceable check to pass. The command does not wait if fewer than three nodes "
+        "can vote [default: 0s]")
         ->needs("--replaceable");
     auto* e = add(&app, "events", "Stream cluster events, such as membership changes and job runs",
                   [this] { return events(c, since_); });
     e->add_option("--since", since_, "Start after the event with this index")->capture_default_str();
-    add(&app, "why", "Explain a member's recent state changes, as this node observed them",
+    add(&app, "why", "Explain why this node recently saw a member change state, e.g. from alive to dead",
         [this] { return why(c, name_); })
         ->add_option("NODE", name_, "The member's name, or a prefix of its ID")
         ->required();
@@ -56,13 +58,14 @@ class cluster_words : word_group {
         ->add_option("NODE", name_, "The member's name, or a prefix of its ID")
         ->required();
     add(&app, "leave", "Make this node leave the cluster permanently", [this] { return leave(c); });
-    add(&app, "activate", "Return a passive node to service", [this] { return activate(c); });
+    add(&app, "activate", "Let a drained (passive) node accept work again; this undoes 'coterie passivate'",
+        [this] { return activate(c); });
     auto* p = add(&app, "passivate", "Drain this node for maintenance", [this] { return passivate(c, drain_); });
     add_duration(
         p, "--drain", [this](ms d) { drain_ = d; },
         "Give running jobs this long to finish before they are asked to stop [default: 30s]");
-    auto* t =
-        add(&app, "tag", "Show this node's tags, or change them until it restarts", [this] { return tag(c, tag_); });
+    auto* t = add(&app, "tag", "Show or change this node's tags; changes are lost when the node restarts",
+                  [this] { return tag(c, tag_); });
     t->add_option("TAGS", tag_.set, "The tags to set, each as KEY=VALUE");
     t->add_option("--remove", tag_.remove, "Remove the tag with this key; can be repeated")
         ->type_name("KEY")
@@ -72,10 +75,10 @@ class cluster_words : word_group {
   void of_keys() {
     auto* keys = add_group("key", "Generate and rotate the cluster key, which secures traffic between nodes");
     keys->group("Security commands");
-    auto* made =
-        add(keys, "generate", "Generate a key file for coterie run --key", [this] { return key_generate(c, text_); });
+    auto* made = add(keys, "generate", "Generate a cluster key file to pass to 'coterie run --key'",
+                     [this] { return key_generate(c, text_); });
     made->add_option("FILE", text_, "The file to create [default: standard output]");
-    add(keys, "list", "List the short names of the keys on the members or in a file", [this] {
+    add(keys, "list", "List the cluster keys that are installed on the members, or those in a key file", [this] {
       return key_list(c, text_);
     })->add_option("FILE", text_, "A key file to read instead of querying the members");
     auto* more = add(keys, "install", "Install an additional key on all members, without encrypting with it yet",
@@ -83,28 +86,30 @@ class cluster_words : word_group {
     more->add_option("FILE", text_, "The file that contains the key, or - for standard input")->required();
     auto* use = add(keys, "use", "Make all members encrypt with an installed key",
                     [this] { return key_use(c, name_, force_); });
-    use->add_option("KEY", name_, "The key's short name, as shown by coterie key list")->required();
-    use->add_flag("--force", force_, "Switch even if a member lacks the key, which disconnects that member");
-    add(keys, "remove", "Remove a key that is no longer used for encryption from all members",
+    use->add_option("KEY", name_, "The key's short name, e.g. 5f0c2a, as shown by 'coterie key list'")->required();
+    use->add_flag("--force", force_,
+                  "Switch to the key even if some members have not installed it; those members are disconnected");
+    add(keys, "remove", "Remove an old cluster key from all members; the key must no longer be in use",
         [this] { return key_remove(c, name_); })
-        ->add_option("KEY", name_, "The key's short name, as shown by coterie key list")
+        ->add_option("KEY", name_, "The key's short name, e.g. 5f0c2a, as shown by 'coterie key list'")
         ->required();
   }
 
   void of_cluster() {
-    auto* g = add_group("cluster", "Manage Raft leadership, feature levels, backups and disaster recovery");
-    auto* i = add(g, "init", "Unblock a new cluster that cannot form automatically",
+    auto* g = add_group("cluster", "Manage Raft leadership, upgrades, backups and disaster recovery");
+    auto* i = add(g, "init", "Force a new cluster to form when it is stuck, e.g. waiting for a missing seed node",
                   [this] { return cluster_init(c, init_); });
-    i->add_option("--without", init_.without,
-                  "Form the cluster without these seeds. This is safe only if they will never return with their data "
-                  "and no other seed has lost its data. Run the command on one of the remaining seeds")
+    i->add_option(
+         "--without", init_.without,
+         "Form the cluster without waiting for these seed nodes. Run this on one of the remaining seeds. It is safe "
+         "only if the omitted seeds will never return with their data, and no remaining seed has lost its data")
         ->type_name("SEED,...")
         ->delimiter(',')
         ->allow_extra_args(false);
-    i->add_option(
-         "--discard", init_.discard,
-         "Erase the record of an unfinished attempt to form the cluster; coterie status shows the record's ID. This is "
-         "safe only if no cluster was formed from the record. Run the command on each node that holds the record")
+    i->add_option("--discard", init_.discard,
+                  "Discard an unfinished attempt to form the cluster. RECORD is the ID that 'coterie status' shows for "
+                  "the attempt. Run this on each node that recorded the attempt. It is safe only if the attempt never "
+                  "produced a cluster")
         ->type_name("RECORD");
     add(g, "voters", "List the Raft voters and the nodes that can become voters", [this] { return cluster_voters(c); });
     add(g, "transfer",
@@ -116,10 +121,12 @@ class cluster_words : word_group {
                      [this] { return cluster_lead_from(c, lead_zone_); });
     auto* zone = from->add_option_function<std::string>(
         "ZONE", [this](const std::string& s) { lead_zone_ = s; },
-        "A value of the members' zone tag. A voter in this zone leads whenever a healthy one is available");
+        "The preferred zone, as set on nodes with --tag zone=ZONE. The Raft leader is chosen from this zone whenever "
+        "the zone has a healthy voter");
     from->add_flag_callback(
             "--anywhere", [this] { lead_zone_.emplace(); },
-            "Clear the preference, so that the voter nearest to the other members leads")
+            "Clear the preferred zone, so that the voter with the lowest latency to the other members becomes the "
+            "leader")
         ->excludes(zone);
     add(g, "read-lease", "Show or set the lease that lets the leader serve reads without a quorum round trip",
         [this] { return cluster_read_lease(c, read_lease_); })
@@ -131,48 +138,58 @@ class cluster_words : word_group {
                 throw CLI::ValidationError(
                     "LEASE", fmt::format("'{}' is not a valid lease: use a duration such as 500ms, or off", s));
             },
-            "A duration from 50ms to 1s, or off to disable read leases");
-    add(g, "level", "Show the cluster's feature level, or hold it so that an upgrade can be rolled back",
+            "The duration of the leader's read lease, from 50ms to 1s, or 'off' to disable read leases");
+    add(g, "level",
+        "Show the feature level (the cluster-wide compatibility version), or freeze it to keep an upgrade reversible",
         [this] { return cluster_level(c, hold_level_); })
         ->add_option_function<std::string>(
             "CHANGE", [this](const std::string& s) { hold_level_ = s == "hold"; },
-            "Use 'hold' to keep the current feature level, or 'release' to let it rise again")
+            "Use 'hold' to keep a new version's features disabled, so that you can still roll back an upgrade. Use "
+            "'release' to let the cluster enable them once all nodes are upgraded")
         ->check(CLI::IsMember({"hold", "release"}));
     auto* s = add(g, "snapshot", "Back up the cluster's replicated state to a snapshot file",
                   [this] { return cluster_snapshot(c, backup_); });
     s->add_option("FILE", backup_.file, "The snapshot file to create")->required();
     s->add_flag("--stale", backup_.stale,
-                "Back up the node's local copy of the state, which needs no quorum but may be out of date");
+                "Back up the node's local replica. This works without a quorum, but the backup may lack recent writes");
     const auto add_new_home = [&](CLI::App* r) {
-      r->add_option("--data", backup_.data, "Create the data directory of the new cluster's first node at DIR")
+      r->add_option(
+           "--data", backup_.data,
+           "Write the restored data to this new data directory, from which you then start the cluster's first node")
           ->type_name("DIR")
           ->required();
-      r->add_option("--name", backup_.name, "Set the name of the new node")->type_name("NAME")->required();
-      r->add_option("--bind", backup_.bind, "Set the address at which the new node will be reachable")
+      r->add_option("--name", backup_.name, "Set the name of the restored cluster's first node")
+          ->type_name("NAME")
+          ->required();
+      r->add_option("--bind", backup_.bind,
+                    "Set the address at which the restored cluster's first node will be reachable")
           ->type_name("HOST:PORT")
           ->capture_default_str();
-      r->add_option("--cluster", backup_.cluster, "Set the name of the new cluster [default: the old cluster's name]")
+      r->add_option("--cluster", backup_.cluster,
+                    "Set the name of the restored cluster [default: the original cluster's name]")
           ->type_name("NAME");
     };
     auto* r =
         add(g, "restore", "Create a new cluster from a snapshot file", [this] { return cluster_restore(c, backup_); });
-    r->add_option("FILE", backup_.file, "The snapshot file, created by coterie cluster snapshot")->required();
+    r->add_option("FILE", backup_.file, "The snapshot file, created by 'coterie cluster snapshot'")->required();
     add_new_home(r);
     auto* x = add(g, "recover", "Create a new cluster from one member's data after a permanent loss of quorum",
                   [this] { return cluster_recover(c, backup_); });
-    x->add_option("--from", backup_.from, "Read the state from this data directory, whose node must be stopped")
+    x->add_option("--from", backup_.from,
+                  "Recover from this data directory of a surviving member; stop that member first")
         ->type_name("DIR")
         ->required();
     add_new_home(x);
   }
 
   void of_homes() {
-    add(&app, "home", "Show the node's data directory and its shared directory, if it has one",
+    add(&app, "home", "Show the paths of the node's data directory and, if set, its --shared-home directory",
         [this] { return home(c); });
     auto* l = add_group("plugin", "Compare the versions of your application's plugins across nodes");
     add(l, "list", "List each plugin version and the nodes that have it", [this] { return plugin_list(c); });
-    auto* k = add(l, "check", "Report invalid plugin manifests and differences between nodes",
-                  [this] { return plugin_check(c, text_); });
+    auto* k =
+        add(l, "check", "Check your application's plugins for invalid manifest files and for mismatches between nodes",
+            [this] { return plugin_check(c, text_); });
     k->add_option("SHARED_HOME", text_,
                   "The directory that the nodes use as --shared-home. If you specify it, the command checks only the "
                   "plugin manifests in that directory and works without a running node");
@@ -203,18 +220,18 @@ void add_cluster_words(grammar& g) {
   g.add_note("rtt", "The time is an estimate. If this node is one of the two members, the measured time is shown too.");
   g.add_note(
       "remove",
-      "The removed node can return only with coterie run --rejoin. To remove a running node, use coterie leave.");
+      "The removed node can return only with 'coterie run --rejoin'. To remove a running node, use 'coterie leave'.");
   g.add_note("passivate",
              "A passive node still replicates and votes, but gets no locks, job runs or queue entries. It stays "
-             "passive, even across restarts, until you run coterie activate.");
+             "passive, even across restarts, until you run 'coterie activate'.");
   g.add_example("passivate", "coterie --node b passivate --drain 1m");
   g.add_example("tag", "coterie tag zone=frankfurt --remove rack");
   g.add_note("key generate",
              "Copy the file to every node over a secure channel. Anyone who has the key can read and change all data.");
   g.add_example("key generate", "coterie key generate cluster.key");
   g.add_note("key install",
-             "Each node adds the key to its own key file. To finish the rotation, run coterie key use with the new "
-             "key, then coterie key remove with the old one.");
+             "Each node adds the key to its own key file. To finish the rotation, run 'coterie key use' with the new "
+             "key, then 'coterie key remove' with the old one.");
   g.add_example("key install", "coterie key install new.key");
   g.add_example("cluster snapshot", "coterie cluster snapshot backup.snapshot");
   g.add_example("cluster restore", "coterie cluster restore backup.snapshot --data /var/lib/coterie --name a");

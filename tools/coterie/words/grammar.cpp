@@ -72,7 +72,8 @@ grammar::grammar(const std::vector<std::string>& words) {
       ->type_name("NODE");
   app.add_option_function<std::string>(
          "--cluster-key", [](const std::string& file) { use_cluster_key(expand_home(file)); },
-         "Authenticate to a remote node with this cluster key file; --node is then that node's --control address")
+         "Authenticate to a remote node with this cluster key file. Set --node to the address on which that node "
+         "accepts CLI connections (its --control setting)")
       ->type_name("FILE");
   app.add_flag("--json", c.as_json, "Print JSON; streaming commands print one document per line");
   add_duration(
@@ -118,11 +119,13 @@ CLI::App* word_group::add_group(const std::string& name, const std::string& help
 }
 
 void word_group::add_stale(CLI::App* to) {
-  to->add_flag("--stale", stale_.stale,
-               "Read the node's local copy of the data, which needs no quorum, and report how old it may be");
+  to->add_flag(
+      "--stale", stale_.stale,
+      "Read from the node's local replica, and report how out of date the result may be. This works without a quorum");
   add_duration(
       to, "--max-age", [this](ms d) { stale_.max_age = d; },
-      "Read the node's local copy of the data (implies --stale), but fail if it may be older than DURATION");
+      "Read from the node's local replica (implies --stale), but fail if the replica may be more than DURATION out of "
+      "date");
 }
 
 std::vector<std::string> word_group::command_of(const char* what) const {

@@ -14,15 +14,16 @@ class job_words : word_group {
     to->add_option("--zone", o.zone, "Evaluate the cron expression in this time zone, e.g. Europe/Berlin")
         ->type_name("ZONE")
         ->capture_default_str();
-    to->add_option("--dst-gap", o.gap,
-                   "Choose how to handle a time that does not exist because daylight saving time starts: run later by "
-                   "the length of the gap, skip the run, or run when the clocks change")
+    to->add_option(
+          "--dst-gap", o.gap,
+          "Choose what happens to a run whose time is skipped when daylight saving time starts. If clocks jump from "
+          "02:00 to 03:00, 'shift' moves a 02:30 run to 03:30, 'at_transition' moves it to 03:00, and 'skip' drops it")
         ->type_name("POLICY")
         ->check(CLI::IsMember({"shift", "skip", "at_transition"}))
         ->capture_default_str();
     to->add_option("--dst-overlap", o.overlap,
-                   "Choose how to handle a time that occurs twice because daylight saving time ends. With 'automatic', "
-                   "the job runs both times only if its schedule repeats within a day")
+                   "Choose whether a job runs once or twice when its time occurs twice at the end of daylight saving "
+                   "time. 'automatic' runs it twice only if the cron second, minute or hour field contains *, - or /")
         ->type_name("POLICY")
         ->check(CLI::IsMember({"automatic", "first", "both"}))
         ->capture_default_str();
@@ -46,11 +47,13 @@ class job_words : word_group {
         ->type_name("NAME")
         ->required();
     add_zone(a, job_.cron);
-    a->add_option("--param", job_.params, "Pass a parameter to the runner; can be repeated")
+    a->add_option("--param", job_.params,
+                  "Pass a parameter to the command or function that executes the job; can be repeated")
         ->type_name("KEY=VALUE")
         ->allow_extra_args(false);
     a->add_option("--misfire", job_.misfire,
-                  "Choose how to handle missed runs: run only the latest, skip them, or run them all")
+                  "Choose what happens to runs that were missed, e.g. during an outage: 'fire_once' runs only the "
+                  "latest, 'skip' runs none, and 'fire_all' runs them all")
         ->type_name("POLICY")
         ->check(CLI::IsMember({"fire_once", "skip", "fire_all"}))
         ->capture_default_str();
@@ -61,9 +64,11 @@ class job_words : word_group {
         ->capture_default_str();
     a->add_flag("--replace", job_.replace, "Replace an existing job with the same ID");
     a->add_flag("--rerun-if-lost", job_.rerun_if_lost,
-                "Restart a run on another node if its node dies, stops or becomes passive");
+                "Run the job again on another node if the node that is running it dies, stops or is drained");
     a->add_option("--retries", job_.retries, "Retry a failed run up to this many times")->check(CLI::Range(0, 99));
-    a->add_option("--on-failure", job_.on_failure, "Call this runner when a run has failed and will not be retried")
+    a->add_option("--on-failure", job_.on_failure,
+                  "Call this runner (a configured command or registered function) when the job has failed and will not "
+                  "be retried")
         ->type_name("RUNNER")
         ->check(not_empty());
     a->add_option("--tag", job_.tags, "Run only on nodes with this tag; can be repeated")
@@ -75,16 +80,18 @@ class job_words : word_group {
                   "Wait this long before the first retry; the delay doubles with each retry [default: 30s]")
         ->type_name("DURATION");
     a->add_option("--jitter", job_.jitter,
-                  "Delay each run by a per-job offset of up to this duration, to spread out jobs that are due together")
+                  "Spread out jobs that are due at the same time, by delaying each job by its own fixed amount of up "
+                  "to DURATION")
         ->type_name("DURATION");
-    a->add_option("--begin", job_.begin, "Schedule no runs before this date or time")->type_name("TIME");
-    a->add_option("--end", job_.end, "Schedule no runs from this date or time on")->type_name("TIME");
+    a->add_option("--begin", job_.begin, "Start the job's schedule at this date or time")->type_name("TIME");
+    a->add_option("--end", job_.end, "End the job's schedule at this date or time (exclusive)")->type_name("TIME");
     a->add_option("--except", job_.except, "Skip these days, e.g. 2026-12-24, or 12-24 for every year")
         ->type_name("DATE,...")
         ->delimiter(',')
         ->allow_extra_args(false);
     a->add_flag("--local", job_.local,
-                "Keep the job on this node only, until the node stops or the runner is unregistered");
+                "Schedule the job on this node only, without replicating it. The job is deleted when the node stops or "
+                "the job's --runner is unregistered");
     add_stale(add(g, "list", "List all jobs", [this] { return job_list(c, "", stale_); }));
     auto* s = add(g, "show", "Show a job's schedule and state", [this] { return job_list(c, name_, stale_); });
     s->add_option("ID", name_, "The ID of the job")->required();
@@ -107,14 +114,15 @@ class job_words : word_group {
     n->add_option("--count", count_, "Set how many upcoming run times to print")
         ->check(CLI::Range(1, 100'000))
         ->capture_default_str();
-    auto* i = add(g, "import", "Create jobs from a crontab, and print the runner configuration that they need",
+    auto* i = add(g, "import", "Create jobs from a crontab, and print the configuration that nodes need to run them",
                   [this] { return job_import(c, import_); });
     i->add_option("CRONTAB", import_.file, "The crontab file, or - for standard input")->required();
     i->add_flag("--system", import_.of_system,
-                "Expect a user name on each line; this is automatic for /etc/crontab and files in /etc/cron.d");
-    i->add_option(
-         "--runner", import_.runner,
-         "Name the runner that executes the imported jobs; a system crontab gets one runner per user, called NAME-USER")
+                "Read the file as a system crontab, which has a user name on each line; this is automatic for "
+                "/etc/crontab and files in /etc/cron.d");
+    i->add_option("--runner", import_.runner,
+                  "Name the runner (the entry in a node's configuration file) that executes the imported jobs. A "
+                  "system crontab gets one runner per user, called NAME-USER")
         ->type_name("NAME")
         ->capture_default_str();
     i->add_option("--zone", import_.zone,
@@ -124,7 +132,7 @@ class job_words : word_group {
     i->add_flag("--replace", import_.replace, "Replace existing jobs that have the same IDs but different settings");
     i->add_flag("--dry-run", import_.dry_run, "Print the jobs without adding them; needs no running node");
     i->add_flag("--skip-problems", import_.skip_problems,
-                "Skip lines that cannot be imported, instead of importing nothing");
+                "Skip lines that cannot be imported; by default, one such line cancels the whole import");
   }
 
   void job_orders(CLI::App* g) {
@@ -137,7 +145,7 @@ class job_words : word_group {
           [this] { return job_pause(c, name_, true); });
     order("resume", "Resume a paused job", [this] { return job_pause(c, name_, false); });
     order("run", "Run a job now, in addition to its schedule", [this] { return job_run_now(c, name_); });
-    order("cancel", "Ask a job's active runs to stop, and drop its waiting runs",
+    order("cancel", "Cancel a job's runs: ask those in progress to stop, and drop those waiting to start",
           [this] { return job_cancel(c, name_); });
     order("log", "Print the output of a job's run", [this] { return job_log(c, name_, text_); })
         ->add_option("--run", text_, "Select the run that was scheduled for this time [default: the last finished run]")

@@ -15,7 +15,9 @@ class journal_words : word_group {
     auto* a = add(g, "append", "Append an entry, and print its ID once a quorum has stored it",
                   [this] { return journal_append(c, name_, type_, text_, key_, lock_, fence_); });
     a->add_option("NAME", name_, "The name of the journal")->required();
-    a->add_option("TYPE", type_, "An application-defined entry type, e.g. created")->required();
+    a->add_option("TYPE", type_,
+                  "A label of your choice that tells consumers what kind of entry this is, e.g. 'created'")
+        ->required();
     a->add_option("MESSAGE", text_, "The message, or - to append one entry for each line of standard input")
         ->required();
     a->add_option("--idempotency-key,--key", key_,
@@ -26,20 +28,23 @@ class journal_words : word_group {
             ->type_name("NAME")
             ->check(not_empty());
     auto* fence = a->add_option("--fence", fence_,
-                                "Pass the lock's fencing token, which coterie lock exec provides as $COTERIE_FENCE")
+                                "Give the fencing token of the lock named by --lock. Commands run by 'coterie lock "
+                                "exec' receive the token in $COTERIE_FENCE")
                       ->check(not_empty());
     lock->needs(fence);
     fence->needs(lock);
-    auto* p = add(g, "peek", "Show the entries that this node has not processed, without moving its cursor",
+    auto* p = add(g, "peek", "Show the journal entries that this node has not processed yet, without consuming them",
                   [this] { return journal_peek(c, name_, max_, stale_, consumer_); });
     p->add_option("NAME", name_, "The name of the journal")->required();
     add_consumer(p, consumer_);
     add_stale(p);
     p->add_option("--max", max_, "Show at most this many entries")->check(CLI::Range(1, 10'000))->capture_default_str();
-    auto* x = add(g, "process", "Pipe unprocessed entries to a command, and advance the cursor if it succeeds", [this] {
-      process_.command = command_of("journal process");
-      return journal_process(c, process_);
-    });
+    auto* x = add(g, "process",
+                  "Pipe unprocessed journal entries to a command, and mark them as processed if the command succeeds",
+                  [this] {
+                    process_.command = command_of("journal process");
+                    return journal_process(c, process_);
+                  });
     show_command_argument(x);
     x->add_option("NAME", process_.name, "The name of the journal")->required();
     x->add_option("--max", process_.max, "Pass at most this many entries in each batch")
@@ -52,19 +57,22 @@ class journal_words : word_group {
     n->add_option("NAME", name_, "The name of the journal")->required();
     add_stale(n);
     add_consumer(n, consumer_);
-    auto* r = add(g, "reset", "Skip all unprocessed entries by moving the cursor to the end",
-                  [this] { return journal_reset(c, name_, consumer_); });
+    auto* r =
+        add(g, "reset", "Skip all unprocessed entries by moving a consumer's read position to the end of the journal",
+            [this] { return journal_reset(c, name_, consumer_); });
     r->add_option("NAME", name_, "The name of the journal")->required();
     add_consumer(r, consumer_);
-    auto* f = add(g, "follow", "Print new entries until interrupted, without moving any cursor",
+    auto* f = add(g, "follow", "Print new journal entries as they arrive, without marking them as processed",
                   [this] { return journal_follow(c, name_, all_ ? 0 : after_); });
     f->add_option("NAME", name_, "The name of the journal")->required();
     auto* after = f->add_option("--after", after_, "Start after the entry with this ID");
     f->add_flag("--all", all_, "Start with the oldest retained entry")->excludes(after);
-    auto* o = add(g, "consumers", "List the named consumers that have a cursor on this node",
+    auto* o = add(g, "consumers", "List the named consumers whose read position in a journal is stored on this node",
                   [this] { return journal_consumers(c, name_, consumer_); });
     o->add_option("NAME", name_, "The name of the journal")->required();
-    o->add_option("--remove", consumer_, "Delete this consumer's cursor")->type_name("CONSUMER")->check(not_empty());
+    o->add_option("--remove", consumer_, "Delete this consumer's saved read position")
+        ->type_name("CONSUMER")
+        ->check(not_empty());
     auto* l = add(g, "allow", "Set a journal's maximum message length, which is 2047 characters by default",
                   [this] { return journal_allow(c, name_, characters_); });
     l->add_option("NAME", name_, "The name of the journal")->required();
@@ -73,7 +81,9 @@ class journal_words : word_group {
   }
 
   static void add_consumer(CLI::App* to, std::string& name) {
-    to->add_option("--consumer", name, "Use this named consumer's cursor instead of the node's default cursor")
+    to->add_option("--consumer", name,
+                   "Act as this consumer, which has its own read position in the journal, instead of as the node's "
+                   "default consumer")
         ->type_name("NAME")
         ->check(not_empty());
   }

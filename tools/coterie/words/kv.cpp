@@ -25,7 +25,8 @@ class kv_words : word_group {
             ->type_name("NAME")
             ->check(not_empty());
     auto* fence = to->add_option("--fence", value_.fence,
-                                 "Pass the lock's fencing token, which coterie lock exec provides as $COTERIE_FENCE")
+                                 "Give the fencing token of the lock named by --lock. Commands run by 'coterie lock "
+                                 "exec' receive the token in $COTERIE_FENCE")
                       ->check(not_empty());
     lock->needs(fence);
     fence->needs(lock);
@@ -50,7 +51,8 @@ class kv_words : word_group {
     add_ttl(p, "Expire the key after this duration, e.g. 10s or 30m [default: never]");
     add_conditions(p);
     p->add_flag("--ephemeral,--ends-with-node", value_.ends_with_node,
-                "Remove the key when this node's session closes or expires");
+                "Remove the key when this node's session (its lease) ends, e.g. because the node stops or is cut off "
+                "from the cluster");
     auto* t =
         add(g, "touch", "Reset a key's TTL without changing its value", [this] { return kv_touch(c, key_, value_); });
     t->add_option("KEY", key_, "The key to write")->required();
@@ -62,7 +64,7 @@ class kv_words : word_group {
     a->add_option("AMOUNT", amount_, "The integer to add, which may be negative")
         ->check(not_empty())
         ->capture_default_str();
-    add_ttl(a, "Expire the counter after this duration, if this command creates it [default: never]");
+    add_ttl(a, "Set the TTL of a newly created counter; an existing counter's TTL does not change [default: never]");
     add_conditions(a);
     auto* x = add(g, "remove", "Remove a key, or all keys with a prefix", [this] {
       if (has_key_->count() == 0 && prefix_.empty())
@@ -92,7 +94,7 @@ class kv_words : word_group {
     add_part("--put", step_.values, "KEY VALUE", "Set the value of a key");
     add_part("--add", step_.amounts, "KEY AMOUNT", "Add an integer to a counter")
         ->transform(signed_number().application_index(1));
-    add_ttl(s, "Expire the keys of --put, and any counters that --add creates, after this duration [default: never]");
+    add_ttl(s, "Set this TTL on the keys written by --put and on any new counters created by --add [default: never]");
     add_lock(s);
     return s;
   }
@@ -108,7 +110,7 @@ class kv_words : word_group {
     auto* w = add(g, "watch", "Print changes to keys as they happen",
                   [this] { return kv_watch(c, key_, exact_, revision_); });
     w->add_option("PREFIX", key_, "The prefix of the keys to watch [default: all keys]");
-    w->add_flag("--exact", exact_, "Watch only the key that equals PREFIX");
+    w->add_flag("--exact", exact_, "Treat PREFIX as a complete key, and watch only that key");
     w->add_option("--after", revision_,
                   "Start with the first change after this revision [default: the current revision]")
         ->check(not_empty());

@@ -34,11 +34,12 @@ class lock_words : word_group {
         ->excludes(shared);
     add_duration(
         e, "--delay", [this](ms d) { exec_.delay = d; },
-        "Keep the lock unavailable for this long if it is lost without being released, e.g. in a crash [default: 0s]");
+        "Make others wait this long for the lock if this holder loses it without releasing it, e.g. in a crash "
+        "[default: 0s]");
     auto* b = add(g, "break", "Force the release of a lock, regardless of who holds it",
                   [this] { return lock_break(c, name_, fence_); });
     b->add_option("NAME", name_, "The name of the lock")->required();
-    b->add_option("FENCE", fence_, "The current holder's fencing token, as shown by coterie lock show")->required();
+    b->add_option("FENCE", fence_, "The current holder's fencing token, as shown by 'coterie lock show'")->required();
   }
 
   void elections() {
@@ -46,9 +47,9 @@ class lock_words : word_group {
                   [this] { return lead(c, name_, label_, command_of("lead")); });
     show_command_argument(l);
     l->add_option("NAME", name_, "The name of the election")->required();
-    l->add_option(
-        "--label", label_,
-        "Set a label that coterie leader shows while this candidate is the leader, e.g. the address of your service");
+    l->add_option("--label", label_,
+                  "Attach a label to this candidate, e.g. your service's address. The command 'coterie leader' shows "
+                  "the elected candidate's label");
     add(&app, "leader", "Show the current leader of an election", [this] { return show_leader(c, name_); })
         ->add_option("NAME", name_, "The name of the election")
         ->check(not_empty())

@@ -16,7 +16,7 @@ class message_words : word_group {
   void caches() {
     auto* g = add_group("cache", "Inspect and invalidate your applications' in-process caches");
     add(g, "list", "List this node's caches with their invalidation counts", [this] { return cache_list(c); });
-    auto* i = add(g, "invalidate", "Invalidate one key, tagged entries or a whole cache on all live nodes", [this] {
+    auto* i = add(g, "invalidate", "Invalidate a cache on all live nodes, either completely or by key or tag", [this] {
       return cache_invalidate(c, name_, has_key_->count() > 0 ? std::optional(key_) : std::nullopt, mark_);
     });
     i->add_option("NAME", name_, "The name of the cache")->required();
@@ -36,8 +36,9 @@ class message_words : word_group {
         [this] { return listen_to(c, name_); })
         ->add_option("CHANNEL", name_, "The name of the channel")
         ->required();
-    auto* q = add(&app, "ask", "Send a request to a channel's responders on all nodes, and print their replies",
-                  [this] { return ask_question(c, key_, name_, text_); });
+    auto* q =
+        add(&app, "ask", "Send a request on a channel to all nodes, and print their replies (see 'coterie answer')",
+            [this] { return ask_question(c, key_, name_, text_); });
     q->add_option("CHANNEL", name_, "The name of the channel")->required();
     q->add_option("BODY", text_, "The content to send")->required();
     q->add_option("--of", key_, "Send the request only to the node with this name")->type_name("NODE");

@@ -20,15 +20,16 @@ class node_words : word_group {
                   [this] { return run(c, said_to(run_command_)); });
     add_settings(r, run_);
     run_command_ = r;
-    config_command_ = add(&app, "config", "Show or validate a node's settings, with the source of each value",
+    config_command_ = add(&app, "config", "Validate and show a node's settings, and where each value was set",
                           [this] { return sample_ ? show_sample() : show_config(c, said_to(config_command_)); });
     add_settings(config_command_, run_);
     config_command_->add_flag("--sample", sample_, "Print a sample configuration file that describes every setting");
     doctor_command_ = add(&app, "doctor", "Check the disk, clock, resource limits, ports and seeds, and suggest fixes",
                           [this] { return doctor(c, said_to(doctor_command_)); });
     add_settings(doctor_command_, run_);
-    debug_command_ = add(&app, "debug", "Collect a node's diagnostics, without secrets, in an archive for a bug report",
-                         [this] { return pack_for_support(c, said_to(debug_command_), text_); });
+    debug_command_ =
+        add(&app, "debug", "Create an archive of a node's diagnostics for a bug report; secrets are left out",
+            [this] { return pack_for_support(c, said_to(debug_command_), text_); });
     debug_command_->add_option("FILE", text_, "The archive to create [default: coterie-NODE-TIME.tar.gz]");
     add_settings(debug_command_, run_);
     debug_command_->get_option("--seeds")->allow_extra_args(false);  // what follows is FILE
@@ -39,7 +40,8 @@ class node_words : word_group {
                   "Keep the nodes' data in this directory [default: a temporary directory, removed on exit]")
         ->type_name("DIR");
     d->add_flag("--once", dev_.once,
-                "Exit with status 0 once each demo has been observed on another node, waiting at most 60 seconds");
+                "Run as a smoke test: exit with status 0 as soon as the job, lock, journal and cache demos have worked "
+                "across nodes, or fail after 60 seconds");
   }
 
   const run_options& said_to(const CLI::App* command) {
@@ -65,17 +67,17 @@ void add_node_words(grammar& g) {
   g.groups.push_back(std::make_shared<node_words>(g));
   g.add_note("run",
              "SIGHUP reloads the log level and the runners from the configuration file. The first example starts a "
-             "single-node cluster. The second starts one of three nodes, with a key from coterie key generate.");
+             "single-node cluster. The second starts one of three nodes, with a key from 'coterie key generate'.");
   g.add_example("run", "coterie run --bootstrap single --data ~/coterie");
   g.add_example("run",
                 "coterie run --seeds 10.0.0.1,10.0.0.2,10.0.0.3 --bind 10.0.0.1 --data ~/data --key cluster.key");
   g.add_note("config",
-             "Without options, this command shows the settings of the running node. With the options of coterie run, "
+             "Without options, this command shows the settings of the running node. With the options of 'coterie run', "
              "it validates them and shows the resulting settings without starting a node. The values of runners' "
              "environment variables are never shown.");
   g.add_example("config", "coterie config --config /etc/coterie/coterie.toml");
   g.add_note("doctor",
-             "Without options, this command checks the running node. With the options of coterie run, it checks that "
+             "Without options, this command checks the running node. With the options of 'coterie run', it checks that "
              "configuration. It connects to the seeds, but changes nothing. The exit status is 1 if a check fails.");
   g.add_example("doctor", "coterie doctor --config /etc/coterie/coterie.toml");
   g.add_note("debug",

@@ -38,12 +38,14 @@ class queue_words : word_group {
       item_.priority = static_cast<std::uint8_t>(priority_);
       return queue_add(c, name_, item_);
     });
-    a->add_option("TYPE", item_.type, "An application-defined entry type, e.g. welcome")->required();
+    a->add_option("TYPE", item_.type,
+                  "A label of your choice that tells workers what kind of entry this is, e.g. 'welcome'")
+        ->required();
     a->add_option("MESSAGE", item_.message, "The message, or - to add one entry for each line of standard input")
         ->required();
-    a->add_option(
-         "--idempotency-key,--key", item_.key,
-         "Deduplicate by this key, so that a retry within the queue's deduplication window does not add a second entry")
+    a->add_option("--idempotency-key,--key", item_.key,
+                  "Make retries safe: add nothing if an entry with this key was already added within the queue's "
+                  "deduplication window")
         ->type_name("KEY")
         ->check(not_empty());
     a->add_option("--group", item_.group,
@@ -56,7 +58,8 @@ class queue_words : word_group {
         ->capture_default_str();
     add_span(a, "--delay", item_.delay, "Delay delivery for this long");
     add_span(a, "--expires", item_.expires,
-             "Drop the entry instead of delivering it once it is older than this [default: never]");
+             "Expire the entry this long after it is added; an expired entry is dropped instead of delivered [default: "
+             "never]");
   }
 
   void working(CLI::App* g) {
@@ -70,12 +73,14 @@ class queue_words : word_group {
         ->check(not_empty())
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
-    w->add_flag("--drain", work_.drain, "Exit when no entry is ready or being processed on any node");
+    w->add_flag("--drain", work_.drain,
+                "Exit once the queue has no entries ready for delivery and all its workers are idle");
   }
 
   void showing(CLI::App* g) {
     add(g, "list", "List all queues with their lengths", [this] { return queue_list(c); });
-    add_named(g, "show", "Show a queue's statistics, options, dead letters and active entries on this node",
+    add_named(g, "show",
+              "Show a queue's statistics, options and dead letters, and the entries that this node is processing",
               [this] { return queue_show(c, name_, max_); })
         ->add_option("--max", max_, "Show at most this many dead letters [default: all]")
         ->check(not_empty());
@@ -88,7 +93,7 @@ class queue_words : word_group {
       return queue_order(c, name_, machine::entry_order::retry, ids_);
     });
     r->add_flag("--all", all_aside_, "Retry all dead letters")
-        ->excludes(r->add_option("ID", ids_, "The IDs of the dead letters, as shown by coterie queue show")
+        ->excludes(r->add_option("ID", ids_, "The IDs of the dead letters, as shown by 'coterie queue show'")
                        ->check(not_empty()));
     auto* x = add_named(g, "remove", "Remove entries that are not being processed, or delete a whole queue", [this] {
       if (whole_) return queue_drop(c, name_);
@@ -147,7 +152,7 @@ class queue_words : word_group {
     add_change(s, "--warn-length", &queue_options::warn_length,
                "Warn when more than this many entries are waiting [default: 100000]");
     add_change(s, "--warn-age", &queue_options::warn_age,
-               "Warn when a ready entry has waited for longer than this [default: 1h]");
+               "Warn when an entry that is ready for delivery has waited longer than this for a worker [default: 1h]");
   }
 
   std::string name_;

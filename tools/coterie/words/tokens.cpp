@@ -14,7 +14,8 @@ class token_words : word_group {
     a->add_option("NAME", token_.id, "The name of the token, made of lowercase letters, digits, dots and hyphens")
         ->required();
     a->add_option("--role", token_.role,
-                  "Set the token's role; 'operate' allows reading, writing and managing nodes and tokens")
+                  "Set the token's permissions: 'read' can read data, 'write' can also change it, and 'operate' can "
+                  "also manage nodes and tokens")
         ->type_name("ROLE")
         ->check(CLI::IsMember({"read", "write", "operate"}))
         ->capture_default_str();
@@ -29,12 +30,12 @@ class token_words : word_group {
         a, "--ttl,--lasts", [this](ms d) { token_.lasts = d; },
         "Expire the token after this duration, e.g. 90d [default: never]");
     a->add_option("--from", token_.from,
-                  "Read the token from this file instead of generating one. It must be cot_NAME_ followed by at least "
-                  "32 characters")
+                  "Read the token from this file instead of generating one. The token must have the form "
+                  "cot_NAME_SECRET, where NAME is the token's name and SECRET has at least 32 characters")
         ->type_name("FILE")
         ->check(not_empty());
     add(g, "list", "List the tokens, without their secrets", [this] { return token_list(c); });
-    auto* r = add(g, "remove", "Revoke a token, and release the locks and other resources held with it",
+    auto* r = add(g, "remove", "Revoke a token, and release the locks and other resources that its clients hold",
                   [this] { return token_remove(c, token_.id); });
     r->add_option("NAME", token_.id, "The name of the token")->required();
   }
