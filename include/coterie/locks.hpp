@@ -53,7 +53,7 @@ struct lock_info {
   std::uint64_t fence = 0;  ///< The owner's fencing token.
   wall_time acquired;       ///< When the lock was acquired, according to the owner's clock.
   /// A lower bound on the number of callers waiting for the lock. Waiters on the owner's node are counted individually,
-  /// but all waiters on any other node count as one.
+  /// and each other node that has waiters adds one.
   std::uint32_t waiters = 0;
   std::string label;
   /// True if the lock is held in shared mode. In that case, `owner_node`, `fence`, `acquired` and `label` describe the
