@@ -15,3 +15,5 @@ sources = files(
 )
 uses = [base_dep]
 uses_privately = [openssl_dep]
+# OpenSSL's macros would otherwise put the paths of our sources into the binaries.
+uses_privately += declare_dependency(compile_args: '-DOPENSSL_NO_FILENAMES')

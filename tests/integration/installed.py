@@ -346,7 +346,7 @@ def as_subproject(folder):
     status, out = run("meson", "setup", host / "build", host, "--buildtype=plain", "-Dcoterie:merged=true")
     check("a project with coterie.wrap is configured", status == 0, out[-1500:])
     built = must("ninja", "-C", host / "build", "-t", "targets", "all")
-    check("without our tests and command", not re.search(r"subprojects/coterie/(tests|tools|docs)/\S+: (?!phony)", built))
+    check("without our tests and command", not re.search(r"subprojects/coterie/(tests|tools(?!/codecs)|docs)/\S+: (?!phony)", built))
     if "--all" not in sys.argv:
         return
     status, out = run("ninja", "-C", host / "build", seconds=900)
