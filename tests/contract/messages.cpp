@@ -107,7 +107,7 @@ TEST_CASE("a slow function holds up its own channel alone, and is not called for
   const auto quick = m.answer("quick", [](const message&) { return std::string("here"); });
   const thrown late([&] { m.ask("a", "slow", "1", 50ms); });
   CHECK(late.code == errc::indeterminate);
-  CHECK(late.says("no response within 50 ms"));
+  CHECK(late.says("no answer within 50 ms"));
   CHECK(code_of([&] { m.ask("a", "slow", "2", 50ms); }) == errc::indeterminate);
   CHECK(m.ask("a", "quick", "") == "here");
   mailbox<std::string> third;

@@ -70,7 +70,7 @@ TEST_CASE("a question whose function may have been called has an unknown outcome
   const auto one = w[1].messages().answer("one", slow, run);
   const thrown late([&] { m.ask("b", "one", "", 200ms); });
   CHECK(is_unsure(late.code));
-  CHECK(late.says("no response within 200 ms"));
+  CHECK(late.says("no answer within 200 ms"));
   REQUIRE(eventually([&] { return called == 1; }));
 
   auto two = w[1].messages().answer("two", slow, run);

@@ -329,7 +329,7 @@ TEST_CASE("a directory that can't be used is refused with a reason and a remedy"
     below = refusal(t.path() / "closed/below");
   }
   CHECK(closed ==
-        name + "/closed can't be written (Permission denied): give it to this user, or choose another --data");
+        name + "/closed can't be written (Permission denied): make this user its owner, or choose another --data");
   CHECK(below == name +
                      "/closed/below can't be created (Permission denied): create it for this user, or choose another "
                      "--data");

@@ -61,7 +61,7 @@ TEST_CASE("a system's crontab names users") {
   CHECK(job.command == "cd / && run-parts --report /etc/cron.hourly");
   CHECK(only_job("@daily www-data x", true).user == "www-data");
   CHECK(only_job("-@daily root x", true).user == "root");  // which keeps it out of the log
-  CHECK(has(only_problem("0 0 * * * /usr/bin/backup --full", true), "1: '/usr/bin/backup' is no user"));
+  CHECK(has(only_problem("0 0 * * * /usr/bin/backup --full", true), "1: '/usr/bin/backup' is not a valid user name"));
   CHECK(has(only_problem("0 0 * * * root", true), "no command"));
   CHECK(lines_of(parse_crontab("0 0 * * * root x\n1 0 * * * root y\n", false).notes) == std::vector<std::size_t>{1});
 }
@@ -74,7 +74,7 @@ TEST_CASE("names for times") {
   CHECK(only_job("@monthly x").schedule == only_job("0 0 1 * * x").schedule);
   CHECK(only_job("@yearly x").schedule == only_job("0 0 1 1 * x").schedule);
   CHECK(only_job("@annually x").schedule == only_job("0 0 1 1 * x").schedule);
-  CHECK(has(only_problem("\n@reboot x"), "2: jobs have no @reboot"));
+  CHECK(has(only_problem("\n@reboot x"), "2: @reboot is not supported"));
   CHECK(has(only_problem("@sometimes x"), "@sometimes is not known"));
 }
 
@@ -115,7 +115,7 @@ TEST_CASE("settings are read as cron reads them") {
   CHECK(command_of("LOGNAME=joe\nUSER=joe\n@daily x") == "x");  // cron sets them itself
   CHECK(has(only_problem("A=\"1"), "neither a setting"));
   CHECK(has(only_problem("A=\"1\" 2"), "neither a setting"));
-  CHECK(has(only_problem("A-B=1"), "'A-B' is no name"));
+  CHECK(has(only_problem("A-B=1"), "'A-B' is not a valid name"));
   CHECK(command_of("* * * * * A=1 x") == "A=1 x");
 }
 
@@ -145,7 +145,7 @@ TEST_CASE("what crons take in different ways is told") {
   CHECK(parse_crontab("RANDOM_DELAY=30\nRANDOM_DELAY=0\n@daily c\n", false).jobs[0].delay == std::chrono::minutes(0));
   CHECK(command_of("0 1 * * * -n -q /srv/backup -n") == "/srv/backup -n");
   CHECK(only_job("0 1 * * * root -n x", true).command == "x");
-  CHECK(has(only_problem("0 1 * * * -x y"), "'-x' is neither a command nor an option"));
+  CHECK(has(only_problem("0 1 * * * -x y"), "'-x' is neither a command nor a cron option"));
   CHECK(has(only_problem("0 1 * * * -n"), "no command"));
   CHECK(has(only_problem("RANDOM_DELAY=soon"), "must be a number of minutes"));
   CHECK(has(only_problem("RANDOM_DELAY=100000"), "1440 at most"));
@@ -186,8 +186,8 @@ TEST_CASE("equal lines are one job") {
   REQUIRE(tab.jobs.size() == 2);
   CHECK(tab.jobs[1].id == tab.jobs[0].id + ".2");  // has another setting
   CHECK(lines_of(tab.notes) == std::vector<std::size_t>{2, 5});
-  CHECK(has(tab.notes[0].text, "line 1 again"));
-  CHECK(has(tab.notes[1].text, "line 4 again"));
+  CHECK(has(tab.notes[0].text, "duplicates line 1"));
+  CHECK(has(tab.notes[1].text, "duplicates line 4"));
 }
 
 TEST_CASE("files as people save them") {

@@ -94,7 +94,7 @@ TEST_CASE("what cron refuses is refused, with what to write") {
   says(refusal("* 22-6 * * *"), "write 22-23,0-6");
   says(refusal("*/0 * * * *"), "not a positive number");
   says(refusal("*/x * * * *"), "not a positive number");
-  says(refusal("0~30 * * * *"), "by lot");
+  says(refusal("0~30 * * * *"), "choosing a random minute");
   std::string many = "0";
   for (int i = 0; i < 1'000; ++i) many += ",0";
   says(refusal(many + " * * * *"), "use ranges");

@@ -364,7 +364,7 @@ TEST_CASE("a log that ends before what its owner acknowledged is a copy, said at
   h.log_end = log_index(1);
   auto a = w.greet(leader, h);
   REQUIRE(a->verdict == wire::join_verdict::outdated);
-  REQUIRE_THAT(a->reason, Contains("its log ends at 1, it had acknowledged"));
+  REQUIRE_THAT(a->reason, Contains("its log ends at 1, but it had acknowledged"));
   // A node that has all of it is taken.
   ++h.epoch;
   h.log_end = w[leader].look().raft->commit();

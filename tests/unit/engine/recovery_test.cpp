@@ -90,10 +90,13 @@ TEST_CASE("a node finds everything again that it had") {
 
 TEST_CASE("each value of meta that does not decode is refused by its name") {
   const std::vector<std::pair<std::string, std::string>> all = {
-      {"identity", "the node's identity does not"}, {"boot_epoch", "the node's identity does not"},
-      {"acceptor", "the genesis record does not"},  {"0/hard_state", "term and vote do not"},
-      {"0/log_base", "the log's start does not"},   {"0/applied", "the applied index does not"},
-      {"ended", "left its cluster does not"},
+      {"identity", "the node's identity does not"},
+      {"boot_epoch", "the node's identity does not"},
+      {"acceptor", "the genesis record does not"},
+      {"0/hard_state", "term and vote do not"},
+      {"0/log_base", "the log's start does not"},
+      {"0/applied", "the applied index does not"},
+      {"ended", "the record of why the node left its cluster does not"},
   };
   for (const auto& [key, what] : all) {
     auto image = used();

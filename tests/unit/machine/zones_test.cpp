@@ -141,8 +141,7 @@ TEST_CASE("zones: a leader without the rules starts nothing, and the next one ma
   CHECK(w.m.job_zones() == std::vector<std::string_view>{"Test/Zone"});
   const auto refused = w.duty(add("other", "0 0 12 * * ?"));
   CHECK(refused.code == errc::bad_argument);
-  CHECK(refused.text ==
-        "the node that leads has no rules for time zone Test/Zone: install or update tzdata on all nodes");
+  CHECK(refused.text == "the leader has no rules for time zone Test/Zone: install or update tzdata on all nodes");
   w.zones = &w.plus_2;
   w.do_duties();
   CHECK(w.history().size() == 2);

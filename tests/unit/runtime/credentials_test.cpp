@@ -43,6 +43,6 @@ TEST_CASE("people hear of a certificate that others refuse") {
   };
   REQUIRE(warnings(valid(hours(1), hours(24 * 99))).size() == 1);
   CHECK_THAT(warnings(valid(hours(1), hours(24 * 99))).front(), Contains("is not valid before 20"));
-  CHECK_THAT(warnings(valid(-hours(9), hours(24 * 9))).front(), Contains("of this node ends on 20"));
+  CHECK_THAT(warnings(valid(-hours(9), hours(24 * 9))).front(), Contains("of this node expires on 20"));
   CHECK(warnings(valid(-hours(9), hours(24 * 99))).empty());
 }
