@@ -240,6 +240,7 @@ IOStatus checked_files::NewRandomAccessFile(const std::string& name, const rocks
                                             rocksdb::IODebugContext* d) {
   auto s = opened([&] { return FileSystemWrapper::NewRandomAccessFile(name, o, to, d); });
   if (!is_table(name)) return s;
+  if (s.IsPathNotFound()) s = rocksdb::status_to_io_status(damaged(name, "is missing"));
   if (s.ok() && !believed(name)) s = rocksdb::status_to_io_status(check_properties(name));
   if (s.ok()) *to = std::make_unique<table_reader>(*this, name, std::move(*to));
   if (!s.ok() && believed(name)) latch_->close(s);

@@ -378,6 +378,17 @@ TEST_CASE("a damaged database is refused with what to do", "[store]") {
     for (const auto& f : files(t.path() / "db", "MANIFEST")) fs::remove(f);
     refused();
   }
+  SECTION("the tables are gone") {
+    {
+      const auto s = must(store::open(t.path()));  // an installation flushes all tables
+      must(s->install_begin());
+      must(s->install_commit({}));
+    }
+    const auto tables = files(t.path() / "db", ".sst");
+    REQUIRE_FALSE(tables.empty());
+    for (const auto& f : tables) fs::remove(f);
+    refused();
+  }
   SECTION("the manifest is damaged") {
     const auto manifests = files(t.path() / "db", "MANIFEST");
     REQUIRE_FALSE(manifests.empty());
