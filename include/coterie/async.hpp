@@ -89,7 +89,8 @@ class pending_call {
 /// completion token. It owns copies of its arguments, is move-only, and can be started once.
 ///
 /// The call has the same effect and errors as its blocking version (get() for async_get(), for example), but never
-/// fails with errc::in_callback. Once started, it completes exactly once, with errc::closed if the node stops first.
+/// fails with errc::in_callback. A started call completes exactly once. If the node stops first, the call fails with
+/// errc::closed.
 template <class T>
 class [[nodiscard("the call does nothing until you call start() or pass a completion token")]] async_call {
  public:

@@ -38,7 +38,8 @@ struct cache_settings {
   /// invalidation. After this time, every get() bypasses the cache and calls the loader until the node recovers. The
   /// minimum is 500 ms.
   ms max_staleness{2'000};
-  bool serve_unverified = false;  ///< If true, cached values are still served after max_staleness is exceeded.
+  /// If true, the cache ignores max_staleness and keeps serving values even when it may have missed invalidations.
+  bool serve_unverified = false;
   /// Enables refresh-ahead: when get() finds a value older than this, it returns the value and reloads it in the
   /// background.
   std::optional<ms> refresh_after_write{};
@@ -211,11 +212,11 @@ K decode_key(const std::string& key) {
 /// stopped.
 ///
 /// Each node stores its own entries. Writes and removals also invalidate the key on the other nodes, but wait for those
-/// nodes only if cache_settings::synchronous is set. If too many background invalidations are waiting to be sent, calls
-/// still succeed, and the other nodes clear the whole cache instead of individual keys.
+/// nodes only if cache_settings::synchronous is set. If too many invalidations are waiting to be sent, the other nodes
+/// clear their whole cache instead of individual keys. Calls still succeed in that case.
 ///
-/// Once a node has applied a removal, a later get() on that node never returns a value whose load began before the
-/// removal.
+/// After a key has been invalidated on a node, a new get() on that node never returns the result of a load that began
+/// before the invalidation.
 template <class K, class V>
 class cache {
  public:
@@ -264,8 +265,8 @@ class cache {
   /// Returns true if the key is cached on this node.
   bool contains(const K& key) const { return peek(key) != nullptr; }
 
-  /// Stores the value on this node and invalidates the key on the other nodes. With cache_settings::by_copy, they
-  /// receive the value instead.
+  /// Stores the value on this node and invalidates the key on the other nodes. If cache_settings::by_copy is set, the
+  /// other nodes receive the value instead.
   void put(const K& key, V v) { core_.put(detail::encode_key(key), std::make_shared<const V>(std::move(v))); }
   /// Stores the value as put() does, unless the key is already cached on this node. Returns true if it was stored.
   bool put_if_absent(const K& key, V v) {
@@ -284,7 +285,8 @@ class cache {
 
   /// Invalidates the key on this node immediately and on the other nodes asynchronously. A node that misses the
   /// invalidation catches up within about 2 s of being reachable again. Returns true if the key was cached on this
-  /// node. Call it after committing the change to your database, or a concurrent load could cache the old value again.
+  /// node. Commit the change to your database before you call this function; otherwise a concurrent load could cache
+  /// the old value again.
   bool remove(const K& key) { return core_.remove(detail::encode_key(key)); }
   /// Invalidates the key only if this node's cached value equals `expected`. Returns true if the key was invalidated.
   bool remove(const K& key, const V& expected) requires std::equality_comparable<V> {
@@ -312,16 +314,18 @@ class cache {
   void invalidate_and_wait(const K& key, ms timeout, std::error_code& ec) {
     core_.invalidate_and_wait(detail::encode_key(key), timeout, ec);
   }
-  /// Invalidates the key and waits for every live node, but only if the lock `by` is still held. If that lock has been
-  /// released or lost, the call fails with errc::lock_lost and invalidates nothing. The call needs a quorum.
+  /// Invalidates the key and waits up to `timeout` for every live node to apply the invalidation. `by` is a lock that
+  /// the caller must still hold. If that lock has been released or lost, the call fails with errc::lock_lost and
+  /// invalidates nothing. The call needs a quorum.
   void invalidate_and_wait(const held_lock& by, const K& key, ms timeout = ms(5'000)) {
     core_.invalidate_and_wait(by, detail::encode_key(key), timeout);
   }
   void invalidate_and_wait(const held_lock& by, const K& key, ms timeout, std::error_code& ec) {
     core_.invalidate_and_wait(by, detail::encode_key(key), timeout, ec);
   }
-  /// Invalidates the key asynchronously, and completes when every live node has applied the invalidation. See
-  /// invalidate_and_wait() for errors. The overloads that take a completion token require coterie/asio.hpp.
+  /// Invalidates the key asynchronously, and completes when every live node has applied the invalidation. Fails with
+  /// errc::indeterminate if `timeout` elapses first. See invalidate_and_wait() for other errors. The overloads that
+  /// take a completion token require coterie/asio.hpp.
   async_call<void> async_invalidate(const K& key, ms timeout) {
     return core_.async_invalidate({}, detail::encode_key(key), timeout);
   }

@@ -46,8 +46,8 @@ class config_entries {
     return r;
   }
 
-  /// The result of newest(). It holds the latest complete value that has the requested schema version, and the index of
-  /// the journal entry at which that value starts.
+  /// The result of config_entries::newest(): the latest complete configuration value that has the requested schema
+  /// version, and the index of the journal entry at which that value starts.
   struct found {
     std::size_t at = 0;
     bytes value;

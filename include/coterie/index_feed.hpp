@@ -28,13 +28,13 @@ struct index_rebuild {
 
 /// The callbacks through which an index_feed applies journal entries to the application's index, such as a search
 /// index. They run one at a time on the feed's thread and may make blocking calls. If a callback throws, the feed
-/// reports the error, backs off, and resumes after the entry whose id the `position` callback returns.
+/// reports the error and backs off. It then calls `position` to find out where to resume.
 struct index_functions {
   /// A callback that must return the id of the last journal entry that was indexed, or 0 if there is no index yet.
   /// Store this id atomically with the index so that the two cannot diverge.
   std::function<std::uint64_t()> position{};
-  /// A callback that must add the journal entries to the index and store the last entry's id for the `position`
-  /// callback to return. An entry may be delivered more than once.
+  /// A callback that must add the journal entries to the index and save the id of the last one. The `position` callback
+  /// must then return that id. An entry may be delivered more than once.
   std::function<void(std::span<const journal_entry>)> add{};
   /// A callback that must rebuild the index from scratch. It is called if there is no index yet, if the journal has
   /// deleted entries that were not indexed, or if you call index_feed::rebuild(). Implement it in one of two ways:

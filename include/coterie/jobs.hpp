@@ -57,10 +57,11 @@ struct cron_schedule {
 /// A short name for cron_schedule.
 using cron = cron_schedule;
 
-/// A fixed-rate schedule that runs at `first + k * every`. The times do not drift, even after a failover.
+/// A fixed-rate schedule: the job runs at the time `first` and then repeats with the period `every`. The times do not
+/// drift, even after a failover.
 struct interval {
   ms every{};                        ///< The period, at least 100 ms.
-  std::optional<wall_time> first{};  ///< The time of the first run. Defaults to one period after scheduling.
+  std::optional<wall_time> first{};  ///< The time of the first run. Defaults to one period after the job is scheduled.
   std::optional<wall_time> end{};    ///< No run is scheduled at or after this time.
   std::vector<day_off> except{};     ///< Days to skip, in UTC.
   friend bool operator==(const interval&, const interval&) = default;
@@ -89,12 +90,12 @@ using schedule = std::variant<cron_schedule, interval, once>;
 /// Selects how a job makes up for missed runs. A run is missed if it cannot be assigned to a node within a second of
 /// its scheduled time, because the cluster has no quorum, no leader or no suitable node.
 ///
-/// After an outage, or after the job's callback was unregistered, a due run waits up to a minute for a node to register
-/// that callback. If none does, the run is recorded as outcome::unavailable.
+/// If no node can run the job because of a recent outage or because its callback has just been removed, a due run waits
+/// up to a minute for a node to register the callback. If none does, the run is recorded as outcome::unavailable.
 enum class misfire {
-  fire_once,  ///< Make up for only the latest missed run, unless it is older than job_config::catch_up.
+  fire_once,  ///< Execute only the latest missed run, and only if it is no older than job_config::catch_up.
   skip,       ///< Do not make up for missed runs.
-  fire_all,   ///< Make up for every missed run within job_config::catch_up, oldest first, up to 1,000.
+  fire_all,   ///< Execute up to 1,000 missed runs, oldest first. Runs older than job_config::catch_up are dropped.
 };
 /// How to handle a run that becomes due while an earlier run of the same job is still in progress.
 enum class overlap {
@@ -120,7 +121,7 @@ enum class outcome {
   /// start the work. In the second case, the run is reassigned to another node.
   unavailable,
   skipped,  ///< The run was skipped, for example by the overlap or misfire policy or because the job was paused.
-  lost,     ///< The node crashed, stopped, became passive or lost its lease before the run finished.
+  lost,     ///< The run was interrupted because its node crashed, stopped, was drained or lost its lease.
 };
 
 /// A scalar value of a job parameter.
@@ -140,8 +141,8 @@ struct job_config {
   /// Missed runs that are overdue by more than this duration are dropped instead of run late.
   ms catch_up = std::chrono::hours(1);
   overlap on_overlap = overlap::skip;
-  /// If true, a run is restarted if its node fails or stops before finishing it (outcome::lost). The new attempt has
-  /// the same scheduled time, the next attempt number and a larger fencing token.
+  /// Whether to restart a run whose node fails or stops before finishing it (outcome::lost). The new attempt has the
+  /// same scheduled time, the next attempt number and a larger fencing token.
   bool rerun_if_lost = false;
   run_mode mode = run_mode::once_per_cluster;
   /// The maximum delay added to the job's start times, so that jobs with the same schedule do not all start at once.
@@ -166,9 +167,9 @@ struct job_terms {
   /// may be left unset. The upstream job does not have to exist yet.
   std::string after{};
   /// The name of a callback, registered with job_service::register_runner(), that handles this job's failures. It is
-  /// called when a run ends as `failed`, `lost` or `unavailable` and will not be retried. Its job_run::params are
-  /// `job`, `outcome`, `message`, `scheduled` (Unix time in milliseconds), `attempt` and `run` (the run number to pass
-  /// to job_service::output()).
+  /// called when a run ends as `failed`, `lost` or `unavailable` and will not be retried. The callback receives these
+  /// keys in job_run::params: `job`, `outcome`, `message`, `scheduled` (Unix time in milliseconds), `attempt` and `run`
+  /// (the run number to pass to job_service::output()).
   std::string on_failure{};
 };
 
@@ -177,7 +178,7 @@ struct job_run {
   std::string job;
   wall_time scheduled, started;
   std::uint32_t attempt = 1;
-  std::uint32_t coalesced = 0;  ///< The number of missed runs that were merged into this one.
+  std::uint32_t coalesced = 0;  ///< The number of missed runs that this single run replaces.
   std::uint64_t fence = 0;      ///< The fencing token, which increases with every run of this job.
   job_params params;
   /// A stop token that is triggered when the run is cancelled, the node stops, or the node's lease expires. The job's
@@ -226,7 +227,8 @@ struct job_details {
   /// The node that is running the job, or that would be chosen if a run started now. Empty if no node can run the job.
   std::string owner;
   job_config config;
-  /// The times of the next and the last run. If `next` is in the past, the run is waiting because all nodes are busy.
+  /// The times of the next run and the most recent run. If `next` is in the past, the run is waiting because all nodes
+  /// are busy.
   std::optional<wall_time> next, last;
   std::optional<outcome> last_outcome;
   std::uint64_t version = 0;
@@ -283,8 +285,9 @@ class [[gnu::visibility("default")]] job_service {
   /// Fails with errc::bad_name, errc::bad_cron (thrown as cron_error), errc::bad_argument or errc::limit.
   bool schedule_job(std::string_view id, const job_config&, if_exists = if_exists::keep);
   bool schedule_job(std::string_view id, const job_config&, if_exists, std::error_code&);
-  /// Schedules a job with additional job_options. Pass the options again whenever you replace the job; otherwise they
-  /// are reset to their defaults.
+  /// Creates the job `id` with additional job_options. If the job already exists, `if_exists` decides whether it is
+  /// kept or replaced. Returns true if the job was created or changed. Pass the options again whenever you replace the
+  /// job; otherwise they are reset to their defaults.
   bool schedule_job(std::string_view id, const job_config&, const job_options&, if_exists = if_exists::keep);
   bool schedule_job(std::string_view id, const job_config&, const job_options&, if_exists, std::error_code&);
   /// Creates a job with a generated id and returns the id.
@@ -335,9 +338,9 @@ class [[gnu::visibility("default")]] job_service {
   std::string output(std::string_view id, std::uint64_t run) const;
   std::string output(std::string_view id, std::uint64_t run, std::error_code&) const;
 
-  /// Lists jobs as jobs() does, but reads this node's local replica, so it needs no quorum and may return outdated
-  /// data. If `max_age` is given, the call fails with errc::unavailable when the data may be older than that.
-  /// Otherwise, data of any age is accepted.
+  /// Lists the jobs in this node's local replica, which needs no quorum but may be out of date. A non-empty `runner`
+  /// selects only the jobs with that job_config::runner. If `max_age` is given, the call fails with errc::unavailable
+  /// when the data may be older than that. Otherwise, data of any age is accepted.
   stale<std::vector<job_details>> stale_jobs(std::string_view runner = {}, std::optional<ms> max_age = {}) const;
   stale<std::vector<job_details>> stale_jobs(std::string_view runner, std::optional<ms> max_age, std::error_code&)
       const;

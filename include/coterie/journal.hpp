@@ -34,7 +34,7 @@ struct journal_entry {
 /// A range of entries, as returned by journal::read() and delivered by journal::follow().
 struct journal_page {
   std::vector<journal_entry> entries;
-  std::uint64_t next = 0;    ///< The position to pass as `after` to read the next page.
+  std::uint64_t next = 0;    ///< To get the next page, pass this value to journal::read() as `after`.
   std::uint64_t behind = 0;  ///< The number of journal entries that followed this page when it was read.
   /// True if entries are missing between the requested position and this page, because retention removed them or the
   /// cluster was restored from an older backup.
@@ -101,12 +101,13 @@ class [[gnu::visibility("default")]] journal {
   /// A batch of (type, message) pairs to append.
   using items = std::span<const std::pair<std::string, std::string>>;
   /// Atomically appends up to 10,000 entries with a total size of up to 24 MiB, and returns their consecutive ids.
+  /// `key` is an optional idempotency key for the whole batch, which makes it safe to retry after errc::indeterminate.
   std::vector<std::uint64_t> enqueue(items, std::string_view key = {});
   std::vector<std::uint64_t> enqueue(items, std::string_view key, std::error_code&);
 
-  /// Appends an entry only if the given lock is still held with the same fencing token, and otherwise fails with
-  /// errc::lock_lost. The entry is never appended after another owner has acquired the lock, even an owner on this
-  /// node.
+  /// Appends an entry and returns its id, but only if the given lock is still held. The call fails with errc::lock_lost
+  /// if the lock has been lost or has passed to another owner, even one on this node. `key` is an optional idempotency
+  /// key, which makes it safe to retry after errc::indeterminate.
   std::uint64_t enqueue(const held_lock&, std::string_view type, std::string_view message, std::string_view key = {});
   std::uint64_t enqueue(const held_lock&, std::string_view type, std::string_view message, std::string_view key,
                         std::error_code&);
@@ -115,8 +116,8 @@ class [[gnu::visibility("default")]] journal {
   using handler = std::function<processed(std::span<const journal_entry>)>;
   /// Passes the next batch of unprocessed entries to the handler, on the calling thread. A batch has at most `max`
   /// entries (1 to 10,000) and at most 8 MiB. The call then durably moves the read cursor past the entries that the
-  /// handler acknowledged, and returns their number. If there are no new entries, it returns 0 without calling the
-  /// handler. Concurrent calls on one cursor wait for each other without a timeout. Needs no quorum.
+  /// handler acknowledged, and returns how many there were. If there are no new entries, it returns 0 without calling
+  /// the handler. Concurrent calls on one cursor wait for each other without a timeout. Needs no quorum.
   ///
   /// Handlers must be idempotent, because the batch is delivered again if the node crashes before the cursor is saved.
   ///
@@ -126,9 +127,9 @@ class [[gnu::visibility("default")]] journal {
   std::size_t process(std::size_t max, const handler&);
   std::size_t process(std::size_t max, const handler&, std::error_code&);
 
-  /// Processes the next batch as process() does, and passes a value from the handler back to the caller. The handler
-  /// must return std::pair<T, processed>. This function returns the T, or a default-constructed T if there was nothing
-  /// to process.
+  /// Passes up to `max` unprocessed entries to the handler, as process() does, and returns a value that the handler
+  /// computes. The handler must return std::pair<T, processed>. This function returns the T, or a default-constructed T
+  /// if there was nothing to process.
   template <class Handler>
   auto process_as(std::size_t max, Handler && h) {
     using value = typename decltype(h(std::span<const journal_entry>{}))::first_type;
@@ -141,7 +142,7 @@ class [[gnu::visibility("default")]] journal {
     return result;
   }
 
-  /// Returns up to `max` entries after the cursor without moving it. Needs no quorum.
+  /// Returns up to `max` unprocessed entries without marking them as processed. Needs no quorum.
   std::vector<journal_entry> peek(std::size_t max = 100) const;
   std::vector<journal_entry> peek(std::size_t max, std::error_code&) const;
   /// Returns the number of unprocessed entries after the cursor. Needs no quorum.
@@ -176,7 +177,7 @@ class [[gnu::visibility("default")]] journal {
   /// cursor(), reset() and on_ready().
   ///
   /// Fails with errc::bad_name unless `name` follows the rules for journal names. A node can have up to 1,000 consumers
-  /// across all journals. For any further consumer, process() fails with errc::limit.
+  /// across all journals. Beyond that limit, a new consumer's process() call fails with errc::limit.
   [[nodiscard("only the returned handle uses the consumer")]] journal consumer(std::string_view name) const;
   [[nodiscard("only the returned handle uses the consumer")]] journal consumer(std::string_view name, std::error_code&)
       const;

@@ -29,9 +29,9 @@ struct kv_entry {
   std::string node;  ///< For an ephemeral key, the node whose session owns it. Otherwise empty.
 };
 
-/// The result of kv_store::list(). A result of more than 200 keys or 8 MiB is not a consistent snapshot: it is read in
-/// batches, so some entries may include changes made after `revision`. A watch that starts at `revision` still reports
-/// those changes.
+/// The result of kv_store::list(). Up to 200 keys and 8 MiB are read as one consistent snapshot. A larger result is
+/// read in batches, so some entries may include changes made after `revision`. A watch that starts at `revision` still
+/// reports those changes.
 struct kv_list {
   std::vector<kv_entry> entries;  ///< The entries, sorted by key.
   /// The store revision at which the listing began. Pass it to kv_store::watch_all() to receive every later change.
@@ -89,7 +89,8 @@ class kv_step {
   kv_transaction& put(std::string_view key, std::string_view value, ms ttl = {}) {
     return with({action::put, std::string(key), std::string(value), 0, ttl});
   }
-  /// Increments a counter, like kv_store::add(). `ttl` applies only if the operation creates the key.
+  /// Adds `amount` to the counter stored at `key`, like kv_store::add(). `ttl` applies only if the operation creates
+  /// the key.
   kv_transaction& add(std::string_view key, std::int64_t amount, ms ttl = {}) {
     return with({action::add, std::string(key), {}, amount, ttl});
   }
@@ -133,8 +134,8 @@ class [[gnu::visibility("default")]] kv_pages {
   /// minute has passed since the previous page, and with errc::limit if 32 listings are already open on this node.
   [[nodiscard("each page is returned only once")]] std::vector<kv_entry> next();
   [[nodiscard("each page is returned only once")]] std::vector<kv_entry> next(std::error_code&);
-  /// Reads the next page asynchronously. Only one call may be in progress at a time. Cancelling a call never skips a
-  /// page: the following call either returns that page or fails with errc::retention_gap.
+  /// Reads the next page asynchronously. Only one call may be in progress at a time. If you cancel a call, the next
+  /// call either returns the page that you did not receive or fails with errc::retention_gap.
   async_call<std::vector<kv_entry>> async_next();
   auto async_next(auto token) { return async_next()(std::move(token)); }
   /// Returns the store revision that all pages reflect, or 0 if no page has been read yet. Pass it to
@@ -178,8 +179,8 @@ class [[gnu::visibility("default")]] kv_store {
   /// been applied or may still be applied later.
   std::uint64_t put(std::string_view key, std::string_view value, const kv_options& = {});
   std::uint64_t put(std::string_view key, std::string_view value, const kv_options&, std::error_code&);
-  /// Sets the key's value, makes it expire after `ttl`, and returns the new revision. Every later put replaces the TTL.
-  /// Fails with errc::bad_argument unless `ttl` is between 1 ms and ten years.
+  /// Sets the key's value, makes it expire after `ttl`, and returns the new revision. A later put() of the key removes
+  /// the TTL. Fails with errc::bad_argument unless `ttl` is between 1 ms and ten years.
   std::uint64_t put_with_ttl(std::string_view key, std::string_view value, ms ttl, const kv_options& how = {}) {
     return put_for(key, value, ttl, how);
   }
@@ -211,7 +212,7 @@ class [[gnu::visibility("default")]] kv_store {
   bool remove(std::string_view key, const std::optional<held_lock>& only_with = {});
   bool remove(std::string_view key, const std::optional<held_lock>& only_with, std::error_code&);
   /// Deletes the key only if it has the given revision. Returns false if the revision differs or the key does not
-  /// exist.
+  /// exist. If `only_with` is given, fails with errc::lock_lost unless that lock is still held.
   [[nodiscard("check whether the key was removed")]] bool compare_and_remove(
       std::string_view key, std::uint64_t revision, const std::optional<held_lock>& only_with = {});
   [[nodiscard("check whether the key was removed")]] bool compare_and_remove(

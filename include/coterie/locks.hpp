@@ -52,8 +52,8 @@ struct lock_info {
   std::string owner_node;
   std::uint64_t fence = 0;  ///< The owner's fencing token.
   wall_time acquired;       ///< When the lock was acquired, according to the owner's clock.
-  /// A lower bound on the number of callers waiting for the lock. Waiters on the owner's node are counted individually,
-  /// and each other node that has waiters adds one.
+  /// A lower bound on the number of callers waiting for the lock. Every waiter on the owner's node is counted, but at
+  /// most one is counted for each other node.
   std::uint32_t waiters = 0;
   std::string label;
   /// True if the lock is held in shared mode. In that case, `owner_node`, `fence`, `acquired` and `label` describe the
@@ -115,15 +115,15 @@ class [[gnu::visibility("default"), nodiscard("discarding the lease releases the
 
 /// A handle to a named, cluster-wide lock. All handles with the same name refer to the same lock. The lock is owned by
 /// a thread and is recursive: each lock() needs a matching unlock(). It meets the TimedLockable requirements, so it
-/// works with std::lock_guard, std::unique_lock and std::scoped_lock. Waiters are served in arrival order, with the
-/// threads of one node grouped together (see docs/services/locks.md).
+/// works with std::lock_guard, std::unique_lock and std::scoped_lock. Waiters are served in arrival order, except that
+/// waiting threads on the same node are served as a group (see docs/services/locks.md).
 ///
 /// The lock is held only while the node can renew its lease (node_options::session_ttl). Long-running work should watch
 /// lost() or pass fence() to the resource that it writes to.
 ///
 /// Threads may share a handle; functions such as held() and unlock() apply to the calling thread. Blocking calls fail
-/// with errc::no_quorum if no quorum is reachable for node_options::call_timeout, errc::passive if the node is in
-/// passive (standby) mode, errc::closed if it stops, and errc::in_callback if made on its callback thread.
+/// with errc::no_quorum if no quorum is reachable for node_options::call_timeout, errc::passive if the node is passive
+/// (see node::passivate()), errc::closed if it stops, and errc::in_callback if made on its callback thread.
 class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock: call lock()")]] cluster_mutex {
  public:
   /// Blocks until this thread owns the lock. If this thread has already locked it, the call returns without contacting
@@ -261,9 +261,10 @@ class [[gnu::visibility("default"), nodiscard("the handle does not hold the lock
   lock_options options_;
 };
 
-/// A handle to a cluster-wide counting semaphore. Each acquired permit is a lock_lease, which any thread may use.
-/// Concurrent users must specify the same permit count: acquiring fails with errc::bad_argument if the count differs or
-/// a lock with the same name is currently held. Other errors are the same as for cluster_mutex. Thread-safe.
+/// A handle to a cluster-wide counting semaphore. Each acquired permit is a lock_lease, which any thread may use. All
+/// concurrent users must specify the same total number of permits. Acquiring fails with errc::bad_argument if their
+/// totals differ, or if a lock with the same name is currently held. Other errors are the same as for cluster_mutex.
+/// Thread-safe.
 class [[gnu::visibility("default"), nodiscard("the handle holds no permit: call acquire()")]] cluster_semaphore {
  public:
   /// Blocks until a permit is available and returns it. Waiters on all nodes are served in arrival order.
@@ -317,7 +318,8 @@ class [[gnu::visibility("default")]] lock_service {
   /// has stopped, the callback runs on the calling thread and receives errc::closed.
   void async_acquire(std::string_view name, lock_options, on_acquired, std::optional<ms> wait = {});
   /// Requests a shared (reader) lock or a semaphore permit without blocking. If `permits` is 0, `name` is a lock;
-  /// otherwise it is a semaphore with that total number of permits. The callback and `wait` work as in async_acquire().
+  /// otherwise it is a semaphore with that total number of permits. The callback is called once, with a lock_lease or
+  /// an error. `wait` limits the waiting time, which is unlimited by default. See async_acquire() for errors.
   void async_acquire_shared(std::string_view name, lock_options, on_acquired, std::optional<ms> wait = {},
                             std::uint32_t permits = 0);
   /// Forcibly releases the lock or permit that is held with this fencing token, on any node. The next owner may acquire
@@ -330,8 +332,8 @@ class [[gnu::visibility("default")]] lock_service {
   std::vector<lock_info> list() const;
   std::vector<lock_info> list(std::error_code&) const;
   /// Lists the held locks from this node's local replica, which needs no quorum but may be out of date. A recently
-  /// unlocked lock may still be listed, because a node can keep a lock for its next local caller. Fails with
-  /// errc::unavailable if the replica may be more than `max_age` out of date. If `max_age` is omitted, any age is
+  /// unlocked lock may still be listed, because its node may retain it in case a local thread locks it again. Fails
+  /// with errc::unavailable if the replica may be more than `max_age` out of date. If `max_age` is omitted, any age is
   /// accepted.
   stale<std::vector<lock_info>> stale_list(std::optional<ms> max_age = {}) const;
   stale<std::vector<lock_info>> stale_list(std::optional<ms> max_age, std::error_code&) const;

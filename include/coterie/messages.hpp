@@ -22,8 +22,8 @@ class node_core;
 struct message {
   std::string channel, body;
   std::string sender;  ///< The name of the sending node.
-  /// The sending node's start count, which lets you detect that it restarted. The count is reset to 1 if that node's
-  /// data is erased or it is started with `coterie run --rejoin`.
+  /// How many times the sending node has started. A change means that the sender restarted. The count is reset to 1 if
+  /// that node's data is erased or it is started with `coterie run --rejoin`.
   std::uint64_t boot_epoch = 0;
   /// The message's sequence number, counted per sending node and channel. It restarts at 1 when the sender restarts. A
   /// gap normally means that messages were lost. A gap can also appear without loss if the sender published on 65,536
@@ -39,9 +39,11 @@ struct node_answer {
     failed,    ///< The node's handler threw an exception.
     nobody,    ///< The node has no handler for the channel.
     late,      ///< No reply arrived before the timeout. The handler may have run.
-    gone,      ///< The node became unreachable or its handler was unregistered. The handler may have run.
-    /// The target node does not support request/reply: it runs an older coterie version, or its feature level (which
-    /// determines the features enabled during an upgrade) is below 3. See docs/how-to/upgrade.md.
+    /// Before it could reply, the target node became unreachable, restarted or removed its request handler. The request
+    /// may already have been processed.
+    gone,
+    /// The target node does not support request/reply yet, because it runs an older coterie version or the cluster's
+    /// upgrade is unfinished. Request/reply needs feature level 3; see docs/how-to/upgrade.md.
     outdated,
     /// The target node rejected the request because too many are already queued there.
     busy,
@@ -104,7 +106,9 @@ class [[gnu::visibility("default")]] messenger {
 
   /// A callback that receives the replies to async_ask(), or an error code if the request failed.
   using on_answers = std::function<void(std::error_code, std::vector<node_answer>)>;
-  /// Sends a request to `node`, or to all live nodes if `node` is empty, without blocking. The callback is called once.
+  /// Sends a request to `node`, or to all live nodes if `node` is empty, without blocking. The handler registered for
+  /// `channel` receives `body`. The callback is called once, when every target has replied or failed, or when `timeout`
+  /// elapses (by default node_options::call_timeout).
   void async_ask(std::string_view node, std::string_view channel, std::string_view body, on_answers,
                  std::optional<ms> timeout = {});
 

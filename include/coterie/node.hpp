@@ -49,21 +49,21 @@ struct node_options {
   /// If true, the node provides only membership, caches and messaging. It has no replicated log, so services that need
   /// consensus, such as locks and the key-value store, are unavailable.
   bool gossip_only = false;
-  /// If true, a node that left the cluster, was removed from it or lost data joins again under a new node id. This
-  /// option also lets the only member of a single-node cluster abandon that cluster and join the one that `seeds`
-  /// points to. See docs/how-to/add-and-replace-nodes.md.
+  /// Lets this node join its cluster again under a new node id. Set it after the node has left, been removed or lost
+  /// data. This option also lets the only member of a single-node cluster abandon that cluster and join the one that
+  /// `seeds` points to. See docs/how-to/add-and-replace-nodes.md.
   bool rejoin = false;
   bool insecure = false;  ///< Allows listening on a non-loopback address without a cluster key.
 
   // The replication topology. Use the same values on all nodes. The defaults suit clusters of all sizes.
   unsigned max_voters = 5;  ///< The maximum number of voting members: 1, 3, 5 or 7.
   unsigned standbys = 2;    ///< The number of non-voters kept ready to replace a voter, from 0 to 8.
-  /// The maximum number of observers (members that are neither voters nor standbys) to which each node forwards
-  /// replicated log entries, from 1 to 64.
+  /// Limits how many observers each node forwards the replicated log to, from 1 to 64. An observer is a member that
+  /// neither votes nor is kept ready to replace a voter.
   unsigned relay_fan_out = 8;
 
-  /// If true, the node starts passive: it is a cluster member but takes no work until you call node::activate(). Even
-  /// if this is false, the node starts passive if it was last passivated with passive_until::activated.
+  /// If true, the node starts passive: it is a cluster member but takes no work until you call node::activate(). A node
+  /// that was drained with passive_until::activated also starts passive, regardless of this option.
   bool start_passive = false;
   /// Serves read-only health checks, status and metrics on this HOST:PORT, without authentication or TLS. Disabled if
   /// empty. See docs/how-to/monitoring.md.
@@ -148,10 +148,11 @@ struct [[gnu::abi_tag("since_0_4")]] start_terms {
   /// a loopback address or node_options::insecure is set. Leave api_certificate_key empty if the certificate file also
   /// contains the key.
   std::filesystem::path api_certificate{}, api_certificate_key{};
-  std::vector<std::string> api_names{};  ///< The host names that clients use to reach the HTTP API.
+  /// The host names that the HTTP API accepts in the Host header. IP addresses and localhost are always accepted.
+  std::vector<std::string> api_names{};
   /// The path of an optional Unix socket that serves the HTTP API to users in this process's Unix group.
   std::filesystem::path api_socket{};
-  /// The access level of clients that connect through api_socket: "read", "write" or "operate".
+  /// The access level of clients that connect through api_socket: "read", "write" or "operate" (administrator).
   std::string api_socket_role = "write";
   bool api_audit = false;  ///< If true, every change made through the HTTP API is logged.
 
@@ -195,7 +196,7 @@ enum class node_state {
 
 /// Selects whether a node that was drained with node::passivate() stays passive after a restart.
 enum class passive_until {
-  activated,  ///< The node stays passive until activate() is called, even across restarts.
+  activated,  ///< The node takes no work until node::activate() is called, even across restarts.
   restart,    ///< The node is active again after its next start. Use this for a graceful shutdown.
 };
 
@@ -213,7 +214,7 @@ struct member {
   std::optional<double> rtt_ms;  ///< The round-trip time to the member in milliseconds, if known.
   std::map<std::string, std::string> tags;
   bool leader = false, self = false;
-  bool passive = false;  ///< True if the member takes no work until it is activated.
+  bool passive = false;  ///< True if the member is passive: it acquires no locks and runs no jobs or queue handlers.
 };
 
 /// A cluster member that runs inside this process. It owns threads for networking, disk I/O, callbacks, leases and
@@ -242,40 +243,40 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
 
   /// Shuts the node down gracefully without removing it from the cluster. The node asks running jobs and queue handlers
   /// to stop, releases its locks, closes its session and transfers leadership. Any step that exceeds `timeout` is
-  /// aborted. If a job ignores its stop token, stop() waits for a second `timeout` and then returns while that job is
+  /// aborted. If a job ignores its stop token, stop() waits up to `timeout` once more and then returns with that job
   /// still running.
   ///
   /// Pending and later calls on the node fail with errc::closed, and no more callbacks run. Calling stop() again does
   /// nothing. Fails with errc::in_callback if called from a callback.
   void stop(ms timeout = ms(5'000));
   void stop(ms timeout, std::error_code&);
-  /// Permanently removes this node from the cluster and then stops the node. If the call fails with errc::no_quorum,
-  /// errc::timeout or errc::unavailable (this node is the last member), the node keeps running. If it fails with
-  /// errc::indeterminate, the removal may still take effect later.
+  /// Permanently removes this node from the cluster, waiting up to `timeout` for the removal, and then stops the node.
+  /// If the call fails with errc::no_quorum, errc::timeout or errc::unavailable (this node is the last member), the
+  /// node keeps running. If it fails with errc::indeterminate, the removal may still take effect later.
   void leave(ms timeout = ms(10'000));
   void leave(ms timeout, std::error_code&);
 
-  /// Puts a passive node back into service, clears its caches, and blocks until it can acquire locks and run jobs. Does
-  /// nothing if the node is already active.
+  /// Puts a passive node back into service, clears its caches, and waits up to `timeout` until it can acquire locks and
+  /// run jobs. Does nothing if the node is already active.
   ///
-  /// The call also waits up to 5 s until the on_state() callbacks have been notified of `activating` and `active`. It
-  /// waits at most 100 ms if the calling thread is the only one that can run those callbacks.
+  /// The call also waits up to 5 s until the on_state() callbacks have been notified of `activating` and `active`. If
+  /// those callbacks can run only on the calling thread, this wait is limited to 100 ms.
   ///
   /// Fails with errc::timeout, errc::closed or errc::in_callback, or with errc::unavailable if
   /// node_options::refuse_on_plugin_mismatch prevents activation. The node stays passive after an error.
   void activate(ms timeout = ms(10'000));
   void activate(ms timeout, std::error_code&);
   /// Drains the node for maintenance, standby or shutdown, and blocks until it is passive. A passive node still
-  /// replicates, votes and processes journals, but gets no locks, job runs or queue entries.
+  /// replicates, votes and processes journals, but it acquires no locks and runs no jobs or queue handlers.
   ///
   /// Draining has three steps:
-  /// 1. For node_options::gate_delay, the node keeps working but fails its readiness check.
+  /// 1. The node fails its readiness check but keeps working until node_options::gate_delay has elapsed.
   /// 2. accepting_requests() becomes false. Running jobs and bound_executor() tasks have up to `drain` to finish.
   /// 3. The node loses its locks and asks the remaining jobs to stop. A job that is still running 2 s later is recorded
   ///    as aborted, unless it has job_config::rerun_if_lost set.
   ///
-  /// The call also waits up to 5 s until the on_state() callbacks have been notified of `passivating` and `passive`. It
-  /// waits at most 100 ms if the calling thread is the only one that can run those callbacks.
+  /// The call also waits up to 5 s until the on_state() callbacks have been notified of `passivating` and `passive`. If
+  /// those callbacks can run only on the calling thread, this wait is limited to 100 ms.
   ///
   /// By default, the node is active again after a restart. Pass passive_until::activated to keep it passive, as
   /// `coterie passivate` does. A node that is already passive is not drained again. Fails with errc::closed or
@@ -367,20 +368,21 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   std::string http_address() const;
 
   // ---- Asynchronous forms of the functions above (see coterie/async.hpp)
-  /// The asynchronous form of wait_ready(). If the node stops first, it completes with false or fails with
-  /// errc::closed.
+  /// Waits asynchronously until the node is ready. The result is false if `timeout` elapses first. If the node stops
+  /// first, the call completes with false or fails with errc::closed.
   async_call<bool> async_wait_ready(ms timeout) const;
-  /// Activates a passive node asynchronously. Unlike activate(), it may be called from a callback, and it may complete
-  /// before the on_state() callbacks have been notified of the new state.
+  /// Asynchronously puts a passive node back into service, waiting up to `timeout`. Unlike activate(), it may be called
+  /// from a callback, and it may complete before the on_state() callbacks have been notified of the new state.
   async_call<void> async_activate(ms timeout);
-  /// Drains the node and makes it passive asynchronously. Unlike passivate(), it may be called from a callback, and it
-  /// may complete before the on_state() callbacks have been notified of the new state.
+  /// Asynchronously drains the node so that it takes no more work. Running jobs have up to `drain` to finish, and `end`
+  /// selects whether the node stays passive after a restart. Unlike passivate(), this function may be called from a
+  /// callback, and it may complete before the on_state() callbacks have been notified of the new state.
   async_call<void> async_passivate(ms drain, passive_until end = passive_until::restart);
   async_call<std::vector<member>> async_members() const;
   async_call<void> async_set_tags(const std::map<std::string, std::string>& set,
                                   const std::vector<std::string>& remove = {});
-  /// Waits asynchronously until the node is ready and delivers the result to an Asio completion token. Include
-  /// coterie/asio.hpp to use any overload that takes a token.
+  /// Waits asynchronously, for up to `timeout`, until the node is ready, and delivers the result to an Asio completion
+  /// token. Include coterie/asio.hpp to use any overload that takes a token.
   auto async_wait_ready(ms timeout, auto token) const { return async_wait_ready(timeout)(std::move(token)); }
   auto async_activate(ms timeout, auto token) { return async_activate(timeout)(std::move(token)); }
   auto async_passivate(ms drain, detail::token_but<passive_until> auto token) {

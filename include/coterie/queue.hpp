@@ -64,8 +64,9 @@ struct queue_item {
 struct queue_entry : queue_item {
   std::uint64_t id = 0;     ///< The id that queue::add() returned.
   std::uint64_t fence = 0;  ///< The fencing token, which increases with every delivery from this queue.
-  /// The attempt number, which starts at 1 and increases with each failed attempt. A redelivery after a worker was
-  /// stopped or lost does not increase it. For a dead-lettered entry, this is the number of its final attempt.
+  /// The attempt number, which starts at 1 and increases with each failed attempt. It does not increase when the entry
+  /// is redelivered because its worker stopped or its worker's node failed. For a dead-lettered entry, this is the
+  /// number of its final attempt.
   std::uint64_t attempt = 1;
   wall_time created{};  ///< When the entry was added, according to the cluster's clock.
   std::string error{};  ///< The error message of the last failed attempt.
@@ -82,13 +83,14 @@ struct [[nodiscard("return this result from the handler")]] work_result {
   /// Reports success, which acknowledges the entry and removes it from the queue. The entry is removed even if the
   /// handler was asked to stop, so return retry() instead if the work is unfinished.
   static work_result done() { return {}; }
-  /// Fails this attempt. The entry is retried after `backoff` (by default the queue's backoff), or dead-lettered if it
-  /// has no attempts left. If the handler was asked to stop, the entry is requeued immediately and the attempt is not
-  /// counted.
+  /// Reports that this attempt failed, with the error message `why`. The entry is retried after `backoff` (by default
+  /// the queue's backoff), or dead-lettered if it has no attempts left. If the handler was asked to stop, the entry is
+  /// requeued immediately and the attempt is not counted.
   static work_result retry(std::string why, std::optional<ms> backoff = {}) {
     return {kind::failed, std::move(why), backoff};
   }
-  /// Dead-letters the entry immediately. Use it for permanent failures that a retry cannot fix.
+  /// Dead-letters the entry immediately, with the error message `why`. Use it for permanent failures that a retry
+  /// cannot fix.
   static work_result reject(std::string why) { return {kind::refused, std::move(why), {}}; }
   /// Older name of retry().
   static work_result failed(std::string why, std::optional<ms> backoff = {}) { return retry(std::move(why), backoff); }
@@ -120,7 +122,7 @@ struct running_entry {
 /// The settings and statistics of a queue.
 struct queue_info {
   queue_options options{};
-  /// The number of waiting entries, which is the sum of the fields `due`, `behind` and `later`.
+  /// The total number of waiting entries: ready (`due`), blocked by their group (`behind`) or delayed (`later`).
   std::uint64_t length = 0;
   std::uint64_t due = 0;     ///< The number of entries that are ready for delivery.
   std::uint64_t behind = 0;  ///< The number of entries blocked by an earlier entry of their group.
@@ -133,8 +135,9 @@ struct queue_info {
   double rate = 0;           ///< The recent throughput, in completed entries per second.
   /// The numbers of added entries, completed entries, failed attempts and expired entries since the queue was created.
   std::uint64_t added = 0, done = 0, failed = 0, expired = 0;
-  /// A warning message if the backlog exceeds queue_options::warn_length or queue_options::warn_age, or if the queue is
-  /// at its limit of active groups or near its limit of idempotency keys. Otherwise empty.
+  /// A warning about the queue, or empty if there is none. It is set when the backlog exceeds
+  /// queue_options::warn_length or queue_options::warn_age. It is also set when the queue has reached its limit of
+  /// ordering groups in progress (see queue_item::group), or is close to its limit of idempotency keys.
   std::string warning{};
   std::vector<running_entry> here{};  ///< The entries that this node is processing.
 };

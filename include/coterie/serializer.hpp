@@ -26,9 +26,9 @@ namespace coterie {
 /// A buffer of serialized data.
 using bytes = std::vector<std::byte>;
 
-/// The requirements for a serializer of T. encode() appends to `out`, and decode() receives exactly the bytes that
-/// encode() appended. Two values must have the same encoding if and only if they are equal. Increase schema_version
-/// whenever the encoding changes.
+/// Requires `S` to be a serializer for values of type `T`. Its encode() appends a value's bytes to a buffer, and its
+/// decode() receives exactly the bytes that encode() appended. Two values must have the same encoding if and only if
+/// they are equal. Increase schema_version whenever the encoding changes.
 template <class S, class T>
 concept serializer_for = requires(const S s, const T& value, bytes& out, std::span<const std::byte> in) {
   { s.encode(value, out) } -> std::same_as<void>;
