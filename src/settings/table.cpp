@@ -66,8 +66,8 @@ constexpr setting rows[] = {
      "Nodes whose plugins differ cause a warning. Manifests in the shared directory add to this list."},
     {"refuse-on-plugin-mismatch", "node_options::refuse_on_plugin_mismatch", &values::refuse_on_plugin_mismatch, any,
      "0.2.0", plugin_heading, "",
-     "Accept no locks, job runs or queue entries while this node's application plugins (see --plugin) differ from "
-     "those of an active node"},
+     "Keep this node passive while its plugins (see --plugin) differ from those of an active node. A passive node does "
+     "not hold locks, run jobs or process queue entries"},
     {"key", "node_options::key_file", &values::key_file, any, "0.2.0", security_heading, "FILE",
      "Encrypt and authenticate traffic between nodes with the cluster key in this file",
      R"("/var/lib/coterie/cluster.key")",
@@ -136,10 +136,10 @@ constexpr setting rows[] = {
      "Run without Raft or a data directory; the node then provides only membership, caches and pub/sub", "",
      "Such a node has no locks, jobs, queues, journals or key-value store."},
     {"non-voter", "start_options::non_voter", &values::non_voter, any, "0.4.0", membership_heading, "",
-     "Keep this node from voting or leading in Raft; use this for short-lived nodes", "",
+     "Prevent this node from becoming a Raft voter or leader; use this for short-lived nodes", "",
      "Stopping such nodes cannot cost the cluster its quorum."},
     {"passive", "node_options::start_passive", &values::start_passive, any, "0.2.0", membership_heading, "",
-     "Start in passive mode, in which the node accepts no locks, job runs or queue entries until you run 'coterie "
+     "Start in passive mode: the node does not hold locks, run jobs or process queue entries until you run 'coterie "
      "activate'",
      "", "A node that was passivated restarts passive even without this setting."},
     {"drain-delay", "node_options::gate_delay", &values::gate_delay, range{0, 60'000}, "0.2.0", membership_heading, "",

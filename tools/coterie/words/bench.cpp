@@ -37,7 +37,7 @@ class bench_words : word_group {
         "Compare reads with and without a leader lease of this duration, on both the leader and a follower");
     auto* appends = add_bench("append", "Measure durable journal appends, acknowledged by a quorum");
     appends->add_flag("--key", bench_.keyed, "Compare an encrypted cluster with an unencrypted one");
-    auto* kv = add_bench("kv", "Measure durable key-value writes, and reads on a follower");
+    auto* kv = add_bench("kv", "Measure durable writes and follower reads in the key-value store");
     kv->add_option("--keys", bench_.keys, "Spread the requests over this many different keys")
         ->check(CLI::Range(1, 1'000'000))
         ->capture_default_str();
@@ -66,10 +66,8 @@ class bench_words : word_group {
     lock->add_option("--clients", bench_.contenders, "Make this many clients contend for the lock")
         ->check(CLI::Range(1, 1'000))
         ->capture_default_str();
-    auto* job = add_bench(
-        "job", "Measure the start delay of scheduled jobs, for single jobs and for many that are due at once");
-    add_lasts(job, bench_.lasts,
-              "Set the length of the benchmark phase in which only one job is due at a time [default: 5s]");
+    auto* job = add_bench("job", "Measure how late scheduled jobs start, both one at a time and in a burst");
+    add_lasts(job, bench_.lasts, "Spend this long measuring jobs that are due one at a time [default: 5s]");
     job->add_option("--jobs", bench_.jobs, "Measure a burst of this many jobs that are all due at the same time")
         ->check(CLI::Range(1, 90'000))
         ->capture_default_str();

@@ -38,13 +38,13 @@ class cluster_words : word_group {
         ->excludes(ready);
     add_duration(
         status, "--wait", [this](ms d) { gate_wait_ = d; },
-        "Wait up to this long for the --replaceable check to pass. The command does not wait if fewer than three nodes "
-        "can vote [default: 0s]")
+        "Wait up to this long for the --replaceable check to pass. If fewer than three nodes can vote, the check fails "
+        "immediately [default: 0s]")
         ->needs("--replaceable");
     auto* e = add(&app, "events", "Stream cluster events, such as membership changes and job runs",
                   [this] { return events(c, since_); });
     e->add_option("--since", since_, "Start after the event with this index")->capture_default_str();
-    add(&app, "why", "Explain why this node recently saw a member change state, e.g. from alive to dead",
+    add(&app, "why", "Explain a member's recent state changes (e.g. from alive to dead), as seen by this node",
         [this] { return why(c, name_); })
         ->add_option("NODE", name_, "The member's name, or a prefix of its ID")
         ->required();
@@ -97,7 +97,7 @@ class cluster_words : word_group {
 
   void of_cluster() {
     auto* g = add_group("cluster", "Manage Raft leadership, upgrades, backups and disaster recovery");
-    auto* i = add(g, "init", "Force a new cluster to form when it is stuck, e.g. waiting for a missing seed node",
+    auto* i = add(g, "init", "Unblock a new cluster that cannot form, e.g. because a seed node is missing",
                   [this] { return cluster_init(c, init_); });
     i->add_option(
          "--without", init_.without,
@@ -153,9 +153,7 @@ class cluster_words : word_group {
     s->add_flag("--stale", backup_.stale,
                 "Back up the node's local replica. This works without a quorum, but the backup may lack recent writes");
     const auto add_new_home = [&](CLI::App* r) {
-      r->add_option(
-           "--data", backup_.data,
-           "Write the restored data to this new data directory, from which you then start the cluster's first node")
+      r->add_option("--data", backup_.data, "Create this data directory for the restored cluster's first node")
           ->type_name("DIR")
           ->required();
       r->add_option("--name", backup_.name, "Set the name of the restored cluster's first node")
@@ -175,8 +173,7 @@ class cluster_words : word_group {
     add_new_home(r);
     auto* x = add(g, "recover", "Create a new cluster from one member's data after a permanent loss of quorum",
                   [this] { return cluster_recover(c, backup_); });
-    x->add_option("--from", backup_.from,
-                  "Recover from this data directory of a surviving member; stop that member first")
+    x->add_option("--from", backup_.from, "Read a surviving member's data from this directory; stop that member first")
         ->type_name("DIR")
         ->required();
     add_new_home(x);
@@ -191,8 +188,8 @@ class cluster_words : word_group {
         add(l, "check", "Check your application's plugins for invalid manifest files and for mismatches between nodes",
             [this] { return plugin_check(c, text_); });
     k->add_option("SHARED_HOME", text_,
-                  "The directory that the nodes use as --shared-home. If you specify it, the command checks only the "
-                  "plugin manifests in that directory and works without a running node");
+                  "The directory of files that all nodes share (their --shared-home setting). If you specify it, the "
+                  "command checks only the plugin manifests in that directory and works without a running node");
   }
 
   backup_options backup_;
@@ -222,8 +219,8 @@ void add_cluster_words(grammar& g) {
       "remove",
       "The removed node can return only with 'coterie run --rejoin'. To remove a running node, use 'coterie leave'.");
   g.add_note("passivate",
-             "A passive node still replicates and votes, but gets no locks, job runs or queue entries. It stays "
-             "passive, even across restarts, until you run 'coterie activate'.");
+             "A passive node still replicates and votes, but does not hold locks, run jobs or process queue entries. "
+             "It stays passive, even across restarts, until you run 'coterie activate'.");
   g.add_example("passivate", "coterie --node b passivate --drain 1m");
   g.add_example("tag", "coterie tag zone=frankfurt --remove rack");
   g.add_note("key generate",

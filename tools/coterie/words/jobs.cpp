@@ -57,8 +57,10 @@ class job_words : word_group {
         ->type_name("POLICY")
         ->check(CLI::IsMember({"fire_once", "skip", "fire_all"}))
         ->capture_default_str();
-    a->add_option("--overlap", job_.overlap,
-                  "Choose what happens if a run is due while the previous one is still running")
+    a->add_option(
+         "--overlap", job_.overlap,
+         "Choose what happens if a run is due while the previous one is still running: 'skip' drops the new run, "
+         "'allow' runs both, 'queue_one' makes the new run wait, and 'cancel_running' stops the previous run first")
         ->type_name("POLICY")
         ->check(CLI::IsMember({"skip", "allow", "queue_one", "cancel_running"}))
         ->capture_default_str();
@@ -80,8 +82,8 @@ class job_words : word_group {
                   "Wait this long before the first retry; the delay doubles with each retry [default: 30s]")
         ->type_name("DURATION");
     a->add_option("--jitter", job_.jitter,
-                  "Spread out jobs that are due at the same time, by delaying each job by its own fixed amount of up "
-                  "to DURATION")
+                  "Delay the job's runs by a fixed offset of up to DURATION, so that jobs with the same schedule do "
+                  "not all start at once")
         ->type_name("DURATION");
     a->add_option("--begin", job_.begin, "Start the job's schedule at this date or time")->type_name("TIME");
     a->add_option("--end", job_.end, "End the job's schedule at this date or time (exclusive)")->type_name("TIME");
@@ -91,7 +93,7 @@ class job_words : word_group {
         ->allow_extra_args(false);
     a->add_flag("--local", job_.local,
                 "Schedule the job on this node only, without replicating it. The job is deleted when the node stops or "
-                "the job's --runner is unregistered");
+                "your application unregisters the function that runs it");
     add_stale(add(g, "list", "List all jobs", [this] { return job_list(c, "", stale_); }));
     auto* s = add(g, "show", "Show a job's schedule and state", [this] { return job_list(c, name_, stale_); });
     s->add_option("ID", name_, "The ID of the job")->required();

@@ -52,7 +52,7 @@ class journal_words : word_group {
         ->capture_default_str();
     x->add_flag("--follow", process_.follow, "Keep running, and process new entries as they arrive");
     add_consumer(x, process_.consumer);
-    auto* n = add(g, "count", "Count the entries that this node has not processed",
+    auto* n = add(g, "count", "Count the journal entries that this node has not processed yet",
                   [this] { return journal_count(c, name_, stale_, consumer_); });
     n->add_option("NAME", name_, "The name of the journal")->required();
     add_stale(n);
@@ -82,8 +82,7 @@ class journal_words : word_group {
 
   static void add_consumer(CLI::App* to, std::string& name) {
     to->add_option("--consumer", name,
-                   "Act as this consumer, which has its own read position in the journal, instead of as the node's "
-                   "default consumer")
+                   "Use this consumer's read position in the journal instead of the node's default read position")
         ->type_name("NAME")
         ->check(not_empty());
   }

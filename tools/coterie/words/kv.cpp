@@ -33,8 +33,9 @@ class kv_words : word_group {
   }
   CLI::Option* add_conditions(CLI::App* to) {
     auto* revision =
-        to->add_option("--if-revision", value_.revision,
-                       "Write only if the key has this revision (compare-and-set); 0 means that the key must not exist")
+        to->add_option(
+              "--if-revision", value_.revision,
+              "Change the key only if it has this revision (compare-and-set); 0 means that the key must not exist")
             ->check(not_empty());
     add_lock(to);
     return revision;

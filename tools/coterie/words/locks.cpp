@@ -34,8 +34,7 @@ class lock_words : word_group {
         ->excludes(shared);
     add_duration(
         e, "--delay", [this](ms d) { exec_.delay = d; },
-        "Make others wait this long for the lock if this holder loses it without releasing it, e.g. in a crash "
-        "[default: 0s]");
+        "Keep the lock unavailable for this long if it is lost rather than released, e.g. in a crash [default: 0s]");
     auto* b = add(g, "break", "Force the release of a lock, regardless of who holds it",
                   [this] { return lock_break(c, name_, fence_); });
     b->add_option("NAME", name_, "The name of the lock")->required();

@@ -20,7 +20,7 @@ class node_words : word_group {
                   [this] { return run(c, said_to(run_command_)); });
     add_settings(r, run_);
     run_command_ = r;
-    config_command_ = add(&app, "config", "Validate and show a node's settings, and where each value was set",
+    config_command_ = add(&app, "config", "Validate a node's settings, and show each value and its source",
                           [this] { return sample_ ? show_sample() : show_config(c, said_to(config_command_)); });
     add_settings(config_command_, run_);
     config_command_->add_flag("--sample", sample_, "Print a sample configuration file that describes every setting");

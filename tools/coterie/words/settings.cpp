@@ -74,8 +74,8 @@ struct option_maker {
 
 void add_settings(CLI::App* app, run_options& to) {
   app->add_option("--config", to.config,
-                  "Read the node's settings, and the commands that jobs can run, from this TOML file. Settings are "
-                  "named like the command-line options. The command line overrides the file")
+                  "Read the node's settings and job commands from this TOML file. Settings are named like the "
+                  "command-line options. The command line overrides the file")
       ->type_name("FILE");
   for (const auto& s : settings::table()) {
     with_value(s, to, option_maker{app, s, to});

@@ -34,10 +34,9 @@ class LockInfo:
     """The current state of a lock.
 
     `mode` is "exclusive", "shared" or "semaphore". `held` and `waiters` count holders and waiting
-    callers. `idle` means that no client holds the lock, but the node that last held it has cached
-    the grant so that it can reacquire the lock quickly. `delayed` means that the lock is
-    temporarily unavailable because its holder disappeared without releasing it. This lasts for the
-    `delay` that the holder specified.
+    callers. `idle` means that no client holds the lock, but a node still has it cached for fast
+    reacquisition. `delayed` means that the lock is temporarily unavailable because its holder
+    disappeared without releasing it. This lasts for the `delay` that the holder specified.
     """
 
     name: str
@@ -363,7 +362,7 @@ class Answer:
 
     `result` is "answered" (`body` is the reply), "failed" (`body` is the handler's error), "nobody"
     (the node has no handler), "late" (timed out), "gone" (the node or handler went away),
-    "outdated" (the node is too old to support requests) or "busy" (too many pending requests).
+    "outdated" (the node's version does not support requests) or "busy" (too many pending requests).
     """
 
     node: str
@@ -407,8 +406,8 @@ class Job:
     """A scheduled job and its state.
 
     `next` and `last` are the times of its next and last runs. `runnable` is True if a handler for
-    the job is registered on an active (not standby) node. `waiting` is True if a due run is waiting
-    to start. Only `Jobs.get` fills in `params`.
+    the job is registered on a node that is not in passive mode. `waiting` is True if a due run is
+    waiting to start. Only `Jobs.get` fills in `params`.
     """
 
     id: str

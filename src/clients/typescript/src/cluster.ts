@@ -35,7 +35,7 @@ export interface ConnectOptions {
   caFile?: string | undefined;
   /** The time limit for each call, including retries. Defaults to 30 seconds. */
   timeoutMs?: number | undefined;
-  /** Cancels the `connect` call. It has no effect on the connected client. */
+  /** Abort this signal to cancel `connect`. Aborting has no effect once the client is connected. */
   signal?: AbortSignal | undefined;
 }
 
@@ -183,8 +183,8 @@ export class Cluster implements AsyncDisposable {
 
   /**
    * Shuts down all workers gracefully, cancels feeds and pending calls, and closes all sockets and
-   * timers. If you still hold a lock, its `lost` signal is aborted. The client then gives you one
-   * second to release the lock before it frees the lock itself.
+   * timers. If you still hold a lock, its `lost` signal is aborted. The lock is released
+   * automatically if you do not release it within one second.
    */
   close(): Promise<void> {
     return this.#transport.close();

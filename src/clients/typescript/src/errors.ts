@@ -90,8 +90,8 @@ export interface Problem extends Details {
   title: string;
   detail?: string;
   /**
-   * The number of seconds to wait before retrying. An error at the end of a streamed response uses
-   * this field instead of the Retry-After header.
+   * The number of seconds to wait before retrying. This field replaces the Retry-After header when
+   * an error occurs after a streamed response has started.
    */
   retryAfter?: number;
 }

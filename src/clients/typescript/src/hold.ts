@@ -31,8 +31,8 @@ export class Hold implements Guard, AsyncDisposable {
   readonly lost: AbortSignal;
   /**
    * A signal that asks you to finish your work and release the lock. It is aborted when the node
-   * that granted the lock is shutting down or switching to passive (standby) mode. It is also
-   * aborted when the lock is lost.
+   * that granted the lock is shutting down or being drained for maintenance. It is also aborted
+   * when the lock is lost.
    */
   readonly ending: AbortSignal;
 
@@ -65,8 +65,8 @@ export class Hold implements Guard, AsyncDisposable {
   }
 
   /**
-   * Whether the lock is still held. Each access compares the lock's lease with the clock, so it
-   * detects expiry even if a blocked event loop has delayed the `lost` signal.
+   * Whether the lock is still held. This becomes false as soon as the lock's lease expires, even if
+   * a blocked event loop has delayed the `lost` signal.
    */
   get valid(): boolean {
     this.#validity.check();

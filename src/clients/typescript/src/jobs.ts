@@ -27,7 +27,8 @@ export interface JobOrder {
   dstGap?: "shift" | "skip" | "at_transition";
   /**
    * Whether a cron job runs once or twice if its scheduled time occurs twice because the clocks go
-   * back at the end of daylight saving time.
+   * back at the end of daylight saving time. In automatic mode, it runs twice only if the cron
+   * second, minute or hour field contains a wildcard, range or step.
    */
   dstOverlap?: "automatic" | "first" | "both";
   /** Runs the job repeatedly at this interval. */
@@ -36,7 +37,7 @@ export interface JobOrder {
   at?: Date | string;
   /** No runs are scheduled before this time. */
   begin?: Date | string;
-  /** No runs are scheduled after this time. */
+  /** No runs are scheduled at or after this time. */
   end?: Date | string;
   /** Runs the job after each successful run of the job with this id. */
   after?: string;
@@ -69,8 +70,8 @@ export interface JobOrder {
   /** Restricts the job to nodes that have these tags. */
   tags?: Record<string, string>;
   /**
-   * The job's failure handler. The job runner registered under this name is called when a run has
-   * failed and will not be retried.
+   * The name of the handler to call when a run has failed and will not be retried. Register the
+   * handler with `Jobs.runner`.
    */
   onFailure?: string;
 }
@@ -97,7 +98,7 @@ export interface Job {
   last: string | null;
   lastOutcome: string | null;
   paused: boolean;
-  /** Whether a handler for this job is registered on at least one active (not standby) node. */
+  /** Whether a handler for this job is registered on a node that is not in passive mode. */
   runnable: boolean;
   waiting: boolean;
   tags: Record<string, string>;
@@ -151,9 +152,9 @@ export class Jobs {
   }
 
   /**
-   * Creates or replaces a job, and returns its version and next run time. With `replace: false`, an
-   * existing job is left unchanged. Throws a `CoterieError` with the code `bad_cron` for an invalid
-   * cron expression.
+   * Creates or replaces a job, and returns the version number of its definition and its next run
+   * time. With `replace: false`, an existing job is left unchanged. Throws a `CoterieError` with
+   * the code `bad_cron` for an invalid cron expression.
    */
   async put(
     id: string,

@@ -50,10 +50,7 @@ export interface LockInfo {
   held: number;
   waiters: number;
   acquired: string | null;
-  /**
-   * True if no client holds the lock, but the node that last held it has cached the grant so that
-   * it can reacquire the lock quickly.
-   */
+  /** True if no client holds the lock, but a node still has it cached for fast reacquisition. */
   idle: boolean;
   /**
    * True if the lock is temporarily unavailable because its holder disappeared without releasing

@@ -47,7 +47,8 @@ export interface Answer extends Content {
   /**
    * The outcome: `answered` (`text` is the reply), `failed` (`text` is the handler's error),
    * `nobody` (the node has no handler), `late` (timed out), `gone` (the node or handler went away),
-   * `outdated` (the node is too old to support requests) or `busy` (too many pending requests).
+   * `outdated` (the node's version does not support requests) or `busy` (too many pending
+   * requests).
    */
   readonly result: "answered" | "failed" | "nobody" | "late" | "gone" | "outdated" | "busy";
 }

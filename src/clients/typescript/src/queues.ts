@@ -147,8 +147,8 @@ export class Queue {
    *
    * If the handler returns, the entry is complete. If it throws, the entry is retried after a
    * backoff, and dead-lettered after its last attempt. Throw `Reject` to dead-letter it
-   * immediately. If the handler throws any other error after its `signal` has asked it to stop, the
-   * entry is requeued and the attempt does not count as a failure.
+   * immediately. Once the handler's `signal` is aborted, errors other than `Reject` requeue the
+   * entry without counting a failed attempt.
    */
   work(
     handler: (entry: QueueEntry, context: WorkContext) => unknown,

@@ -53,7 +53,10 @@ export interface GuardedOptions extends CallOptions {
 }
 
 export interface FeedOptions {
-  /** Cancels the feed. The loop that reads the feed then throws the signal's reason. */
+  /**
+   * Abort this signal to close the event stream. The `for await` loop that reads it then throws the
+   * signal's reason.
+   */
   signal?: AbortSignal | undefined;
 }
 

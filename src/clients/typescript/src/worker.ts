@@ -8,8 +8,8 @@ import { later, Scope } from "./waiting.js";
 export interface WorkContext {
   /**
    * A signal that is aborted when the handler must stop, because its work was cancelled, a shutdown
-   * has begun, or its lease is about to expire. A handler that stops early must throw, because
-   * returning reports success.
+   * has begun, or its lease is about to expire. A handler that stops early must throw; a normal
+   * return counts as success.
    */
   readonly signal: AbortSignal;
 }

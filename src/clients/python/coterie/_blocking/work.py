@@ -29,9 +29,8 @@ class Work(Facade[aio.Work]):
     The client sets the item's `stop` event when processing must end early, e.g. because the lease
     is expiring. Check `stop` regularly, and leave the block once it is set.
 
-    If the block ends after `stop` was set, the item normally counts as interrupted. However, if
-    your code never read `stop` and raised no exception, it cannot have stopped early in response,
-    so the item is reported as done.
+    If the block ends after `stop` was set, the item counts as interrupted. However, a block that
+    completes without ever accessing `stop` counts as done.
 
     An interrupted queue entry or journal batch is delivered again. An interrupted job run is
     recorded in the job's history as "lost" or "aborted". An interrupted request gets an error

@@ -64,13 +64,13 @@ class HoldFacts:
 class Hold(HoldFacts):
     """A handle for a lock, semaphore permit or election leadership that you have acquired.
 
-    `fence` is the fencing token, which increases with each new holder. Pass `guard` to a write to
-    make it fail if the lock is no longer held.
+    `fence` is the fencing token, which increases with each new holder. Pass `guard=hold.guard` to
+    make a write fail if the lock is no longer held.
 
     The `ending` event asks you to finish your work and release the lock. It is set when the node
-    that granted the lock is shutting down or switching to passive (standby) mode. The `lost` event
-    is set, along with `ending`, when the lock is lost. The body of the `async with` is then
-    cancelled, and LockLost is raised.
+    that granted the lock is shutting down or being drained for maintenance. The `lost` event is
+    set, along with `ending`, when the lock is lost. The body of the `async with` is then cancelled,
+    and LockLost is raised.
     """
 
     def __init__(self, held: Held) -> None:

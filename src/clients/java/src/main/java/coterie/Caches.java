@@ -64,8 +64,8 @@ public final class Caches {
   }
 
   /**
-   * Invalidates all entries of the named cache that are labelled with {@code tag}, cluster-wide. A
-   * Java {@link Cache} does not store tags, so it is cleared completely instead.
+   * Invalidates all entries of the named cache that are labelled with {@code tag}, cluster-wide.
+   * The Java client's {@link Cache} does not support tags, so it evicts all of its entries.
    */
   public void invalidateTagged(String cache, String tag) {
     tell(cache, null, Objects.requireNonNull(tag, "tag"), false);
@@ -81,7 +81,10 @@ public final class Caches {
     tell(cache, null, null, false);
   }
 
-  /** Returns a watch of the cache's invalidations, for use with your own cache implementation. */
+  /**
+   * Returns a {@link Watch} that delivers the cache's invalidations, for use with your own cache
+   * implementation.
+   */
   public Watch<Invalidation> watch(String cache) {
     return new Watch<>(client, () -> new InvalidationSource(cache));
   }

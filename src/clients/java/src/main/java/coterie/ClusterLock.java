@@ -6,8 +6,9 @@ import java.util.concurrent.locks.Lock;
  * A reentrant distributed lock, held by one thread in the cluster at a time. Threads may share this
  * object. {@code newCondition()} is not supported.
  *
- * <p>If the lock was lost, {@code unlock()} logs a warning instead of throwing, so check
- * {@link #hold()} first. Re-entering a lost lock throws {@link LockLostException}.
+ * <p>If the lock was lost, {@code unlock()} logs a warning instead of throwing. To detect the loss,
+ * call {@link #isHeldByCurrentThread()} before you unlock. Re-entering a lost lock throws
+ * {@link LockLostException}.
  */
 public interface ClusterLock extends Lock {
   /** Returns whether the current thread has acquired this lock and has not lost it. */

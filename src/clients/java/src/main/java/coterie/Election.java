@@ -42,7 +42,8 @@ public final class Election {
 
   /**
    * Joins the election and waits up to {@code wait} to be elected. Returns a {@link Hold} that you
-   * close to resign, or empty if the caller was not elected in time.
+   * close to resign, or empty if the caller was not elected in time. {@code label} describes this
+   * candidate to observers, e.g. by its address.
    *
    * @throws InterruptedException if the thread is interrupted while waiting
    */

@@ -52,8 +52,8 @@ public final class Hold implements AutoCloseable {
   }
 
   /**
-   * Returns a signal that is set when the node that granted the lock is shutting down or switching
-   * to passive (standby) mode. The lock is still valid at that point: finish your work and release
+   * Returns a signal that is set when the node that granted the lock is shutting down or being
+   * drained for maintenance. The lock is still valid at that point: finish your work and release
    * it.
    */
   public Signal ending() {

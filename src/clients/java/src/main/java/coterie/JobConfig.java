@@ -32,7 +32,8 @@ public final class JobConfig {
 
   /**
    * Whether a cron job runs once or twice if its scheduled time occurs twice because the clocks go
-   * back at the end of daylight saving time.
+   * back at the end of daylight saving time. In automatic mode, it runs twice only if the cron
+   * second, minute or hour field contains a wildcard, range or step.
    */
   public enum DstOverlap { AUTOMATIC, FIRST, BOTH }
 
@@ -59,7 +60,11 @@ public final class JobConfig {
     return with("zone", name);
   }
 
-  /** Sets how the cron schedule handles daylight saving time transitions. */
+  /**
+   * Sets how the cron schedule handles daylight saving time. {@code gap} applies to times that are
+   * skipped when the clocks go forward, and {@code overlap} to times that occur twice when they go
+   * back.
+   */
   public JobConfig dst(DstGap gap, DstOverlap overlap) {
     return with("dst_gap", gap).with("dst_overlap", overlap);
   }
@@ -79,7 +84,7 @@ public final class JobConfig {
     return with("begin", time);
   }
 
-  /** Sets the end of the job's schedule. No runs are scheduled after this time. */
+  /** Sets the end of the job's schedule. No runs are scheduled at or after this time. */
   public JobConfig end(Instant time) {
     return with("end", time);
   }
@@ -90,8 +95,8 @@ public final class JobConfig {
   }
 
   /**
-   * Sets the job's failure handler. The job runner registered under this name is called when a run
-   * has failed and will not be retried.
+   * Names the handler to call when a run has failed and will not be retried. Register the handler
+   * with {@link Scheduler#registerJobRunner}.
    */
   public JobConfig onFailure(String runner) {
     return with("on_failure", runner);

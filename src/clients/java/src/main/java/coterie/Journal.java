@@ -106,24 +106,24 @@ public final class Journal {
   }
 
   /**
-   * Returns a watch of new journal entries. Each subscriber receives the entries that are appended
-   * after it subscribes.
+   * Returns a {@link Watch} that delivers new journal entries. Each subscriber receives the entries
+   * that are appended after it subscribes.
    */
   public Watch<Event> follow() {
     return following("now");
   }
 
   /**
-   * Returns a watch of the entries with ids greater than {@code after}. Pass 0 to start at the
-   * oldest entry.
+   * Returns a {@link Watch} that delivers the entries with ids greater than {@code after}. Pass 0
+   * to start at the oldest entry.
    */
   public Watch<Event> follow(long after) {
     return following(Long.toString(after));
   }
 
   /**
-   * Passes batches of journal entries to {@code processor} until the returned subscription is
-   * closed. Each entry is delivered at least once.
+   * Passes batches of up to {@code batchSize} journal entries to {@code processor} until the
+   * returned subscription is closed. Each entry is delivered at least once.
    *
    * <p>The read position is saved under the name {@code consumer}, only on the first node in the
    * client's address list. Processing therefore pauses while that node is down. Clients that use

@@ -7,8 +7,8 @@ import java.util.List;
  * The current state of a lock.
  *
  * @param mode {@code exclusive}, {@code shared} or {@code semaphore}
- * @param idle true if no client holds the lock, but the node that last held it has cached the grant
- *     so that it can reacquire the lock quickly
+ * @param idle true if no client holds the lock, but a node still has it cached for fast
+ *     reacquisition
  */
 public record LockInfo(String name, String mode, List<Holder> holders, int waiters, boolean idle) {
   /** One holder of a lock, with its node, fencing token and label. */

@@ -28,7 +28,10 @@ public final class Messaging {
     client.transport().call(new Request("POST", "messages", channel).body(bytes));
   }
 
-  /** Returns a watch of all messages on the channel, including those that this client publishes. */
+  /**
+   * Returns a {@link Watch} that delivers all messages on the channel, including those that this
+   * client publishes.
+   */
   public Watch<Message> watch(String channel) {
     return messages(channel, false);
   }

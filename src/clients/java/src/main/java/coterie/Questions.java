@@ -29,7 +29,7 @@ public final class Questions {
    *
    * @param result {@code answered}, {@code failed} (the body is the handler's error),
    *     {@code nobody} (the node has no handler), {@code late} (timed out), {@code gone} (the node
-   *     or handler went away), {@code outdated} (the node is too old to support requests) or
+   *     or handler went away), {@code outdated} (the node's version does not support requests) or
    *     {@code busy} (too many pending requests)
    */
   public record Answer(String node, String result, byte[] bytes) {
@@ -56,17 +56,18 @@ public final class Questions {
   }
 
   /**
-   * Sends a request to all live nodes and returns one answer per node. {@code patience} is the
-   * reply timeout. If a node does not reply in time, the {@code result} of its answer is
-   * {@code late}.
+   * Sends {@code question} to the handler for {@code channel} on every live node, and returns one
+   * answer per node. {@code patience} is the reply timeout. If a node does not reply in time, the
+   * {@code result} of its answer is {@code late}.
    */
   public List<Answer> askAll(String channel, byte[] question, Duration patience) {
     return asking(null, channel, question, patience);
   }
 
   /**
-   * Sends a request to the named node and returns its answer. {@code patience} is the reply
-   * timeout. If the node does not reply in time, the {@code result} of the answer is {@code late}.
+   * Sends {@code question} to the handler for {@code channel} on the named node, and returns its
+   * answer. {@code patience} is the reply timeout. If the node does not reply in time, the
+   * {@code result} of the answer is {@code late}.
    */
   public Answer ask(String node, String channel, byte[] question, Duration patience) {
     if (node.isEmpty()) {

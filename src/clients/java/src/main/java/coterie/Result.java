@@ -34,7 +34,8 @@ public final class Result {
   /**
    * Reports a failure that should be retried. A queue entry or journal batch is redelivered after a
    * backoff; a queue entry with no attempts left is dead-lettered. A job run fails, and is retried
-   * only if the job was configured with {@link JobConfig#retries}.
+   * only if the job was configured with {@link JobConfig#retries}. {@code why} is the error
+   * message.
    */
   public static Result retry(String why) {
     return new Result("again", Map.of("message", shortened(why)));
@@ -47,7 +48,7 @@ public final class Result {
 
   /**
    * Reports a failure, and retries the queue entry or journal batch after the given backoff instead
-   * of the default one.
+   * of the default one. {@code why} is the error message.
    *
    * @throws IllegalArgumentException if the backoff is negative or longer than 10 years
    */
@@ -61,8 +62,8 @@ public final class Result {
   }
 
   /**
-   * Dead-letters a queue entry without further attempts. For a job run or journal batch, this has
-   * the same effect as {@link #retry(String)}.
+   * Dead-letters a queue entry immediately, with {@code why} as the error message. For a job run or
+   * journal batch, this has the same effect as {@link #retry(String)}.
    */
   public static Result reject(String why) {
     return new Result("failed", Map.of("message", shortened(why)));
@@ -75,8 +76,8 @@ public final class Result {
 
   /**
    * Hands the queue entry, job run or journal batch back to be delivered again, without counting a
-   * failed attempt. If a job run has already been asked to stop, it ends instead, and the job's
-   * history records it as {@code lost} or {@code aborted}.
+   * failed attempt. The exception is a job run whose {@code stop} signal is set: that run ends and
+   * is recorded as {@code lost} or {@code aborted}.
    */
   public static Result requeue() {
     return new Result("back", Map.of());

@@ -38,8 +38,8 @@ public final class Scheduler {
   /**
    * A scheduled job and its state.
    *
-   * @param runnable whether a handler for this job is registered on at least one active (not
-   *     standby) node
+   * @param runnable whether a handler for this job is registered on at least one node that is not
+   *     in passive mode
    * @param parameters the job's parameters, which are included only if the job was fetched with
    *     {@link Scheduler#getJobDetails}
    */
@@ -69,9 +69,10 @@ public final class Scheduler {
   }
 
   /**
-   * Registers a handler, called a runner, to execute the jobs whose runner name is {@code key}. The
-   * handler may be called concurrently. It is registered with one node, and each node accepts only
-   * one runner per name. Close the returned subscription to unregister it.
+   * Registers {@code runner} as the handler for jobs configured with
+   * {@code JobConfig.forJobRunnerKey(key)}. The handler may be called concurrently. It is
+   * registered with one node, and each node accepts only one runner per name. Close the returned
+   * subscription to unregister it.
    *
    * @throws CoterieException with the code {@code exists} if this client has already registered the
    *     name, or if the name is taken on every node known to the client

@@ -34,7 +34,8 @@ public final class Values {
   }
 
   /**
-   * Sets the key to a string, with a TTL or conditions, and returns its new revision.
+   * Sets the key to a string and returns its new revision. {@code options} can add a TTL or make
+   * the write conditional.
    *
    * @throws OtherRevisionException if the key does not have the expected revision
    * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
@@ -44,7 +45,8 @@ public final class Values {
   }
 
   /**
-   * Sets the key to a binary value, with a TTL or conditions, and returns its new revision.
+   * Sets the key to a binary value and returns its new revision. {@code options} can add a TTL or
+   * make the write conditional.
    *
    * @throws OtherRevisionException if the key does not have the expected revision
    * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
@@ -73,7 +75,7 @@ public final class Values {
   }
 
   /**
-   * Removes the key if the conditions are met, and returns whether it existed.
+   * Removes the key if the conditions in {@code options} are met, and returns whether it existed.
    *
    * @throws OtherRevisionException if the key does not have the expected revision
    * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
@@ -112,9 +114,9 @@ public final class Values {
   }
 
   /**
-   * Returns a watch of the changes under this prefix after the given revision. If the cluster no
-   * longer retains those changes, the watch instead starts with a {@code RESET} event, followed by
-   * the current value of every matching key.
+   * Watches the keys with this prefix for changes made after revision {@code after}. If the cluster
+   * no longer retains those changes, the watch instead starts with a {@code RESET} event, followed
+   * by the current value of every matching key.
    */
   public Watch<ValueEvent> watch(String prefix, long after) {
     return new Watch<>(client, () -> new ValueSource(() -> below(prefix), after));
