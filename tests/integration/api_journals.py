@@ -62,9 +62,13 @@ def journal_options(a: door, b: door) -> None:
 
 
 def output(a: door, b: door) -> None:
+    def latest() -> list[dict]:
+        return a("GET", "runs/say", limit=1).body["items"]
+
     def run() -> dict:
+        before = latest()  # A run appears in the history only when a node has claimed it.
         eventually(lambda: a("POST", "runs/say").status == 202)
-        return eventually(lambda: next((r for r in a("GET", "runs/say", limit=1).body["items"] if r["outcome"]), None))
+        return eventually(lambda: next((r for r in latest() if r["outcome"] and r not in before), None), 30)
 
     same("an unknown job has no output", b("GET", "output/say").code, "not_found")
     a("PUT", "jobs/say", {**DAILY, "params": {"word": "first"}})
