@@ -154,7 +154,7 @@ struct [[gnu::abi_tag("since_0_4")]] start_terms {
   std::filesystem::path api_socket{};
   /// The access level of clients that connect through api_socket: "read", "write" or "operate" (administrator).
   std::string api_socket_role = "write";
-  bool api_audit = false;  ///< If true, every change made through the HTTP API is logged.
+  bool api_audit = false;  ///< If true, the HTTP API logs every change and every refused request.
 
   /// If true, the node never votes or leads, so stopping it cannot cost the cluster its quorum. Use it for short-lived
   /// nodes.
