@@ -179,7 +179,7 @@ result<restored> from_home_once(const std::filesystem::path& old, const new_home
   const auto& r = *found;
   if (r.damaged)
     return fail(errc::unavailable, fmt::format("the data in {} is damaged ({}): use another node's data directory, or "
-                                               "start this node so that its peers can repair it",
+                                               "start the damaged node so that its peers can repair it",
                                                old.string(), r.damaged->what));
   if (!r.acceptor.committed)
     return fail(errc::bad_argument,

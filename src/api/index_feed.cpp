@@ -301,7 +301,7 @@ void index_feed::impl::count_missing(std::uint64_t after) {
 result<bool> index_feed::impl::wait_current(ms timeout) {
   if (is_here())
     return fail(errc::in_callback,
-                "an index feed cannot be waited for from one of its own callbacks, because that would deadlock");
+                "waiting for an index feed in one of its own callbacks would deadlock: wait on another thread");
   const auto until = std::chrono::steady_clock::now() + std::clamp(timeout, ms(0), ms(std::chrono::hours(24 * 365)));
   if (const auto seen = node->calls.ask(wire::wait_visible{}, timeout); !seen) {
     if (seen.error().code == errc::timeout || seen.error().code == errc::indeterminate) return false;

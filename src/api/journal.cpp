@@ -76,8 +76,9 @@ result<std::uint64_t> cursor_after(const std::vector<journal_entry>& batch, cons
   if (it == batch.end())
     return fail(
         errc::bad_argument,
-        fmt::format("the handler returned id {}, which is not in its batch ({} to {}): the cursor was not moved", p.id,
-                    batch.front().id, batch.back().id));
+        fmt::format(
+            "the journal handler returned id {}, which is not in its batch ({} to {}): the cursor was not moved", p.id,
+            batch.front().id, batch.back().id));
   if (p.how == processed::kind::partial) return p.id;
   return it == batch.begin() ? 0 : std::prev(it)->id;
 }
@@ -97,7 +98,7 @@ result<std::size_t> process(node_core& n, const place& at, std::size_t max, cons
   const auto* mark = n.mark_of(at.consumer.empty() ? name : name + "/" + at.consumer);
   if (runtime::callback_scope::inside(mark))
     return fail(errc::in_callback,
-                fmt::format("this thread is already processing {}: a nested call would deadlock", name));
+                fmt::format("this thread is already processing the journal {}: a nested call would deadlock", name));
   const auto size = batch_size(max);
   if (!size) return tl::unexpected(size.error());
   auto begun = n.calls.open(wire::begin_process{name, *size, at.consumer}, [](const wire::response&, bool) {});

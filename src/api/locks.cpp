@@ -174,8 +174,9 @@ result<bool> lock_core::acquire(const std::string& name, const lock_options& o, 
                                 const std::stop_token* stop) {
   if (auto* h = holds_->find(name)) {
     if (h->grant->shared)
-      return fail(errc::bad_argument,
-                  fmt::format("this thread holds {} in shared mode: unlock it before locking it exclusively", name));
+      return fail(
+          errc::bad_argument,
+          fmt::format("this thread holds the lock {} in shared mode: unlock it before locking it exclusively", name));
     return again(*h);
   }
   if (stop != nullptr && stop->stop_requested()) return false;
@@ -199,7 +200,8 @@ result<bool> lock_core::share(const std::string& name, const lock_options& o, st
 result<bool> lock_core::again(local::lock_hold& h) const {
   if (!valid(*h.grant))
     return fail(errc::lock_lost,
-                fmt::format("{} was lost while this thread held it: unlock it before locking it again", h.grant->name));
+                fmt::format("the lock {} was lost while this thread held it: unlock it before locking it again",
+                            h.grant->name));
   ++h.depth;
   return true;
 }

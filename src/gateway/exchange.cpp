@@ -140,7 +140,7 @@ void exchange::let_in() {
   if (route_->has_name()) {
     name = decoded(path.substr(std::min(version_1.size() + route_->path.size(), path.size())));
     if (!name.empty() && query.has("name"))
-      refuse(errc::bad_argument, "the name is specified in both the path and the query: remove one of them");
+      refuse(errc::bad_argument, "the resource name is specified in both the URL path and ?name=: remove one of them");
     name = query.text("name", name);
     if (name.empty())
       refuse(errc::bad_name, "the resource name is empty: append it to the URL path, or pass it as ?name=");

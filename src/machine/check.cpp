@@ -405,9 +405,11 @@ struct checker {
 }  // namespace
 
 result<void> check_name(std::string_view what, std::string_view name) {
-  if (name.empty()) return fail(errc::bad_name, fmt::format("the {} name is empty: give 1 to 255 bytes", what));
+  if (name.empty())
+    return fail(errc::bad_name, fmt::format("the {} name is empty: give a name of 1 to 255 bytes", what));
   if (name.size() > 255)
-    return fail(errc::bad_name, fmt::format("the {} name has {} bytes: give 1 to 255 bytes", what, name.size()));
+    return fail(errc::bad_name,
+                fmt::format("the {} name has {} bytes: give a name of 1 to 255 bytes", what, name.size()));
   for (std::size_t at = 0; at < name.size();) {
     const auto start = at;
     const auto point = next_point(name, at);
@@ -420,7 +422,7 @@ result<void> check_name(std::string_view what, std::string_view name) {
 result<void> check_journal(std::string_view name, std::string_view what) {
   if (name.empty() || name.size() > 255)
     return fail(errc::bad_name,
-                fmt::format("the {} name has {} characters: give 1 to 255 characters", what, name.size()));
+                fmt::format("the {} name has {} characters: give a name of 1 to 255 characters", what, name.size()));
   const auto bad = std::find_if_not(name.begin(), name.end(), [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '.';
   });

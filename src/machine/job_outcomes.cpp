@@ -35,9 +35,11 @@ std::optional<answer> job_table::may_not_follow(const turn& t, const schedule_jo
   const auto& after = c.config.after;
   if (after.empty()) return std::nullopt;
   if (auto others = followers_of(after); std::erase(others, c.id), others.size() >= t.max.followers_per_job)
-    return refuse(errc::limit,
-                  fmt::format("{} jobs already run after '{}', which is the limit: make this job follow another one",
-                              others.size(), after));
+    return refuse(
+        errc::limit,
+        fmt::format(
+            "{} jobs are already set to run after '{}', which is the limit: make this job follow a different job",
+            others.size(), after));
   // There is no circle yet, so this ends.
   for (std::string_view before = after; !before.empty();) {
     if (before == c.id)

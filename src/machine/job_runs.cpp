@@ -113,7 +113,7 @@ std::optional<answer> job_table::too_early(const job_record& job, const turn& t)
   if (t.level < level_with::job_claims || left <= milliseconds(0) || left > t.max.claim_ahead) return std::nullopt;
   auto wait = refuse(
       errc::unavailable,
-      fmt::format("a run of the job '{}' is about to begin, so the request was not applied: retry the call", job.id));
+      fmt::format("the job '{}' cannot be changed while one of its runs is about to begin: retry the call", job.id));
   wait.value = static_cast<std::uint64_t>(left.count());
   return wait;
 }

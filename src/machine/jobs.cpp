@@ -312,8 +312,8 @@ answer job_table::assign(turn& t, const assign_job& c, const registry& who) {
     return refuse(errc::not_owner,
                   "a job cannot be assigned to a node in advance: a node is chosen separately for each run");
   if (c.version != job.version || (c.owner && (!is_free(job, t, who) || !who.may_own(c.owner, job.config.runner))))
-    return refuse(errc::not_owner, fmt::format("the job '{}' or its node's session changed while the request was being "
-                                               "processed, so the request was not applied",
+    return refuse(errc::not_owner, fmt::format("the job '{}' was not reassigned: the job has changed or is still "
+                                               "assigned elsewhere, or the chosen node cannot run it",
                                                c.id));
   set_owner(t, it, c.owner);
   return done();

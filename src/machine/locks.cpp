@@ -136,9 +136,9 @@ answer lock_table::end(turn& t, const lock_end& c, const registry& who) {
                                                "owner has it; see coterie lock show",
                                                c.name, c.fence));
   if (!c.by_hand && (!h->until || *h->until > t.lived))
-    return refuse(errc::held,
-                  "the lock cannot be freed until its lock delay is over: this waiting period gives the previous owner "
-                  "time to stop");
+    return refuse(
+        errc::held,
+        "the leader tried to free a lock before its lock delay was over, so the lock stays held: no action is needed");
   if (c.by_hand && !h->until) t.happened.emplace_back(lock_broken{it->second.name, *h});
   const auto fence = fence_of(*h);
   free(t, it, who, false, [&](const lock_holder& x) { return fence_of(x) == fence; });

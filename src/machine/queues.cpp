@@ -65,10 +65,12 @@ answer queue_table::refuse_keys(const turn& t, const std::string& name) const {
     return refuse(errc::limit, fmt::format("the cluster holds {} idempotency keys, at most {} are allowed: wait, or "
                                            "shorten the queues' deduplication windows",
                                            keys_.size(), t.max.queue_keys));
-  return refuse(errc::limit,
-                fmt::format("the queue '{}' holds {} of the cluster's {} idempotency keys and has room for {} more: "
-                            "wait, or shorten the deduplication window of the queues that hold the most",
-                            name, keys_.size(name), keys_.size(), key_room(name, t.max, t.level)));
+  return refuse(
+      errc::limit,
+      fmt::format(
+          "too many idempotency keys: the queue '{}' holds {} of the cluster's {} idempotency keys and has room for {} "
+          "more; wait for keys to expire, or shorten the deduplication window of the queues that hold the most",
+          name, keys_.size(name), keys_.size(), key_room(name, t.max, t.level)));
 }
 
 // ---- commands ------------------------------------------------------------------------------------------------------

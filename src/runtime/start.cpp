@@ -45,7 +45,8 @@ result<void> check_api(const driver_options& o) {
     return fail(errc::bad_argument, "--api-certificate and --api-names require an API port: set --api");
   if (!api.port) return {};
   if (o.engine.gossip_only)
-    return fail(errc::bad_argument, "--api requires API tokens, which are not available with --gossip-only");
+    return fail(errc::bad_argument,
+                "--api requires API tokens, which are not available with --gossip-only: remove one of the two options");
   const auto hosts = net::resolve_now(api.port.host);
   if (!hosts) return tl::unexpected(hosts.error());
   const auto is_here = [](const auto& a) { return net::unmapped(a).is_loopback(); };
@@ -227,8 +228,8 @@ result<opened_home> open_home(const driver_options& o) {
   if (lost && !o.rejoin)
     return fail(errc::unavailable,
                 fmt::format("the data in {} has lost writes ({}): start the node with --rejoin to join as a new node "
-                            "and copy the state from the other nodes; if there are none, `coterie cluster recover "
-                            "--from {}` creates a new cluster from the remaining data",
+                            "and copy the state from the other nodes; if no other node is left, `coterie cluster "
+                            "recover --from {}` creates a new cluster from the remaining data",
                             o.home.string(), *lost, o.home.string()));
   if (lost) {
     p = prepare({}, false);

@@ -64,8 +64,8 @@ result<void> replace(const std::filesystem::path& path, std::string_view text) {
 result<secret_text> read_keys(const std::filesystem::path& path) {
   if (keyring::parse(path.native(), ""))  // never in an error: those are logged
     return fail(errc::bad_argument,
-                "expected the path of a key file, but got a key itself: generate a new key, because other users can "
-                "see command lines");
+                "expected the path of a key file, but got a key itself: generate a new key and pass its file, because "
+                "other users may have seen this key on the command line");
   const secret_memory to(most_in_file);
   const auto size = read_secrets(path, to.all());
   if (!size) return refuse(path, size.error().code, size.error().message);
@@ -86,7 +86,7 @@ result<changed_keys> change_keys(const std::filesystem::path& path, std::string_
   const auto edited = edit(text->view());
   if (!edited) return refuse(path, edited.error().code, edited.error().message);
   if (edited->view().size() >= most_in_file)
-    return refuse(path, errc::limit, "the edited file would be too long: shorten its comments");
+    return refuse(path, errc::limit, "the edited key file would be too long: shorten its comments");
   auto keys = keyring::parse(edited->view(), cluster);
   if (!keys) return refuse(path, keys.error().code, keys.error().message);
   const bool changes = *edited != *text;

@@ -92,7 +92,7 @@ secret_memory::~secret_memory() {
 result<std::shared_ptr<const keyring>> keyring::parse(std::string_view text, std::string_view cluster) {
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff") || text.find('\0') != text.npos)
     return fail(errc::bad_argument,
-                "the file is not plain text: save it as UTF-8, or make it with coterie key generate");
+                "the file is not plain text: save it as UTF-8, or create a new key file with 'coterie key generate'");
   if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
   if (auto able = check_algorithms(); !able) return tl::unexpected(able.error());
   const std::shared_ptr<keyring> ring(new keyring());

@@ -84,8 +84,8 @@ result<void> store::impl::open_database(const std::string& path) {
   const auto name = directory.path().string();
   const auto text = s.ToString();
   if (s.IsInvalidArgument() && text.find("olumn famil") != std::string::npos) {
-    return fail(errc::unavailable, fmt::format("{} was written by another version ({}): run that version, or move the "
-                                               "directory away so that the node joins under a new id",
+    return fail(errc::unavailable, fmt::format("{} was written by another version of coterie ({}): run that version, "
+                                               "or move the directory away so that the node joins under a new id",
                                                name, text));
   }
   if (s.IsCorruption() || s.IsPathNotFound() || s.IsInvalidArgument() || s.IsNotSupported()) {

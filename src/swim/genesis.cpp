@@ -468,9 +468,9 @@ result<void> genesis::init_without(const std::vector<address>& seeds, instant no
                             state_.id.short_str()));
   }
   if (std::none_of(slots_.begin(), slots_.end(), [](const slot& s) { return s.own; })) {
-    return fail(
-        errc::unavailable,
-        "this node is not a seed, or has not found itself in the seed list yet: run the command on one of the seeds");
+    return fail(errc::unavailable,
+                "this node is not a seed, or has not yet recognized its own address in the seed list: run the command "
+                "on one of the seeds");
   }
   genesis_options changed = opt_;
   changed.without.clear();
@@ -498,16 +498,17 @@ result<void> genesis::init_without(const std::vector<address>& seeds, instant no
 
 result<std::uint64_t> genesis::discard(cluster_id record, instant now) {
   if (state_.id) {
-    return fail(errc::exists,
-                fmt::format("this node is already in cluster {}: its bootstrap record cannot be discarded",
-                            state_.id.short_str()));
+    return fail(errc::exists, fmt::format("this node is already in cluster {}: 'coterie cluster init --discard' works "
+                                          "only before the cluster forms, so nothing was changed",
+                                          state_.id.short_str()));
   }
   if (!state_.accepted || state_.accepted->id() != record) {
-    return fail(errc::not_found, fmt::format("this node has not accepted a bootstrap record with the id {} ({}): check "
-                                             "the record id with coterie status",
-                                             record.str(),
-                                             state_.accepted ? "the one held is " + state_.accepted->id().str()
-                                                             : std::string("none is held")));
+    return fail(
+        errc::not_found,
+        fmt::format(
+            "--discard {} matches no bootstrap record on this node ({}): check the record id with 'coterie status'",
+            record.str(),
+            state_.accepted ? "the one held is " + state_.accepted->id().str() : std::string("none is held")));
   }
   say(log_level::warn, "init --discard: the accepted record " + record.str() + " was erased by the operator");
   state_.accepted.reset();

@@ -16,10 +16,9 @@ result<std::string> id_to_give_up(const start_terms& t) {
   auto id = t.give_up.substr(0, std::min(t.give_up.find("…"), t.give_up.find("...")));
   for (auto& c : id) c = c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
   if (t.give_up.empty() || (id.size() >= 4 && id.find_first_not_of("0123456789abcdef") == id.npos)) return id;
-  return fail(
-      errc::bad_argument,
-      fmt::format("'{}' is not a valid id for the cluster to abandon: give at least the first 4 digits of its id",
-                  t.give_up));
+  return fail(errc::bad_argument, fmt::format("'{}' is not a valid id for the cluster to abandon: give at least the "
+                                              "first 4 digits of its id, in hexadecimal",
+                                              t.give_up));
 }
 
 result<runtime::api_options> api_options_of(const start_terms& t) {

@@ -31,7 +31,8 @@ std::vector<call_id> member_waits::take_done() {
       done.push_back(id);
     else if (ctx_.now.steady >= w.deadline)
       ctx_.refuse(id, errc::timeout,
-                  fmt::format("{} of {} members are alive{}: see coterie status", there, w.count, wrong(w)));
+                  fmt::format("the wait for members timed out; {} of {} members are alive{}: see coterie status", there,
+                              w.count, wrong(w)));
     return fits || ctx_.now.steady >= w.deadline;
   });
   return done;

@@ -24,7 +24,7 @@ void ending::begin(call_id id, end_wanted how, duration timeout) {
     std::size_t others = 0;
     for (const auto& [m, x] : all_.replica->machine().members()) others += m != ctx_.self && !x.removed;
     if (others == 0)
-      return ctx_.refuse(id, errc::unavailable, "the last member cannot leave its cluster: stop it instead");
+      return ctx_.refuse(id, errc::unavailable, "the last member cannot leave its cluster: stop the node instead");
     const auto may_vote = [this](const auto& m) {
       return m.first != ctx_.self && !m.second.removed && !is_non_voter(m.first, all_.members);
     };

@@ -74,8 +74,8 @@ std::optional<wire::as_of> reads::own_state(call_id id, const wire::staleness& w
                                      "may be arbitrarily stale, because the node has not reached a quorum since it "
                                      "started or cannot determine the age");
   ctx_.refuse(id, errc::unavailable,
-              fmt::format("the state of this node, as of entry {}, {}; the requested maximum age is {} ms: use another "
-                          "node or a linearizable read",
+              fmt::format("this node's replica (as of entry {} of the log) {}; the requested maximum age is {} ms: use "
+                          "another node or a linearizable read",
                           applied, how_old, wanted.max_age->count()));
   return std::nullopt;
 }

@@ -349,7 +349,9 @@ void journal_calls::remove(call_id id, const wire::remove_consumer& r) {
   if (!place) return ctx_.reply(id, place.error());
   if (r.consumer.empty()) return ctx_.refuse(id, errc::bad_name, "the consumer name is empty: specify a consumer");
   if (queues_.contains(*place))
-    return ctx_.refuse(id, errc::unavailable, fmt::format("{} is processing entries: stop the consumer first", *place));
+    return ctx_.refuse(
+        id, errc::unavailable,
+        fmt::format("the consumer {} is processing entries: stop the consumer first, then remove it", *place));
   if (std::ranges::any_of(watchers_, [&](const auto& w) { return w.second == *place; }))
     return ctx_.refuse(
         id, errc::unavailable,

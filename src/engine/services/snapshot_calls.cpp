@@ -33,7 +33,9 @@ void snapshot_calls::begin(call_id id, replica& rep) {
 
 void snapshot_calls::next(call_id id, const wire::read_snapshot& r) {
   if (!views_.contains(r.view))
-    return ctx_.refuse(id, errc::not_found, "this snapshot is no longer open: start a new snapshot");
+    return ctx_.refuse(id, errc::not_found,
+                       "the snapshot being read is no longer open on the node, for example because reading paused too "
+                       "long: start a new snapshot");
   read_page(id, r.view, r.from);
 }
 

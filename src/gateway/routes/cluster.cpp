@@ -118,7 +118,7 @@ void add_token(exchange& x) {
                                      a.word<role>("role", {"read", "write", "operate"}), a.texts("names"),
                                      a.time("ends").value_or(wall_time())};
   if (a.has("ends") && record.ends <= x.all.node.now().wall)
-    refuse(errc::bad_argument, "'ends' is in the past: specify a future expiry time, or omit it");
+    refuse(errc::bad_argument, "'ends' is in the past: specify a future expiry time for the token, or omit it");
   auto shown = render::to_json(record);
   shown["token"] = token;
   x.ask(wire::add_token{record}, [&x, shown = std::move(shown)](const wire::done&) { x.reply(shown); });
@@ -133,7 +133,8 @@ void describe(exchange& x) { x.reply("application/json", openapi(), ""); }
 void explain(exchange& x) {
   const auto* kind = find_problem_kind(x.name);
   if (kind == nullptr)
-    refuse(errc::not_found, "unknown error code: the field x-problems in /v1/openapi.json lists all codes");
+    refuse(errc::not_found,
+           "the URL names an unknown error code: the field x-problems in /v1/openapi.json lists all codes");
   x.reply(document_of(*kind));
 }
 

@@ -67,7 +67,8 @@ void add_entries(exchange& x) {
 void set_queue(exchange& x) {
   if (x.asked.body.empty())
     refuse(errc::bad_argument,
-           "the body is empty: send the queue's options as a JSON object, or {} to reset all of them");
+           "the body is empty: send the queue's options as a JSON object, or send the empty object {} to reset all of "
+           "them");
   const auto o = x.body("queue_options").parse(render::queue_option_fields);
   x.ask(wire::set_queue{x.name, o}, [&x, o](const wire::done&) { x.reply(render::to_json(o)); });
 }

@@ -54,7 +54,8 @@ work::work(exchange& of, bool needs_activity)
       renewal_(x.all, x.guarded([this] { beat(); })) {
   if (!x.asked.body.empty())
     refuse(errc::bad_argument,
-           "sending results in the request body requires Transfer-Encoding: chunked; otherwise use POST /v1/results");
+           "a worker's request may have a body only with Transfer-Encoding: chunked; set that header, or omit the body "
+           "and send results with POST /v1/results");
   if (needs_activity_ && x.all.is_passive()) throw node_is_passive();
   x.be_named(tickets_begin_);
 }

@@ -482,8 +482,8 @@ int home(const common& c) {
   const auto directory = home_of(socket);
   if (!directory)
     throw command_error(failed,
-                        "cannot determine the data directory, because this node's control socket is outside it: see "
-                        "the node's --data option");
+                        "cannot determine the data directory from the path of the node's control socket: look up the "
+                        "--data option that the node was started with");
   std::optional<std::string> shared;
   try {
     shared = c.connect().ask(wire::get_plugins{}, c.patience()).shared_home;

@@ -75,7 +75,8 @@ class show_case {
             fmt::format("the demo failed, because these operations were not observed on another node within 60 s: {}",
                         missing()));
       if (std::ranges::all_of(cluster_.nodes(), &local_node::gone))
-        throw command_error(failed, "all nodes have exited" + cluster_.last_log(cluster_.nodes().front()));
+        throw command_error(failed,
+                            "all nodes of the local cluster have exited" + cluster_.last_log(cluster_.nodes().front()));
     }
     return opt_.once ? failed : ok;
   }

@@ -32,7 +32,7 @@ std::string standard_input() {
       throw command_error(
           failed,
           fmt::format(
-              "the value is longer than {} bytes: store the data elsewhere, and put a reference to it in the key",
+              "the value is longer than {} bytes: store the data elsewhere, and use a reference to it as the value",
               most));
   }
 }

@@ -287,9 +287,9 @@ class exec {
     // A release would skip the lock delay, which protects the work that the stopped command left in progress.
     if (!was_stopped || opt_.delay == 0ms) release();
     if (was_stopped)
-      throw command_error(failed,
-                          fmt::format("{} was lost ({}): {} was stopped", opt_.name, lost_, opt_.command.front()),
-                          errc::lock_lost);
+      throw command_error(
+          failed, fmt::format("{} was lost ({}): the command {} was stopped", opt_.name, lost_, opt_.command.front()),
+          errc::lock_lost);
     return exit_status(*ended_);
   }
 

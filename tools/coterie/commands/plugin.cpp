@@ -110,7 +110,8 @@ int plugin_check(const common& c, const std::string& shared_home) {
   if (!shared_home.empty() && !all.found)
     throw command_error(
         failed,
-        fmt::format("{} has no folder `plugins`: specify the shared directory (--shared-home of the nodes)", home));
+        fmt::format("{} has no folder `plugins`: specify the directory that the nodes use as their --shared-home",
+                    home));
   std::vector<plugin_finding> found;
   look_at_manifests(all, found);
   if (nodes) look_at_nodes(*nodes, all, found);

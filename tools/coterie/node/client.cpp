@@ -117,8 +117,9 @@ fs::path find_node(const std::string& given, ms patience) {
   std::vector<found_node> named;
   std::copy_if(nodes.begin(), nodes.end(), std::back_inserter(named), [&](const auto& n) { return n.name == said; });
   if (named.size() > 1)
-    throw command_error(wrong_usage, fmt::format("{} nodes are called {}: give the socket of one with --node:{}",
-                                                 named.size(), said, list(named)));
+    throw command_error(
+        wrong_usage, fmt::format("{} nodes are called {}: choose one by passing its socket to --node:{}", named.size(),
+                                 said, list(named)));
   if (named.size() == 1) return named.front().socket;
   if (said.find(':') != std::string::npos)
     if (auto p = by_address(nodes, said, patience)) return *p;

@@ -216,9 +216,11 @@ int show_config(const common& c, const run_options& said) {
   const auto l = look_at(c, said);
   const bool of_node = said.given.empty() && !l.socket.empty();
   if (of_node && !l.noted)
-    throw command_error(failed, fmt::format("{} has not recorded its settings (embedded nodes and nodes without --data "
-                                            "never do): pass the options instead, e.g. coterie config --config FILE",
-                                            l.node.empty() ? l.home.string() : l.node));
+    throw command_error(
+        failed,
+        fmt::format("{} has not recorded its settings, so they cannot be shown (embedded nodes and nodes without "
+                    "--data never record them): pass the node's options instead, e.g. 'coterie config --config FILE'",
+                    l.node.empty() ? l.home.string() : l.node));
   if (!of_node) refuse_what_cannot_run(l.options);
   const auto all = to_json(in_force(l.options));
   if (c.as_json) {

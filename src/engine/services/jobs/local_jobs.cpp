@@ -212,7 +212,8 @@ void local_jobs::remove(call_id id, const std::string& job) {
 
 void local_jobs::order(call_id id, const std::string& job, machine::job_order what) {
   if (closed_ && what == machine::job_order::run)
-    return ctx_.refuse(id, errc::passive, "this node is passive: activate it, or run the job later");
+    return ctx_.refuse(id, errc::passive,
+                       "this node is passive, so it runs no jobs: activate it, or run the job later");
   // While the node takes no work, an order only decides whether the job stays paused once it takes work again.
   if (closed_ && what == machine::job_order::resume) {
     const bool fresh = state_.jobs().at(job).paused && resting_.insert(job).second;

@@ -95,7 +95,8 @@ void lock_calls::refuse_held(call_id id) {
   std::string owner = "another owner";
   if (const auto* l = places_.record(name); l && l->holder)
     owner = fmt::format("the owner with fencing token {}", machine::fence_of(l->holder->grant));
-  refuse(id, errc::held, fmt::format("{} is held by {}: wait longer, or see coterie lock show {}", name, owner, name));
+  refuse(id, errc::held,
+         fmt::format("{} is held by {}: retry with a longer timeout, or see coterie lock show {}", name, owner, name));
 }
 
 void lock_calls::refuse_from(lock_lines::iterator it, std::uint64_t first, const failure& why) {
@@ -372,7 +373,8 @@ void lock_calls::look_at(call_id id, bool quorum) {
     refuse_held(id);
   else  // nobody knows who holds it
     refuse(id, errc::no_quorum,
-           "no contact with a majority of the voters while waiting: the lock was not acquired; see coterie status");
+           "this node had no contact with a majority of the voters while waiting: the lock was not acquired; see "
+           "coterie status");
   serve(it);
 }
 

@@ -285,11 +285,11 @@ void lock_shares::look_at(shares::iterator it, instant contact, bool quorum) {
   if (late || (!quorum && now >= tired + (s.request ? share_period : 0ms))) {
     give_back(s);
     return quorum ? refuse(it, errc::held,
-                           fmt::format("{} is held by others: wait longer, or see coterie lock show {}", s.what.name,
-                                       s.what.name))
+                           fmt::format("{} is held by others: retry with a longer timeout, or see coterie lock show {}",
+                                       s.what.name, s.what.name))
                   : refuse(it, errc::no_quorum,
-                           "no contact with a majority of the voters while waiting: the lock was not acquired; see "
-                           "coterie status");
+                           "this node had no contact with a majority of the voters while waiting: the lock was not "
+                           "acquired; see coterie status");
   }
   arm(id, s, std::min(s.until.value_or(never), std::max(tired, now + share_period)));
 }

@@ -63,8 +63,8 @@ void queue_work::end(call_id id, const wire::end_entry& e) {
   const auto fence = e.end.fence;
   const auto refuse = [&] {
     ctx_.refuse(id, errc::lock_lost,
-                fmt::format("this node holds no entry of {} with fencing token {}: the lease has expired, and the "
-                            "entry may be delivered again",
+                fmt::format("this node holds no entry of the queue {} with fencing token {}: the lease has expired, "
+                            "and the entry may be delivered again",
                             e.queue, fence));
   };
   if (!queues_.contains(e.queue)) return refuse();
