@@ -245,7 +245,7 @@ TEST_CASE("nor does any byte of a manifest that an earlier version has written",
   REQUIRE(is_sound_manifest(whole));
   for (std::size_t bit = 0; bit < 8 * whole.size(); ++bit) {
     auto flipped = whole;
-    flipped[bit / 8] ^= static_cast<char>(1 << bit % 8);
+    flipped[bit / 8] = static_cast<char>(whole[bit / 8] ^ (1 << bit % 8));
     INFO("byte " << bit / 8 << " of " << whole.size());
     CHECK_FALSE(is_sound_manifest(flipped));
   }

@@ -27,7 +27,8 @@ def without_a_node(folder):
     file = folder / "tab"
     file.write_bytes(b"\xef\xbb\xbf# t\xe4glich\r\n30 2 * * 0\t/usr/local/bin/backup --full\r\nCRON_TZ=UTC\r\n@hourly x")
     status, out, errors = imported(file, "--dry-run", TZ="Asia/Tokyo")
-    check("a file with a mark, CRLF, Latin-1 and no end", status == 0 and errors.count("\n") == 1 and "line 3: schedules below CRON_TZ" in errors and "0 30 2 ? * SUN Asia/Tokyo" in out
+    check("a file with a mark, CRLF, Latin-1 and no end", status == 0 and errors.count("\n") == 1
+          and "line 3: schedules below CRON_TZ" in errors and "0 30 2 ? * SUN Asia/Tokyo" in out
           and "0 0 * * * ?  " in out and "2 jobs: none added; times are those of Asia/Tokyo (TZ)" in out, (out, errors))
     runner = tomllib.loads(out[out.index("[runner"):])
     check("the runner that it needs", runner == {"runner": {"cron": {

@@ -22,6 +22,10 @@ SCALE = int(os.environ.get("COTERIE_SCALE", "1"))
 TTL = 5.0
 
 
+def both_wait_for(c, seed):
+    return all(f"2 of 3 seeds are responding, waiting for {seed}" in c.run(n, "status")[1] for n in "ab")
+
+
 def silent_seed(folder):
     """One of three seeds accepts connections and never says a word: no cluster is formed without it, and whom it waits for is said."""
     home = pathlib.Path(folder) / "silent"
@@ -33,8 +37,7 @@ def silent_seed(folder):
             u.bind(("127.0.0.1", c.ports["c"]))
             c.start("a")
             c.start("b")
-            waits = lambda n: f"2 of 3 seeds are responding, waiting for {missing}" in c.run(n, "status")[1]
-            check("status names the seed that is waited for", eventually(lambda: waits("a") and waits("b")), c.run("a", "status"))
+            check("status names the seed that is waited for", eventually(lambda: both_wait_for(c, missing)), c.run("a", "status"))
             check("members --wait says that there is no cluster", c.run("a", "members", "--wait", "2", "--timeout", "1s")[0] == 5, c.run("a", "members", "--wait", "2", "--timeout", "1s"))
             status, _, err = c.run("a", "lock", "exec", "deploy", "--timeout", "1s", "--", "true")
             check("a lock is refused meanwhile", status == 104 and "status" in err, (status, err))
@@ -54,8 +57,7 @@ def missing_seed(folder):
     try:
         c.start("a")
         c.start("b")
-        waits = lambda n: f"2 of 3 seeds are responding, waiting for {addresses['c']}" in c.run(n, "status")[1]
-        check("both wait for the third seed", eventually(lambda: waits("a") and waits("b")), c.run("b", "status"))
+        check("both wait for the third seed", eventually(lambda: both_wait_for(c, addresses["c"])), c.run("b", "status"))
         done = init()
         check("cluster init alone is no command", done[0] == 2 and "--without" in done[2], done)
         done = init("--without", "127.0.0.1:1")

@@ -162,7 +162,8 @@ def saved_files(folder):
         check(f"a file {kind} is read", line)
         p.terminate()
         p.communicate()
-    for wrong, said in {'log = "loud"': "line 2: log must be debug, info, warn or error", "seds = []": "line 2: seds is not a known setting: did you mean seeds?",
+    for wrong, said in {'log = "loud"': "line 2: log must be debug, info, warn or error",
+                        "seds = []": "line 2: seds is not a known setting: did you mean seeds?",
                         'seeds = "a"': "line 2: seeds must be a list of strings", "name = 7": "line 2: name must be a string"}.items():
         config.write_text("# a comment\n" + wrong + "\n")
         done = subprocess.run([COTERIE, "run", "--config", str(config)], capture_output=True, text=True)

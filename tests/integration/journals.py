@@ -65,7 +65,8 @@ def follow(c):
         append(c, "a", said[-1])
         c.start("b")
         check("it goes on when its node is back", eventually(lambda: every.messages() == said, 60), (every.messages(), every.errors))
-    check("and says what happened", sum("the connection to the node was lost" in x for x in every.errors) == 2 and sum("is back" in x for x in every.errors) == 2, every.errors)
+    check("and says what happened", sum("the connection to the node was lost" in x for x in every.errors) == 2
+          and sum("is back" in x for x in every.errors) == 2, every.errors)
     check("all of them do", eventually(lambda: some.messages() == said[1:] and plain.lines and plain.lines[-1].endswith(said[-1]), 20), some.messages())
     for f in (every, some, plain):
         f.end()
