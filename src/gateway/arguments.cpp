@@ -23,8 +23,8 @@ constexpr std::uint64_t longest_span_ms = 10ULL * 366 * 24 * 3'600'000;
 }
 
 [[noreturn]] void is_unknown(std::string_view name, const std::vector<std::string_view>& known) {
-  refuse(errc::bad_argument,
-         fmt::format("unknown parameter or field '{:.64}': expected one of {}", name, fmt::join(known, ", ")));
+  refuse(errc::bad_argument, fmt::format("unknown parameter or field '{:.64}': expected one of {}", name,
+                                         fmt::join(known.begin(), known.end(), ", ")));
 }
 
 template <class T>
@@ -234,7 +234,7 @@ std::optional<wall_time> arguments::time(const char* name) const {
 
 std::size_t arguments::place_among(const char* name, std::initializer_list<std::string_view> words) const {
   const auto* found = std::ranges::find(words, lowered(text(name)));
-  if (found == words.end()) is_not(name, fmt::format("one of {}", fmt::join(words, ", ")));
+  if (found == words.end()) is_not(name, fmt::format("one of {}", fmt::join(words.begin(), words.end(), ", ")));
   return static_cast<std::size_t>(found - words.begin());
 }
 
