@@ -84,6 +84,8 @@ inline constexpr feature_level strict_lock_delays = 5;
 inline constexpr feature_level atomic_queue_drops = 5;
 /// One queue cannot use up a table that all queues share.
 inline constexpr feature_level queue_quotas = 5;
+/// Applications that use the HTTP API have sessions of their own.
+inline constexpr feature_level client_sessions = 5;
 }  // namespace level_with
 
 }  // namespace coterie

@@ -39,13 +39,15 @@ enum class planted_bug : std::uint8_t {
   stale_load,                 ///< machine: cards of a queue are loaded though some have left the disk since
   open_group,                 ///< machine: an entry that failed lets the next of its group pass
   eager_worker,               ///< engine: the entries of a worker that was killed go to others at once
-  late_end,         ///< engine: a read is confirmed though the log does not say yet that a value's end has come
-  half_step,        ///< machine: a step that fails keeps the changes before the one that could not be made
-  forgotten_erase,  ///< engine: what was erased while a state was sent stays in it
-  skipped_delay,    ///< machine: a lock that its holder did not release is granted again without its delay
+  late_end,               ///< engine: a read is confirmed though the log does not say yet that a value's end has come
+  half_step,              ///< machine: a step that fails keeps the changes before the one that could not be made
+  forgotten_erase,        ///< engine: what was erased while a state was sent stays in it
+  skipped_delay,          ///< machine: a lock that its holder did not release is granted again without its delay
+  repeated_client_write,  ///< machine: a write that a client retries at another node is executed again
+  stale_renewal,  ///< engine: a lagging node confirms a client's renewal without knowing that its lock was broken
 };
 
-inline constexpr std::array<std::string_view, 33> planted_bug_names{"none",
+inline constexpr std::array<std::string_view, 35> planted_bug_names{"none",
                                                                     "double_vote",
                                                                     "commit_old_term",
                                                                     "early_ack",
@@ -77,6 +79,8 @@ inline constexpr std::array<std::string_view, 33> planted_bug_names{"none",
                                                                     "late_end",
                                                                     "half_step",
                                                                     "forgotten_erase",
-                                                                    "skipped_delay"};
+                                                                    "skipped_delay",
+                                                                    "repeated_client_write",
+                                                                    "stale_renewal"};
 
 }  // namespace coterie

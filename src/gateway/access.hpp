@@ -17,6 +17,7 @@ struct door {
   std::string peer;                   ///< its address, or its user
   std::optional<machine::role> role;  ///< of all who reach a Unix socket; nullopt: the port, where a token says it
   bool is_surplus = false;            ///< there are too many connections, and this one is only told so
+  int pid = 0;                        ///< The peer of a Unix socket, if it is visible in this PID namespace.
 };
 
 /// Without an id it came by a Unix socket.

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "gateway/exchange.hpp"
+#include "gateway/local_clients.hpp"
 #include "wire/response_size.hpp"
 
 namespace coterie::gateway {
@@ -78,7 +79,10 @@ connection::connection(hub& h, link& l, door d)
 }
 
 // Only the client's own kernel closes a Unix socket. A reset of TCP may come from anything between.
-connection::~connection() { leave_exchange(door_.role.has_value()); }
+connection::~connection() {
+  leave_exchange(door_.role.has_value());
+  hub_.processes->on_disconnected(door_.pid);
+}
 
 // The exchange reserves the memory for a whole body. Only the unfinished line of a streamed body is counted here.
 void connection::count_buffers() { buffers_.resize((as_it_comes_ ? body_.size() : 0) + link_.unsent()); }

@@ -9,6 +9,7 @@
 #include "base/limit_kind.hpp"
 #include "gateway/connection.hpp"
 #include "gateway/page.hpp"
+#include "gateway/session_headers.hpp"
 #include "gateway/shapes.hpp"
 #include "render/items.hpp"
 #include "wire/response_size.hpp"
@@ -28,6 +29,7 @@ constexpr duration backlog_age = 1s;
 /// Returns the size limit of a read whose size the engine can check before it builds the response, or null.
 std::uint32_t* max_bytes_of(wire::request& r) {
   if (auto* get = std::get_if<wire::get_kv>(&r)) return &get->max_bytes;
+  if (auto* poll = std::get_if<wire::client_poll>(&r)) return &poll->max_bytes;
   auto* journal = std::get_if<wire::read_journal>(&r);
   return journal != nullptr ? &journal->max_bytes : nullptr;
 }
@@ -45,7 +47,13 @@ void activity::on_gone(bool) { x.finish(); }
 void activity::beat() { x.say_text(R"({"type":"beat"})"); }
 
 exchange::exchange(hub& h, connection& c, request r)
-    : all(h), asked(std::move(r)), client_(&c), peer_(c.entrance().peer), began_(h.now()), account_(c.payer()) {}
+    : all(h),
+      asked(std::move(r)),
+      peer_pid(c.entrance().pid),
+      client_(&c),
+      peer_(c.entrance().peer),
+      began_(h.now()),
+      account_(c.payer()) {}
 
 template <class F>
 void exchange::guard_run(F f) {
@@ -152,8 +160,21 @@ void exchange::let_in() {
     if (*said && route_->method != "GET" && route_->options.find(header) == path.npos)
       refuse(errc::bad_argument, fmt::format("this route does not support the {} header: remove it", header));
   if (route_->needs && (route_->has_name() || route_->sees_all)) check_reach(name);
+  read_session();
   client_->read_body(route_->body.empty() ? most_unwanted_body : route_->most_body,
                      route_->body_goes_on && asked.chunked);
+}
+
+void exchange::read_session() {
+  const auto use = route_->session;
+  session = session_in(asked, who);
+  if (session.session && use == session_use::none)
+    refuse(errc::bad_argument, "this route does not support the Coterie-Session header: remove it");
+  if (!session.session && use > session_use::optional)
+    refuse(errc::bad_argument, "this route requires the header Coterie-Session: see POST /v1/sessions");
+  if (session.session && !session.seq && use <= session_use::write)
+    refuse(errc::bad_argument, "a session's write requires the header Coterie-Sequence with a number from 1");
+  session.automatic_key = session.automatic_key && asked.idempotency_key;
 }
 
 void exchange::serve(std::string whole_body) {
@@ -234,6 +255,12 @@ std::uint32_t exchange::limit() const {
   return n;
 }
 
+std::string exchange::client_id() const {
+  auto id = query.text("client");
+  if (id.size() > 64) refuse(errc::bad_argument, "'client' must have at most 64 characters");
+  return id;
+}
+
 // ---- the memory budget ---------------------------------------------------------------------------------------------
 
 void exchange::reserve(reservation& memory, std::size_t size, std::function<void()> then) {
@@ -276,7 +303,9 @@ call_number exchange::call(wire::request r, std::optional<milliseconds> timeout,
   };
   auto limited = r;
   auto* journal = std::get_if<wire::read_journal>(&r);
-  const bool is_long_poll = journal != nullptr && std::exchange(journal->wait, false);
+  auto* poll = std::get_if<wire::client_poll>(&r);
+  const bool is_long_poll = (journal != nullptr && std::exchange(journal->wait, false)) ||
+                            (poll != nullptr && std::exchange(poll->wait, 0ms) > 0ms);
   auto read_all = [=, this, whole = std::move(r)] { submit(whole, timeout, is_stream, deliver); };
   auto* max_bytes = max_bytes_of(limited);
   if (max_bytes == nullptr) return reserve_response(size, std::move(read_all)), 0;
@@ -295,10 +324,18 @@ call_number exchange::submit(wire::request r, std::optional<milliseconds> timeou
                              hub::on_answer_of f) {
   if (is_finished_) return 0;
   if (timeout_) timeout = timeout_;
+  r.client = session;
   const auto own = std::make_shared<call_number>();
   *own = all.call(std::move(r), timeout, [this, own, f = std::move(f)](const wire::response& a, bool last) {
     if (last) std::erase_if(calls_, [&](const auto& c) { return c.first == *own; });
-    guard_run([&] { f(a, last); });
+    guard_run([&] {
+      if (std::holds_alternative<wire::client_gone>(a))
+        throw problem{"session_ended", "the session has expired, was closed or revoked, or belongs to another caller"};
+      if (const auto* committed = std::get_if<wire::client_committed>(&a))
+        commit_header_ = fmt::format("Coterie-Index: {}\r\n", committed->index.value);
+      else
+        f(a, last);
+    });
   });
   calls_.emplace_back(*own, is_stream);
   return *own;
@@ -329,7 +366,7 @@ void exchange::finish() {
 
 void exchange::log(unsigned status, std::string_view more) {
   const bool is_refused = status == 401 || status == 403;
-  const bool changes = route_ != nullptr && route_->method != "GET";
+  const bool changes = route_ != nullptr && route_->method != "GET" && route_->session != session_use::read;
   const bool counts = all.options.audit ? changes || status >= 400 : changes && route_->needs == role::operate;
   if (!is_refused && !counts) return;
   auto line =
@@ -353,7 +390,9 @@ void exchange::reply(std::string_view type, std::string_view content, std::strin
   if (status == 0) status = route_ != nullptr ? route_->status : 200;
   log(status, "");
   finish();
-  if (auto* const c = std::exchange(client_, nullptr)) c->answer(status, type, content, headers);
+  if (auto* const c = std::exchange(client_, nullptr))
+    c->answer(status, type, content,
+              commit_header_.empty() ? headers : std::string_view(commit_header_.append(headers)));
 }
 
 void exchange::write_end(const problem* p) {
@@ -361,7 +400,7 @@ void exchange::write_end(const problem* p) {
   auto* const c = std::exchange(client_, nullptr);
   if (c == nullptr) return;
   if (!streams_ && p != nullptr)
-    return c->answer(*p, p->code == "other_method" ? "Allow: " + other_methods_ + "\r\n" : "");
+    return c->answer(*p, p->code == "other_method" ? "Allow: " + other_methods_ + "\r\n" : commit_header_);
   if (!streams_) c->begin_stream();
   c->write_line(text_of({{"type", "end"}, {"error", p != nullptr ? document_of(*p) : json()}}));
   c->end_stream();

@@ -55,6 +55,8 @@ class exchange : public std::enable_shared_from_this<exchange> {
   caller who;
   std::string name;  ///< of routes that have one
   arguments query;
+  machine::client_header session;  ///< Every call to the node carries it.
+  const int peer_pid;
 
   // ---- what was asked ----
   arguments body(std::string_view shape) const { return arguments::of_json(asked.body, shape); }
@@ -65,6 +67,8 @@ class exchange : public std::enable_shared_from_this<exchange> {
   std::optional<wire::staleness> staleness() const;
   std::optional<machine::lock_guard> guard() const;
   std::uint32_t limit() const;
+  /// Returns the parameter `client`, by which a client library identifies itself without a session.
+  std::string client_id() const;
 
   // ---- the node ----
   /// One answer. A failure becomes the exchange's own.
@@ -161,6 +165,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   void find_route();
   void look_up_token();
   void let_in();
+  void read_session();
   void need_token();
   void write_end(const problem*);
   void log(unsigned status, std::string_view more);
@@ -174,6 +179,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   std::uint64_t token_lists_ = 0;                    // as the hub counted them when the token was taken
   std::vector<std::pair<call_number, bool>> calls_;  // with whether each is a stream
   std::string named_, other_methods_;
+  std::string commit_header_;  // marks the response as the committed outcome of a session's write
   std::shared_ptr<account> account_;
   std::optional<std::list<instant>::iterator> unanswered_;  // its entry in the account
   reservation body_memory_{account_}, response_memory_{account_};

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/exchange.hpp"
+#include "gateway/local_clients.hpp"
 
 namespace coterie::gateway {
 
@@ -17,11 +18,13 @@ void alarm::set(instant at) {
 
 void alarm::set_in(duration d) { set(hub_.now() + d); }
 
-hub::hub(surroundings& s, hub_options o) : node(s), options(std::move(o)) {
+hub::hub(surroundings& s, hub_options o)
+    : node(s), options(std::move(o)), processes(std::make_unique<local_clients>(*this)) {
   if (options.has_port) follow_tokens();
 }
 
 hub::~hub() {
+  processes.reset();  // it has alarms
   while (!exchanges.empty()) std::shared_ptr(exchanges.begin()->second)->finish();
   for (const auto& [number, c] : calls_) node.cancel(c.of_node);
 }

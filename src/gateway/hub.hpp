@@ -25,6 +25,7 @@ namespace coterie::gateway {
 
 class exchange;
 class hub;
+class local_clients;
 struct problem;
 
 /// Numbers the calls of one hub.
@@ -41,6 +42,8 @@ class surroundings {
   virtual times now() = 0;
   /// For how long the node's session of that epoch is sure.
   virtual duration lease_left(session_epoch) = 0;
+  /// Returns the identity of a local process, an empty text if it has exited, or nothing if that is unknown.
+  virtual std::optional<std::string> process_identity(int pid) = 0;
   virtual void log(log_level, std::string) = 0;
   /// hub::next_wake() has come nearer.
   virtual void wake_sooner() = 0;
@@ -132,6 +135,7 @@ class hub {
   /// Those that other requests can name: holds by their lock and fence, work by its ticket.
   std::map<std::string, exchange*, std::less<>> named;
   std::uint64_t last_worker = 0;
+  std::unique_ptr<local_clients> processes;
 
  private:
   friend alarm;

@@ -66,6 +66,8 @@ json parameters_of(const route& r) {
           "The name of the resource: the rest of the path, including slashes. It can also be passed as `?name=`."},
          {"schema", schema_of("string")}});
   auto names = parts_of(r.options, ' ');
+  if (r.session != session_use::none) names.emplace_back("Coterie-Session");
+  if (r.session != session_use::none && r.session != session_use::read) names.emplace_back("Coterie-Sequence");
   names.emplace_back("timeout_ms");
   for (const auto name : names) {
     const auto& o = option_called(name);

@@ -44,6 +44,8 @@ struct parser::beast final : bh::basic_parser<true> {
     if (name == "authorization") return &head.authorization;
     if (name == "if-match") return &head.if_match;
     if (name == "if-none-match") return &head.if_none_match;
+    if (name == "coterie-session") return &head.session;
+    if (name == "coterie-sequence") return &head.sequence;
     return name == "idempotency-key" ? &head.idempotency_key : nullptr;
   }
   // NOLINTNEXTLINE(modernize-use-override): only recent versions of Beast declare it
@@ -61,8 +63,8 @@ struct parser::beast final : bh::basic_parser<true> {
     if (place == nullptr) return;
     if (*place)
       wrong =
-          "duplicate header: send Host, Origin, Authorization, If-Match, If-None-Match and Idempotency-Key at most "
-          "once each";
+          "duplicate header: send Host, Origin, Authorization, If-Match, If-None-Match, Idempotency-Key and the "
+          "Coterie headers at most once each";
     *place = said;
   }
   void on_header_impl(error&) override {

@@ -31,6 +31,8 @@ constexpr auto all_kinds = std::to_array<problem_kind>({
     {"no_runner", 409, "no", "No active node has the runner", "Start a worker for this runner."},
     {"retention_gap", 410, "no", "Data after the requested position is no longer retained",
      "Read the full current state again."},
+    {"session_ended", 410, "no", "The client session has ended",
+     "Stop the work that it protected, and open a new session."},
     {"other_revision", 412, "no", "The key's revision does not match",
      "Read the key again, and retry with its current revision if the change still applies."},
     {"limit", 429, "safe", "A limit has been reached",

@@ -15,6 +15,15 @@ namespace coterie::gateway {
 class exchange;
 using machine::role;
 
+/// How a route uses the headers Coterie-Session and Coterie-Sequence.
+enum class session_use : std::uint8_t {
+  none,
+  optional,  ///< With both headers, the write takes effect exactly once.
+  write,     ///< It needs both.
+  close,     ///< It needs the session, and accepts an acknowledgement.
+  read,      ///< It needs the session. It changes no data, so the audit log omits it.
+};
+
 struct route {
   std::string_view method;
   std::string_view path;      ///< below /v1/; with a slash at its end the rest is a name
@@ -30,6 +39,7 @@ struct route {
   bool sees_all = false;      ///< it tells of all names: not for tokens that have some
   bool body_goes_on = false;  ///< a chunked body is lines, which come while it is answered
   bool sheddable = true;      ///< With a large body, it counts toward the caller's backlog and may be shed.
+  session_use session = session_use::none;
 
   bool has_name() const { return path.ends_with('/'); }
 };

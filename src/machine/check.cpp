@@ -125,7 +125,7 @@ result<void> check_filed(const entry_card& c) {
               "internal error: the stored metadata of a queue entry is invalid; report this as a bug in coterie");
 }
 
-result<void> check_tags(const std::map<std::string, std::string>& tags, const limits& max) {
+result<void> check_tags(std::string_view whose, const std::map<std::string, std::string>& tags, const limits& max) {
   std::size_t total = 0;
   for (const auto& [key, value] : tags) {
     if (const auto r = check_name("tag", key); !r) return r;
@@ -134,9 +134,8 @@ result<void> check_tags(const std::map<std::string, std::string>& tags, const li
     total += key.size() + value.size();
   }
   if (tags.size() > max.tags_per_job || total > max.tag_bytes)
-    return fail_too_large(
-        fmt::format("the job requires {} tags totalling {} bytes, at most {} tags and {} bytes are allowed",
-                    tags.size(), total, max.tags_per_job, max.tag_bytes));
+    return fail_too_large(fmt::format("{} {} tags totalling {} bytes, at most {} tags and {} bytes are allowed", whose,
+                                      tags.size(), total, max.tags_per_job, max.tag_bytes));
   return {};
 }
 
@@ -162,7 +161,7 @@ result<void> check_config(const job_config& c, const limits& max) {
   if (c.keep < milliseconds(0) || c.keep > max.keep_max)
     return fail(errc::bad_argument,
                 fmt::format("the retention of a finished job must be between 0 and {} ms", max.keep_max.count()));
-  if (const auto r = check_tags(c.tags, max); !r) return r;
+  if (const auto r = check_tags("the job requires", c.tags, max); !r) return r;
   return check_params(c.params, max);
 }
 
@@ -181,6 +180,13 @@ result<void> check_op(const kv_op& op, const limits& max) {
     return fail(errc::bad_argument,
                 fmt::format("the TTL must be between 0 and ten years, not {} ms", op.lasts.count()));
   return check_value(op.value, max);
+}
+
+result<void> check_instance(const instance_id& id) {
+  if (id.application.find('/') != std::string::npos)
+    return fail(errc::bad_name, "the application name must not contain '/'");
+  if (const auto r = check_name("application", id.application); !r) return r;
+  return check_name("instance", id.name);
 }
 
 struct checker {
@@ -244,6 +250,28 @@ struct checker {
     return {};
   }
   result<void> operator()(const forget_jobs&) const { return {}; }
+
+  result<void> operator()(const open_client& c) const {
+    if (c.ttl < max.client_ttl_min || c.ttl > max.client_ttl_max)
+      return fail(errc::bad_argument,
+                  fmt::format("a client session's TTL must be between {} and {} ms, not {}", max.client_ttl_min.count(),
+                              max.client_ttl_max.count(), c.ttl.count()));
+    if (c.job_concurrency == 0 || c.job_concurrency > max.places)
+      return fail(errc::bad_argument,
+                  fmt::format("a client's job concurrency must be 1 to {}, not {}", max.places, c.job_concurrency));
+    if (!c.endpoint.empty() && !check_name("address", c.endpoint))
+      return fail(errc::bad_argument, "an instance's address must be printable UTF-8 of at most 255 bytes");
+    if (const auto r = check_tags("the instance has", c.tags, max); !r) return r;
+    return check_instance(c.instance);
+  }
+  result<void> operator()(const close_client&) const { return {}; }
+  result<void> operator()(const update_client&) const { return {}; }
+  result<void> operator()(const revoke_client&) const { return {}; }
+  result<void> operator()(const passivate_instance& c) const { return check_instance(c.instance); }
+  result<void> operator()(const use_cursor& c) const {
+    if (const auto r = check_journal(c.journal); !r) return r;
+    return c.consumer.empty() ? result<void>() : check_journal(c.consumer, "consumer");
+  }
 
   result<void> operator()(const lock_acquire& c) const {
     if (const auto r = check_name("lock", c.name); !r) return r;

@@ -18,7 +18,9 @@ feature_level level_of(const job_config& c) {
 }
 
 command_traits traits_of(const command_body& b) {
-  return std::visit([](const auto& c) { return c.traits(); }, b);
+  auto traits = std::visit([](const auto& c) { return c.traits(); }, b);
+  traits.level = std::max(traits.level, level_if(bool(b.client.session), level_with::client_sessions));
+  return traits;
 }
 
 }  // namespace coterie::machine

@@ -92,6 +92,20 @@ void digest_builder::add(const session_record& r) {
   for (const auto& [seq, result] : r.used) fields(seq, result);
   fields(r.places, r.apart.size());
   for (const auto& runner : r.apart) field(std::string_view(runner));
+  for (const auto& [key, value] : r.tags) fields(std::string_view(key), std::string_view(value));
+}
+
+void digest_builder::add(const client_record& r) {
+  fields('c', r.epoch, r.credential.key, r.credential.token, std::string_view(r.instance.application),
+         std::string_view(r.instance.name), std::string_view(r.endpoint), r.opened, r.named, r.passive, r.paused,
+         r.revoked);
+  for (const auto& k : r.keys) fields(k.seq, std::string_view(k.queue), std::string_view(k.key));
+}
+
+void digest_builder::add(const instance_record& r) {
+  fields('i', std::string_view(r.id.application), std::string_view(r.id.name), r.passive);
+  for (const auto& c : r.cursors)
+    fields(std::string_view(c.journal), std::string_view(c.consumer), c.position, c.holder, c.used);
 }
 
 void digest_builder::add(const lock_record& r) {

@@ -29,6 +29,8 @@ class digest_builder {
   void add(const queue_key&);
   void add(const entry_card&);
   void add(const token_record&);
+  void add(const client_record&);
+  void add(const instance_record&);
   std::uint64_t value();
 
  private:

@@ -152,10 +152,21 @@ struct token_changed {
   bool removed = false;
 };
 
-struct happening : wide_variant<session_opened, session_ended, activity_changed, lock_granted, lock_waited, lock_freed,
-                                lock_broken, run_waits, run_claimed, run_cancelled, run_finished, job_changed,
-                                job_paused, job_retimed, job_assigned, journal_grew, journal_trimmed, kv_changed,
-                                member_changed, key_bound, level_raised, entry_taken, entry_put_aside, token_changed> {
+enum class client_change : std::uint8_t { opened, activated, passivated, revoked, closed, exited, expired };
+const char* to_string(client_change);
+struct client_changed {
+  session_epoch epoch;
+  instance_id instance;
+  client_change what{};
+  std::vector<std::string> runners{};
+  bool has_ended() const { return what >= client_change::closed; }
+};
+
+struct happening
+    : wide_variant<session_opened, session_ended, activity_changed, lock_granted, lock_waited, lock_freed, lock_broken,
+                   run_waits, run_claimed, run_cancelled, run_finished, job_changed, job_paused, job_retimed,
+                   job_assigned, journal_grew, journal_trimmed, kv_changed, member_changed, key_bound, level_raised,
+                   entry_taken, entry_put_aside, token_changed, client_changed> {
   using compiled_once::compiled_once;
 };
 

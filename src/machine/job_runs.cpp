@@ -370,12 +370,18 @@ void job_table::end_run(turn& t, map::iterator it, job_run_record run) {
   if (succeeded) on_success(t, it->first);
 }
 
-void job_table::end_session(turn& t, session_epoch epoch, outcome what, const std::vector<std::uint64_t>* begun) {
-  std::vector<job_run_record> ended;
+std::vector<const job_run_record*> job_table::running_in(session_epoch epoch) const {
+  std::vector<const job_run_record*> out;
   for (auto it = running_.lower_bound({epoch, {}, 0}); it != running_.end() && std::get<0>(*it) == epoch; ++it) {
     const auto& runs = jobs_.find(std::get<1>(*it))->second.running;
-    ended.push_back(*std::ranges::find(runs, std::get<2>(*it), &job_run_record::fence));
+    out.push_back(&*std::ranges::find(runs, std::get<2>(*it), &job_run_record::fence));
   }
+  return out;
+}
+
+void job_table::end_session(turn& t, session_epoch epoch, outcome what, const std::vector<std::uint64_t>* begun) {
+  std::vector<job_run_record> ended;
+  for (const auto* run : running_in(epoch)) ended.push_back(*run);
   for (auto& run : ended) {
     const bool began = begun == nullptr || std::find(begun->begin(), begun->end(), run.fence) != begun->end();
     run.what = began ? what : outcome::unavailable;

@@ -78,6 +78,7 @@ class job_table {
   const std::set<std::pair<session_epoch, std::string>>& disowned() const { return disowned_; }
   /// Runs that a session was given and has not ended.
   run_count runs_of(session_epoch) const;
+  std::vector<const job_run_record*> running_in(session_epoch) const;
   /// Jobs with owed runs that may begin, by owner, and from when on.
   const time_set& with_owed() const { return with_owed_; }
   /// Whether this one of its owed runs may begin, as far as the others are concerned.

@@ -74,6 +74,13 @@ struct limits {
   std::size_t groups = 100'000;  ///< that a queue has begun; no further one begins
 
   std::size_t tokens = 1'000, names_per_token = 32;
+
+  /// All callers on Unix sockets count as one token.
+  std::size_t clients = 32'768, clients_per_token = 16'384;
+  std::size_t used_per_client = 512, locks_per_client = 10'000;
+  milliseconds client_ttl_min{2'000}, client_ttl_max{600'000};
+  std::size_t instances = 10'000, cursors_per_instance = 100;
+  milliseconds cursor_keep{7 * 24 * 3'600'000};
 };
 
 }  // namespace coterie::machine

@@ -145,9 +145,11 @@ answer lock_table::end(turn& t, const lock_end& c, const registry& who) {
   return done();
 }
 
-std::optional<answer> lock_table::why_not(const lock_guard& g) const {
+std::optional<answer> lock_table::why_not(const lock_guard& g, const registry& who) const {
   const auto it = locks_.find(g.lock);
   const auto* h = it != locks_.end() ? find_holder(it->second, g.fence) : nullptr;
+  // A client does not pass its grant on, so the grant has a single fencing token.
+  if (h != nullptr && g.fence != fence_of(*h) && who.client_sessions().contains(h->session)) h = nullptr;
   if (h != nullptr && g.fence >= h->guarded) return std::nullopt;
   return refuse(errc::lock_lost,
                 fmt::format("the lock '{}' is not held by fence {} any more: nothing was done", g.lock, g.fence));
@@ -259,6 +261,30 @@ std::vector<session_epoch> lock_table::owners() const {
   for (auto it = owners_.begin(); it != owners_.end(); it = owners_.lower_bound({r.back().next(), {}, {}}))
     r.push_back(std::get<0>(*it));
   return r;
+}
+
+std::vector<lock_request> lock_table::requests_of(session_epoch epoch) const {
+  std::vector<lock_request> out;
+  for (auto it = owners_.lower_bound({epoch, {}, {}}); it != owners_.end() && std::get<0>(*it) == epoch; ++it) {
+    const auto& [session, name, seq] = *it;
+    out.push_back({name, seq, fence_held(name, session, seq)});
+  }
+  return out;
+}
+
+std::size_t lock_table::count_of(session_epoch epoch) const {
+  return static_cast<std::size_t>(
+      std::distance(owners_.lower_bound({epoch, {}, {}}), owners_.lower_bound({epoch.next(), {}, {}})));
+}
+
+std::uint64_t lock_table::fence_held(std::string_view name, session_epoch epoch, request_seq seq) const {
+  const auto it = locks_.find(name);
+  if (it == locks_.end()) return 0;
+  const auto& l = it->second;
+  const auto is_it = [&](const lock_holder& h) { return h.session == epoch && h.request == seq && !h.until; };
+  if (l.holder) return is_it(*l.holder) ? fence_of(*l.holder) : 0;
+  const auto sharer = std::ranges::find_if(l.sharers, is_it);
+  return sharer != l.sharers.end() ? fence_of(*sharer) : 0;
 }
 
 std::vector<lock_end> lock_table::ends_due(wall_time lived, std::size_t max) const {

@@ -16,6 +16,12 @@
 
 namespace coterie::machine {
 
+struct lock_request {
+  std::string_view name;
+  request_seq seq;
+  std::uint64_t fence = 0;  ///< It is 0 while the request waits.
+};
+
 class lock_table {
  public:
   using map = std::map<std::string, lock_record, std::less<>>;
@@ -28,7 +34,7 @@ class lock_table {
   /// By its fence, whoever holds it.
   answer end(turn&, const lock_end&, const registry&);
   /// Why an effect guarded like that must not be; nullopt = it may.
-  std::optional<answer> why_not(const lock_guard&) const;
+  std::optional<answer> why_not(const lock_guard&, const registry&) const;
   /// It will be: no older fence's may from now on.
   void note(const lock_guard&);
   /// Frees what the session holds, at once or after its delays, and drops its waiters, of at most so many locks; to be
@@ -36,6 +42,10 @@ class lock_table {
   void end_session(turn&, session_epoch, const registry&, std::size_t most, bool expired);
   bool owns(session_epoch) const;  ///< it holds a lock, or waits for one
   std::vector<session_epoch> owners() const;
+  std::vector<lock_request> requests_of(session_epoch) const;
+  std::size_t count_of(session_epoch) const;
+  /// Returns 0 unless that request holds the lock.
+  std::uint64_t fence_held(std::string_view name, session_epoch, request_seq) const;
   /// Drops its waiters only (it became passive).
   void drop_waiters(turn&, session_epoch, const registry&);
 

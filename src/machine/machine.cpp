@@ -225,6 +225,8 @@ applied machine::apply(log_index index, term_number term, command c) {
   if (level_of(c.body) > globals_.level)
     out.result =
         refuse(errc::unavailable, "not all members support this operation yet: upgrade the cluster's other nodes");
+  else if (c.body.client.session)
+    out.result = execute_for_client(t, std::move(c.body));
   else if (const auto r = allows(c.body); !r)
     out.result = refusal(r.error());
   else
@@ -301,7 +303,8 @@ answer machine::execute(turn& t, command_body&& body) {
                      [&](queue_add& c) { return queues_.add(t, std::move(c), registry_, globals_.last_entry_id); },
                      [&](listed_in<queue_commands> auto& c) { return queues_.apply(t, std::move(c), registry_); },
                      [&](const token_add& c) { return tokens_.add(t, c); },
-                     [&](const token_remove& c) { return tokens_.remove(t, c); },
+                     [&](const token_remove& c) { return remove(t, c); },
+                     [&](listed_in<client_commands> auto& c) { return this->execute(t, c); },
                  },
                  body);
   globals_changed_ |= view != globals_.view || journal_id != globals_.last_journal_id ||
@@ -378,6 +381,7 @@ answer machine::close(turn& t, const close_session& c) {
 }
 
 void machine::end_session(turn& t, session_epoch epoch, bool expired, const std::vector<std::uint64_t>* begun) {
+  if (clients_.find(epoch) != nullptr) return end_client(t, epoch, client_change::expired, nullptr);
   t.happened.emplace_back(session_ended{epoch, registry_.session(epoch)->node, expired});
   registry_.end(t, epoch, expired);
   free(t, epoch, expired);
@@ -409,7 +413,7 @@ answer machine::activity(turn& t, const set_activity& c) {
     jobs_.disown(t, t.session);
   } else {
     jobs_.own(t.session, registry_);
-    queues_.on_active(t, registry_);
+    queues_.on_active(t, t.session, registry_);
   }
   return done();
 }
@@ -439,7 +443,7 @@ answer machine::step(turn& t, step_kv&& s) {
 
 std::optional<answer> machine::forbids(const std::optional<lock_guard>& g) {
   if (!g || max_.bug == planted_bug::unchecked_guard) return std::nullopt;
-  if (auto no = locks_.why_not(*g)) return no;
+  if (auto no = why_not(*g)) return no;
   locks_.note(*g);
   return std::nullopt;
 }
@@ -493,6 +497,8 @@ void machine::restore(const std::vector<record>& records, const std::function<vo
                    [&](const queue_key& k) { queues_.restore(k); },
                    [&](const filed_card& c) { queues_.restore(c); },
                    [&](const token_record& x) { tokens_.restore(x); },
+                   [&](const client_record& c) { clients_.restore(c); },
+                   [&](const instance_record& i) { clients_.restore(i); },
                    [&](const entry_text&) {},
                    [&](const kv_text&) {},
                    [&](const journal_block&) {},
@@ -513,7 +519,7 @@ void machine::restore(const std::vector<record>& records, const std::function<vo
 
 std::size_t machine::unsaved() const {
   return data_.size() + registry_.unsaved() + locks_.unsaved() + jobs_.unsaved() + journals_.unsaved() + kv_.unsaved() +
-         queues_.unsaved() + tokens_.unsaved();
+         queues_.unsaved() + tokens_.unsaved() + clients_.unsaved();
 }
 
 std::vector<write> machine::take_writes() {
@@ -530,6 +536,7 @@ std::vector<write> machine::take_writes() {
   kv_.collect(out);
   queues_.collect(out);
   tokens_.collect(out);
+  clients_.collect(out);
   // Each table gives its classes one after the other, each in key order: with the classes sorted all are.
   sort_by_class(std::span(out).subspan(data));
   return out;
@@ -588,6 +595,7 @@ std::uint64_t machine::digest() const {
   kv_.add_to(d);
   queues_.add_to(d);
   tokens_.add_to(d);
+  clients_.add_to(d);
   return d.value();
 }
 

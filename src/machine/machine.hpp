@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/counters.hpp"
+#include "machine/clients.hpp"
 #include "machine/due.hpp"
 #include "machine/happening.hpp"
 #include "machine/jobs.hpp"
@@ -94,7 +95,16 @@ class machine {
   /// Time zones other than UTC that jobs name.
   std::vector<std::string_view> job_zones() const { return jobs_.zones(); }
   /// As of lock_table.
-  std::optional<answer> why_not(const lock_guard& g) const { return locks_.why_not(g); }
+  std::optional<answer> why_not(const lock_guard& g) const { return locks_.why_not(g, registry_); }
+  const client_table& clients() const { return clients_; }
+  const std::map<session_epoch, session_record>& client_sessions() const { return registry_.client_sessions(); }
+  std::vector<lock_request> lock_requests_of(session_epoch e) const { return locks_.requests_of(e); }
+  std::uint64_t fence_held(std::string_view lock, session_epoch e, request_seq r) const {
+    return locks_.fence_held(lock, e, r);
+  }
+  std::vector<const job_run_record*> runs_of(session_epoch e) const { return jobs_.running_in(e); }
+  /// Returns the node whose own session has the lock exclusively, or zero. Only that node knows whether it is in use.
+  node_id caching_node(std::string_view lock) const;
   const session_record* session(session_epoch) const;
   const member_record* member(node_id) const;
   bool has_session(node_id) const;
@@ -137,10 +147,26 @@ class machine {
   void raise_stamp(wall_time);
   void forget();  // everything but the counters
 
+  // client_commands.cpp defines these.
+  answer execute_for_client(turn&, command_body&&);
+  void acknowledge(const client_header&);
+  answer admit_for_client(const turn&, const command_body&) const;
+  answer execute(turn&, const open_client&);
+  answer execute(turn&, const close_client&);
+  answer execute(turn&, const update_client&);
+  answer execute(turn&, const revoke_client&);
+  answer execute(turn&, const passivate_instance&);
+  answer execute(turn&, const use_cursor&);
+  answer remove(turn&, const token_remove&);
+  void end_client(turn&, session_epoch, client_change, const std::vector<std::uint64_t>* started);
+  void revoke(turn&, const std::vector<session_epoch>&);
+  void refresh_activity(turn&, std::vector<session_epoch>);
+
   limits max_;
   global_record globals_;
   bool globals_changed_ = false;
   registry registry_;
+  client_table clients_;
   lock_table locks_;
   std::set<session_epoch> unfreed_;  ///< ended, and may own locks or values yet; derived
   job_table jobs_;

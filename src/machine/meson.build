@@ -1,5 +1,7 @@
 sources = files(
   'check.cpp',
+  'client_commands.cpp',
+  'clients.cpp',
   'command_traits.cpp',
   'digest.cpp',
   'due.cpp',

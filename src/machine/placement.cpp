@@ -88,13 +88,16 @@ session_epoch node_places::next_in_turn(std::string_view job, std::string_view r
 
 // ---- what is due ---------------------------------------------------------------------------------------------------
 
-bool placement::fits(node_id node, const job_config& c) const {
+// A client has its own tags, and inherits the others from the node through which it opened its session.
+bool placement::fits(const session_record& s, const job_config& c) const {
   if (c.tags.empty() || look_.tags == nullptr) return true;
-  const auto has = look_.tags->find(node);
-  return has != look_.tags->end() && std::all_of(c.tags.begin(), c.tags.end(), [&](const auto& t) {
-           const auto it = has->second.find(t.first);
-           return it != has->second.end() && it->second == t.second;
-         });
+  const auto has = look_.tags->find(s.node);
+  return std::all_of(c.tags.begin(), c.tags.end(), [&](const auto& t) {
+    if (const auto own = s.tags.find(t.first); own != s.tags.end()) return own->second == t.second;
+    if (has == look_.tags->end()) return false;
+    const auto it = has->second.find(t.first);
+    return it != has->second.end() && it->second == t.second;
+  });
 }
 
 // One that stops in order comes back, and one that is silent may.
@@ -107,10 +110,10 @@ placement::group placement::group_of(std::string_view line, const job_config& c)
   if (with == who_.with_runner().end()) return g;
   for (const auto epoch : with->second) {
     const auto* s = who_.session(epoch);
-    if (look_.avoids(s->node) || !fits(s->node, c)) continue;
+    if (look_.avoids(placement_id(*s)) || !fits(*s, c)) continue;
     const bool may = who_.may_own(epoch, c.runner);
     g.offered |= may || s->stopping;
-    if (may && look_.hears(epoch)) g.heard.emplace_back(epoch, s->node);
+    if (may && look_.hears(epoch)) g.heard.emplace_back(epoch, placement_id(*s));
   }
   return g;
 }
@@ -170,8 +173,10 @@ bool placement::serve(const job_record& job, const group& g) {
 // Nodes that can't do the work have the most free places. They would hand a run to and fro between them.
 session_epoch placement::node_for(const job_record& job, const job_run_record& owed, const group& g) const {
   const bool was_unable = owed.node && (owed.what == outcome::unavailable || owed.what == outcome::failed);
-  return was_unable ? places_.next_in_turn(job.id, job.config.runner, g.heard, owed.node)
-                    : places_.best(job.id, job.config.runner, g.heard, owed.node);
+  const auto* former = who_.session(owed.session);
+  const auto before = former != nullptr ? placement_id(*former) : owed.node;
+  return was_unable ? places_.next_in_turn(job.id, job.config.runner, g.heard, before)
+                    : places_.best(job.id, job.config.runner, g.heard, before);
 }
 
 bool placement::begin_again(const job_record& job, const group& g) {
@@ -199,7 +204,8 @@ bool placement::begin_due(const job_record& job, const group& g) {
     auto f = fire_ahead(job, session_epoch(1), look_);
     if (!f) return true;
     f->owner = places_.best(job.id, job.config.runner, g.heard, {});
-    if (!f->owner) return true;  // there is time yet
+    if (!f->owner) return true;                          // there is time yet
+    if (who_.session(f->owner)->is_client) return true;  // a client starts a run as soon as it gets it
     places_.take(f->owner, job.config.runner);
     add(std::move(*f));
     return true;

@@ -58,7 +58,7 @@ class placement {
   };
   group group_of(std::string_view line, const job_config&) const;
   session_epoch node_for(const job_record&, const job_run_record& owed, const group&) const;
-  bool fits(node_id, const job_config&) const;
+  bool fits(const session_record&, const job_config&) const;
 
   /// These give false when the rest of the line has to wait.
   bool serve(const job_record&, const group&);

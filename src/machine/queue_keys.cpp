@@ -82,6 +82,19 @@ void queue_key_table::forget(wall_time lived) {
   }
 }
 
+void queue_key_table::forget_request_key(const std::string& queue, const std::string& key) {
+  const auto forget_one = [&](const std::string& one) {
+    const auto q = queues_.find(queue);
+    if (q == queues_.end()) return false;
+    const auto it = q->second.by_key.find(one);
+    if (it == q->second.by_key.end()) return false;
+    remove(q, it->second);
+    return true;
+  };
+  if (forget_one(key)) return;
+  for (std::size_t i = 0; forget_one(key + '/' + std::to_string(i));) ++i;
+}
+
 std::optional<wall_time> queue_key_table::next_forget() const {
   if (!dropped_.empty()) return wall_time();
   return heads_.empty() ? std::nullopt : std::optional(std::get<wall_time>(*heads_.begin()) + gathered_for);

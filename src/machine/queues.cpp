@@ -194,9 +194,22 @@ answer queue_table::apply(const turn& t, const queue_forget_keys&, const registr
 
 // ---- sessions ------------------------------------------------------------------------------------------------------
 
-void queue_table::on_active(turn& t, const registry& who) {
+void queue_table::on_active(turn& t, session_epoch session, const registry& who) {
   for (auto& [name, q] : queues_)
-    if (q.record().workers.contains(t.session)) settle(t, q, who);
+    if (q.record().workers.contains(session)) settle(t, q, who);
+}
+
+void queue_table::end_client(turn& t, const std::vector<std::uint64_t>* started, const registry& who) {
+  for (auto& [name, q] : queues_) {
+    if (!q.record().workers.contains(t.session) && !q.taken().contains(t.session)) continue;
+    q.give_places(t.session, 0);
+    while (q.taken().contains(t.session)) {
+      const auto& card = *q.lanes().find(*q.taken().at(t.session).begin());
+      const bool is_lost = started == nullptr || std::ranges::binary_search(*started, card.fence);
+      q.end(t, {card.id, card.fence, is_lost ? work_outcome::lost : work_outcome::handed_back});
+    }
+    settle(t, q, who);
+  }
 }
 
 void queue_table::end_session(turn& t, session_epoch session, bool expired, const registry& who) {

@@ -30,9 +30,12 @@ class queue_table {
   answer apply(turn&, queue_load&&, const registry&);
   answer apply(turn&, const queue_order&, const registry&);
   answer apply(const turn&, const queue_forget_keys&, const registry&);
-  /// The header's session takes work again.
-  void on_active(turn&, const registry&);
+  /// The session takes work again.
+  void on_active(turn&, session_epoch, const registry&);
   void end_session(turn&, session_epoch, bool expired, const registry&);
+  /// The header's session has ended. Its `started` entries (all, if that is null) are lost, and the others handed back.
+  void end_client(turn&, const std::vector<std::uint64_t>* started, const registry&);
+  void forget_request_key(const std::string& name, const std::string& key) { keys_.forget_request_key(name, key); }
 
   /// Queues with a line or a group that wants cards from the disk.
   const std::set<std::string, std::less<>>& wanting() const { return wanting_; }

@@ -45,10 +45,14 @@ answer no_session() {
 }  // namespace
 
 const member_record* registry::member(node_id id) const { return lookup(members_, id); }
-const session_record* registry::session(session_epoch epoch) const { return lookup(sessions_, epoch); }
+const session_record* registry::session(session_epoch epoch) const {
+  const auto* s = lookup(sessions_, epoch);
+  return s != nullptr ? s : lookup(client_sessions_, epoch);
+}
 
 session_record* registry::change(session_epoch epoch) {
   auto* s = lookup(sessions_, epoch);
+  if (s == nullptr) s = lookup(client_sessions_, epoch);
   if (s != nullptr) changed_sessions_.mark(epoch);
   return s;
 }
@@ -230,20 +234,33 @@ answer registry::open(turn& t, const open_session& c) {
   return done(epoch.value);
 }
 
+void registry::open(const turn& t, const open_client& c, bool active) {
+  session_record s;
+  s.epoch = session_epoch(t.index.value);
+  s.node = c.node;
+  s.ttl = c.ttl;
+  s.active = active;
+  s.places = c.job_concurrency;
+  s.is_client = true;
+  s.tags = c.tags;
+  restore(s);
+  changed_sessions_.mark(s.epoch);
+}
+
 /// A node whose last session was closed has stopped in order; one whose session expired has not.
 void registry::end(const turn& t, session_epoch epoch, bool expired) {
-  const auto it = sessions_.find(epoch);
-  if (it == sessions_.end()) return;
-  for (const auto& runner : it->second.runners) {
+  const auto* s = change(epoch);
+  if (s == nullptr) return;
+  for (const auto& runner : s->runners) {
     const auto with = with_runner_.find(runner);
     with->second.erase(epoch);
     if (with->second.empty()) with_runner_.erase(with);
   }
-  const auto node = it->second.node;
+  if (s->is_client) return void(client_sessions_.erase(epoch));
+  const auto node = s->node;
   by_node_.erase({node, epoch});
   if (!expired && !has_session(node)) mark_stopped(t, node, true);
-  sessions_.erase(it);
-  changed_sessions_.mark(epoch);
+  sessions_.erase(epoch);
 }
 
 answer registry::register_runner(turn& t, const std::string& runner) {
@@ -251,11 +268,10 @@ answer registry::register_runner(turn& t, const std::string& runner) {
   if (s == nullptr) return no_session();
   const auto at = std::lower_bound(s->runners.begin(), s->runners.end(), runner);
   if (at != s->runners.end() && *at == runner)
-    return refuse(
-        errc::exists,
-        fmt::format(
-            "the job runner '{}' is already registered on this node: unregister it first, or choose another name",
-            runner));
+    return s->is_client ? done()
+                        : refuse(errc::exists, fmt::format("the job runner '{}' is already registered on this node: "
+                                                           "unregister it first, or choose another name",
+                                                           runner));
   if (s->runners.size() >= t.max.runners_per_session)
     return refuse(errc::limit,
                   fmt::format("this node has {} job runners, which is the limit: unregister some", s->runners.size()));
@@ -269,7 +285,9 @@ answer registry::unregister_runner(turn& t, const std::string& runner) {
   if (s == nullptr) return no_session();
   const auto at = std::lower_bound(s->runners.begin(), s->runners.end(), runner);
   if (at == s->runners.end() || *at != runner)
-    return refuse(errc::not_found, fmt::format("the job runner '{}' is not registered on this node", runner));
+    return s->is_client
+               ? done()
+               : refuse(errc::not_found, fmt::format("the job runner '{}' is not registered on this node", runner));
   s->runners.erase(at);
   const auto with = with_runner_.find(runner);
   with->second.erase(t.session);
@@ -303,6 +321,7 @@ bool registry::may_own(session_epoch epoch, std::string_view runner) const {
 
 bool registry::may_work(session_epoch epoch) const {
   if (!takes_work(epoch)) return false;
+  if (client_sessions_.contains(epoch)) return true;
   const auto node = sessions_.at(epoch).node;
   const auto newer = by_node_.upper_bound({node, epoch});
   if (newer != by_node_.end() && newer->first == node) return false;
@@ -313,7 +332,7 @@ bool registry::may_work(session_epoch epoch) const {
 bool registry::returns(std::string_view runner) const {
   const auto with = with_runner_.find(runner);
   return with != with_runner_.end() && std::any_of(with->second.begin(), with->second.end(), [&](session_epoch e) {
-           return may_own(e, runner) || sessions_.at(e).stopping;
+           return may_own(e, runner) || session(e)->stopping;
          });
 }
 
@@ -322,7 +341,7 @@ std::vector<std::pair<session_epoch, node_id>> registry::owners(std::string_view
   const auto with = with_runner_.find(runner);
   if (with == with_runner_.end()) return out;
   for (const auto epoch : with->second)
-    if (may_own(epoch, runner)) out.emplace_back(epoch, sessions_.at(epoch).node);
+    if (may_own(epoch, runner)) out.emplace_back(epoch, placement_id(*session(epoch)));
   return out;
 }
 
@@ -343,8 +362,8 @@ session_epoch first_for(std::string_view job, const std::vector<std::pair<sessio
 void registry::restore(const member_record& r) { members_[r.id] = r; }
 
 void registry::restore(const session_record& r) {
-  sessions_[r.epoch] = r;
-  by_node_.emplace(r.node, r.epoch);
+  (r.is_client ? client_sessions_ : sessions_)[r.epoch] = r;
+  if (!r.is_client) by_node_.emplace(r.node, r.epoch);
   for (const auto& runner : r.runners) with_runner_[runner].insert(r.epoch);
 }
 
@@ -366,6 +385,7 @@ void registry::collect(std::vector<write>& out) {
 void registry::add_to(digest_builder& d, bool levels) const {
   for (const auto& [id, m] : members_) d.add(m, levels);
   for (const auto& [epoch, s] : sessions_) d.add(s);
+  for (const auto& [epoch, s] : client_sessions_) d.add(s);
 }
 
 }  // namespace coterie::machine

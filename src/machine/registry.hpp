@@ -25,10 +25,15 @@ inline bool is_apart(const session_record& s, std::string_view runner) {
   return std::binary_search(s.apart.begin(), s.apart.end(), runner);
 }
 
+/// Returns the id by which job placement tells this session from the others.
+inline node_id placement_id(const session_record& s) { return s.is_client ? node_id{0, s.epoch.value} : s.node; }
+
 class registry {
  public:
   const std::map<node_id, member_record>& members() const { return members_; }
   const std::map<session_epoch, session_record>& sessions() const { return sessions_; }
+  /// sessions() has only those of nodes. All other functions take both kinds.
+  const std::map<session_epoch, session_record>& client_sessions() const { return client_sessions_; }
   const member_record* member(node_id) const;
   const session_record* session(session_epoch) const;
   /// For bookkeeping of requests; marks the record as changed.
@@ -45,6 +50,7 @@ class registry {
   // ---- sessions ----
   /// value = epoch; a living session of the same node and nonce is answered as it is.
   answer open(turn&, const open_session&);
+  void open(const turn&, const open_client&, bool active);
   void end(const turn&, session_epoch, bool expired);
   answer register_runner(turn&, const std::string& runner);
   answer unregister_runner(turn&, const std::string& runner);
@@ -58,7 +64,7 @@ class registry {
   bool takes_work(session_epoch) const;
   /// Somebody who takes work has this runner.
   bool runnable(std::string_view runner) const;
-  /// Takes work, is its node's newest session, and the node is a member.
+  /// Takes work, and is a client's session or the newest session of a member.
   bool may_work(session_epoch) const;
   /// May own jobs of this runner: may work, and has the runner.
   bool may_own(session_epoch, std::string_view runner) const;
@@ -81,7 +87,7 @@ class registry {
   void forget_oldest_removed(std::size_t keep);
 
   std::map<node_id, member_record> members_;
-  std::map<session_epoch, session_record> sessions_;
+  std::map<session_epoch, session_record> sessions_, client_sessions_;
   std::set<std::pair<node_id, session_epoch>> by_node_;                      // derived
   std::map<std::string, std::set<session_epoch>, std::less<>> with_runner_;  // derived
   dirty_keys<node_id> changed_members_;

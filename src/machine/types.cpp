@@ -59,6 +59,8 @@ struct letter_of {
   }
   char operator()(const entry_text&) const { return 'T'; }
   char operator()(const token_record&) const { return 'o'; }
+  char operator()(const client_record&) const { return 'c'; }
+  char operator()(const instance_record&) const { return 'i'; }
 };
 
 struct key_maker {
@@ -110,6 +112,12 @@ struct key_maker {
   }
   bytes operator()(const entry_text& r) const { return text_key(r.queue, r.id); }
   bytes operator()(const token_record& r) const { return named(r, r.id); }
+  bytes operator()(const client_record& r) const {
+    auto key = begin(r);
+    put_big_endian(key, r.epoch.value);
+    return key;
+  }
+  bytes operator()(const instance_record& r) const { return named(r, r.id.application, r.id.name); }
 };
 
 }  // namespace

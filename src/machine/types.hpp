@@ -19,6 +19,7 @@
 #include "base/time.hpp"
 #include "base/wide_variant.hpp"
 #include "calendar/schedule.hpp"
+#include "machine/client_types.hpp"
 #include "machine/command_traits.hpp"
 #include "machine/kv_types.hpp"
 #include "machine/queue_types.hpp"
@@ -173,6 +174,10 @@ struct lock_acquire {
   bool shared = false;        ///< beside others who share it
   std::uint32_t permits = 0;  ///< so many may share a semaphore, and nobody has it alone; 0 = a lock
   milliseconds delay{0};      ///< nobody gets it for so long after the owner's session has expired
+  /// For a client: the node that has the grant was asked whether it uses it. From level 5 on.
+  bool holder_asked = false;
+  /// Returns true if a grant that a node caches without using it would wrongly refuse this request.
+  bool needs_unused_grant() const { return !holder_asked && (try_only || permits != 0); }
   command_traits traits() const {
     return {.level = level_if(shared || permits != 0 || delay != milliseconds(0), level_with::shared_locks)};
   }
@@ -372,8 +377,10 @@ using core_commands =
               raise_level, set_time, correct_jobs, retime_jobs, order_job, lock_end, journal_message_limit, set_places,
               forget_jobs, set_lead_zone>;
 
-struct command_body : joined_variant<core_commands, kv_commands, queue_commands, token_commands> {
+struct command_body : joined_variant<core_commands, kv_commands, queue_commands, token_commands, client_commands> {
   using compiled_once::compiled_once;
+  /// If this is set, the command acts for that session instead of the session of the node that submits it.
+  client_header client{};
 };
 
 command_traits traits_of(const command_body&);
@@ -450,6 +457,9 @@ struct session_record {
   // As of set_places.
   std::uint32_t places = usual_places;
   std::vector<std::string> apart{};
+  /// A client session also has a client_record. `node` is only the node through which it was opened.
+  bool is_client = false;
+  std::map<std::string, std::string> tags{};  ///< Only a client session has tags here.
 };
 
 struct lock_holder {
@@ -589,7 +599,8 @@ struct journal_block {
 
 struct record : wide_variant<global_record, member_record, session_record, lock_record, job_record, journal_record,
                              journal_bucket, journal_key, journal_block, job_run_record, job_output_record, kv_record,
-                             queue_record, queue_group, queue_key, filed_card, entry_text, kv_text, token_record> {
+                             queue_record, queue_group, queue_key, filed_card, entry_text, kv_text, token_record,
+                             client_record, instance_record> {
   using compiled_once::compiled_once;
 };
 
@@ -599,6 +610,7 @@ struct record : wide_variant<global_record, member_record, session_record, lock_
 ///   journal, key E journal, last entry id  H job, run number  O job, run number  v key of the kv store
 ///   u queue name   p queue, group   d queue, key   t queue, entry id   L queue, lane, order, entry id
 ///   P queue, entry id   T queue, entry id   V key of the kv store   o token id
+///   c session epoch   i application, instance
 char class_of(const record&);
 bytes key_of(const record&);
 /// The first block at or behind it is the one that has the entry.

@@ -63,6 +63,24 @@ json to_json(const wire::node_answer& a) {
   return {{"node", a.node}, {"result", results.at(static_cast<std::size_t>(a.what))}, {"body", a.body}};
 }
 
+json to_json(const wire::client_info& c) {
+  const char* state = c.active ? "active" : "passive";
+  return {{"session", c.session.value},
+          {"application", c.instance.application},
+          {"instance", c.instance.name},
+          {"address", c.endpoint},
+          {"tags", c.tags},
+          {"state", c.revoked ? "revoked" : state},
+          {"node", c.node},
+          {"ttl_ms", c.ttl.count()},
+          {"opened", rfc3339(c.opened)},
+          {"locks", c.locks},
+          {"queues", c.queues},
+          {"runners", c.runners},
+          {"entries", c.entries},
+          {"runs", c.runs}};
+}
+
 json to_json(const machine::token_record& t) {
   return {{"id", t.id},
           {"role", role_names.at(static_cast<std::size_t>(t.may))},

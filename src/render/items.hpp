@@ -19,6 +19,7 @@ json to_json(const std::string& journal, const machine::journal_entry&);
 json to_json(const std::string& queue, const wire::queue_entry&);
 json to_json(const wire::run_out&);
 json to_json(const wire::node_answer&);
+json to_json(const wire::client_info&);
 json to_json(const machine::token_record&);  ///< without its hash
 /// `found` is the list of locks with that name: empty when it is free.
 json lock_in(const std::string& name, const std::vector<wire::lock_info>& found);

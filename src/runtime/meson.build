@@ -15,5 +15,6 @@ sources = files(
   'doors/control.cpp',
   'doors/control_doors.cpp',
   'doors/control_names.cpp',
+  'doors/process_identity.cpp',
 )
 uses = [threads_dep, gateway_dep, render_dep, net_dep, secure_dep, store_dep, engine_dep, wire_dep, zones_dep, base_dep, asio_dep]

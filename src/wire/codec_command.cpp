@@ -8,7 +8,7 @@ namespace schema {
 namespace {
 
 /// About how many bytes it takes; rather too many.
-std::size_t hint_of(const machine::command& v) {
+std::size_t body_hint_of(const machine::command& v) {
   if (const auto* f = std::get_if<machine::finish_run>(&v.body)) return 512 + f->output.size();
   if (const auto* c = std::get_if<machine::change_kv>(&v.body)) return 512 + (c->value ? c->value->size() : 0);
   if (const auto* s = std::get_if<machine::step_kv>(&v.body)) return 512 + size_of(*s);
@@ -21,6 +21,8 @@ std::size_t hint_of(const machine::command& v) {
   for (const auto& item : append->items) n += 32 + item.type.size() + item.message.size();
   return n;
 }
+
+std::size_t hint_of(const machine::command& v) { return body_hint_of(v) + (v.body.client.session ? 64 : 0); }
 
 }  // namespace
 
@@ -44,12 +46,15 @@ void put(Command::Builder b, const machine::command& v) {
   b.setSeq(v.seq.value);
   b.setAck(v.ack.value);
   b.setStamp(put_time(v.stamp));
+  if (v.body.client.session) put(b.initClient(), v.body.client);
   std::visit([&](const auto& body) { put_alternative(b, body); }, v.body);
 }
 
 machine::command get(Command::Reader r) {
-  return {session_epoch(r.getSession()), request_seq(r.getSeq()), request_seq(r.getAck()), get_time(r.getStamp()),
-          get_alternative<machine::command_body>(r)};
+  machine::command v{session_epoch(r.getSession()), request_seq(r.getSeq()), request_seq(r.getAck()),
+                     get_time(r.getStamp()), get_alternative<machine::command_body>(r)};
+  if (r.hasClient()) get(r.getClient(), v.body.client);
+  return v;
 }
 
 }  // namespace schema

@@ -231,6 +231,7 @@ struct put_peer {
     m.setBody(blob(v.body));
     m.setBoot(v.boot.value);
     m.setSeq(v.seq);
+    if (!v.client_id.empty()) m.setClientId(text(v.client_id));
   }
   void operator()(const user_question& v) {
     auto m = b.initUserQuestion();
@@ -415,7 +416,8 @@ peer_message get_message(Peer::Reader r) {
     }
     case Peer::USER_MESSAGE: {
       const auto m = r.getUserMessage();
-      return user_message{get_name(m.getChannel()), get_string(m.getBody()), boot_epoch(m.getBoot()), m.getSeq()};
+      return user_message{get_name(m.getChannel()), get_string(m.getBody()), boot_epoch(m.getBoot()), m.getSeq(),
+                          get_name(m.getClientId())};
     }
     case Peer::USER_QUESTION: {
       const auto m = r.getUserQuestion();

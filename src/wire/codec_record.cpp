@@ -94,6 +94,8 @@ void put(SessionRecord::Builder b, const machine::session_record& v) {
   });
   b.setPlaces(v.places);
   if (!v.apart.empty()) put_texts(b.initApart(count(v.apart)), v.apart);
+  b.setIsClient(v.is_client);
+  if (!v.tags.empty()) put_list(b.initTags(count(v.tags)), v.tags, [](auto to, const auto& tag) { put(to, tag); });
 }
 machine::session_record get(SessionRecord::Reader r) {
   machine::session_record v;
@@ -113,6 +115,8 @@ machine::session_record get(SessionRecord::Reader r) {
   });
   v.places = r.getPlaces();
   v.apart = get_list(r.getApart(), get_text);
+  v.is_client = r.getIsClient();
+  get_each(r.getTags(), v.tags, [](auto from, auto& tag) { get(from, tag); });
   return v;
 }
 
@@ -405,6 +409,8 @@ struct encode_record {
   shared_bytes operator()(const machine::queue_key& v) const { return encode_as<QueueKey>(v); }
   shared_bytes operator()(const machine::filed_card& v) const { return encode_as<FiledCard>(v); }
   shared_bytes operator()(const machine::token_record& v) const { return encode_as<Token>(v); }
+  shared_bytes operator()(const machine::client_record& v) const { return encode_as<ClientRecord>(v); }
+  shared_bytes operator()(const machine::instance_record& v) const { return encode_as<InstanceRecord>(v); }
   shared_bytes operator()(const machine::entry_text& v) const {
     return encode_as<EntryText>(v, 512 + v.message.size());
   }
@@ -457,6 +463,10 @@ result<machine::record> decode_record(byte_view key, byte_view value) {
       return schema::decode_as<schema::EntryText, machine::entry_text>(value);
     case 'o':
       return schema::decode_as<schema::Token, machine::token_record>(value);
+    case 'c':
+      return schema::decode_as<schema::ClientRecord, machine::client_record>(value);
+    case 'i':
+      return schema::decode_as<schema::InstanceRecord, machine::instance_record>(value);
     default:
       return fail(
           errc::bad_argument,

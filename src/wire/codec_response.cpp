@@ -2,6 +2,7 @@
 #include "wire/codec.hpp"
 #include "wire/frame_building.hpp"
 #include "wire/schemas/client.codec.h"
+#include "wire/schemas/session_calls.codec.h"
 #include "wire/structs.hpp"
 
 namespace coterie::wire {

@@ -156,7 +156,8 @@ struct job_history {
 /// Registers a runner on this node, and then streams run_job until the call is cancelled.
 struct add_runner {
   std::string runner;
-  bool apart = false;  ///< its runs take none of the node's places
+  bool apart = false;       ///< its runs take none of the node's places
+  bool local_only = false;  ///< It gets only the runs of this node's local jobs.
 
   using response_type = done;
   static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::none}; }

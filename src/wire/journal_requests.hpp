@@ -160,6 +160,7 @@ struct wait_visible {
 struct watch_journal {
   std::string journal;
   std::string consumer{};
+  std::string client_id{};  ///< It lets the node notice that several clients share the cursor.
 
   using response_type = done;
   static constexpr operation traits() {

@@ -51,6 +51,7 @@ struct cache_list {
 struct message_out {
   std::string channel, body, sender;
   std::uint64_t boot = 0, seq = 0;
+  std::string client_id{};
 };
 
 /// What came of a question to one node.
@@ -123,6 +124,7 @@ struct list_caches {
 /// Sends a message to the channel's subscribers.
 struct publish {
   std::string channel, body;
+  std::string client_id{};  ///< It lets a client ignore its own messages, on whichever node it listens.
 
   using response_type = done;
   static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::none}; }

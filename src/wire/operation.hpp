@@ -28,6 +28,7 @@ enum class prerequisite : std::uint8_t {
   none,
   log,             ///< A gossip-only node refuses it. Before the cluster has formed, it waits.
   formed_cluster,  ///< The same, but it is refused before the cluster has formed.
+  client_session,  ///< The same, and request::client must name a session.
 };
 
 struct operation {

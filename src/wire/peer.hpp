@@ -233,6 +233,7 @@ struct user_message {
   std::string channel, body;
   boot_epoch boot;
   std::uint64_t seq = 0;
+  std::string client_id{};
 };
 
 /// What an application asks the function that a host has for the channel (from level 3 on). Sent once.

@@ -10,6 +10,22 @@ std::size_t response_size(const std::vector<machine::journal_entry>& list) {
   return n;
 }
 
+std::size_t response_size(const machine::job_params& params) {
+  std::size_t n = item_overhead;
+  const auto add = [&](const machine::job_param& p) {
+    const auto* text = std::get_if<std::string>(&p);
+    n += sizeof p + (text != nullptr ? text->size() : 0);
+  };
+  for (const auto& [name, value] : params) {
+    n += name.size();
+    if (const auto* one = std::get_if<machine::job_param>(&value))
+      add(*one);
+    else
+      std::ranges::for_each(std::get<std::vector<machine::job_param>>(value), add);
+  }
+  return n;
+}
+
 std::size_t response_size(const response& r) {
   return std::visit(overloaded{
                         [](const entries& x) { return response_size(x.list); },
@@ -23,6 +39,13 @@ std::size_t response_size(const response& r) {
                           for (const auto& e : x.entries) n += item_overhead + e.item.message.size();
                           return n;
                         },
+                        [](const client_state& x) {
+                          std::size_t n = x.locks.size() * sizeof(client_lock);
+                          for (const auto& e : x.entries) n += item_overhead + e.entry.item.message.size();
+                          for (const auto& run : x.runs) n += response_size(run.params);
+                          return n;
+                        },
+                        [](const client_list& x) { return x.clients.size() * described_item; },
                         [](const lock_list& x) { return x.locks.size() * described_item; },
                         [](const job_list& x) { return x.jobs.size() * described_item; },
                         [](const queue_list& x) { return x.queues.size() * described_item; },

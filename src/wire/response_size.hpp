@@ -19,5 +19,6 @@ inline constexpr std::size_t payload_copies = 3;
 /// Returns the size of the parts of a response that can be large.
 std::size_t response_size(const response&);
 std::size_t response_size(const std::vector<machine::journal_entry>&);
+std::size_t response_size(const machine::job_params&);
 
 }  // namespace coterie::wire

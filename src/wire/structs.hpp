@@ -16,6 +16,7 @@
 #include "wire/schemas/queue.codec.h"
 #include "wire/schemas/raft.capnp.h"
 #include "wire/schemas/record.capnp.h"
+#include "wire/schemas/session.codec.h"
 
 namespace coterie::wire {
 

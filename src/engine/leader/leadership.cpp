@@ -30,6 +30,7 @@ leadership::leadership(context& c, links& l, swim::membership& m, std::optional<
       electorate_(w),
       events_(e),
       keeper_(c),
+      client_keeper_(c),
       job_watch_(c),
       cut_(c.opt->views) {}
 
@@ -38,7 +39,10 @@ bool leadership::on_role() {
   const bool leads = c.current_role() == raft::role::leader;
   if (leads && (!leads_ || led_ != c.current_term())) {
     keeper_.on_lead();
+    client_keeper_.on_lead();
     job_watch_.on_lead();
+    // Unlike nodes, clients do not renew early when the leader changes.
+    for (const auto& [epoch, s] : replica_->machine().client_sessions()) job_watch_.on_renewed(s);
     replica_->look(job_watch_.look(replica_->time()));
     behind_ = false;
     cut_.start_over();
@@ -49,6 +53,7 @@ bool leadership::on_role() {
     rounds_.clear();
   } else if (!leads && leads_) {
     keeper_.on_follow();
+    client_keeper_.on_follow();
     rounds_.clear();
   }
   leads_ = leads;
@@ -91,7 +96,9 @@ instant leadership::next_wake() const {
 void leadership::settle() {
   if (!replica_ || !replica_->leading()) return;
   // One confirmation round for every keepalive of this turn, begun after their receipt.
-  if (auto waiting = keeper_.take_unconfirmed(); !waiting.empty()) {
+  auto waiting = keeper_.take_unconfirmed();
+  for (const auto& w : client_keeper_.take_unconfirmed()) waiting.push_back(w);
+  if (!waiting.empty()) {
     const auto id = ctx_.fresh_round();
     rounds_[id] = std::move(waiting);
     replica_->core().confirm_leadership(id, ctx_.now.steady);
@@ -104,6 +111,7 @@ void leadership::settle() {
       keeper_.on_expiring(e);
       ctx_.log(log_level::info, fmt::format("session of {} expires", names_.of(e)));
     }
+    expire_clients();
     reconcile_votes();
     replica_->look(job_watch_.look(replica_->time()));  // also while the log is busy
     duties_due_ = true;
@@ -180,8 +188,34 @@ void leadership::reconcile_level() {
 
 // ---- sessions ------------------------------------------------------------------------------------------------------
 
+// Thousands may expire together, for example when a network fails.
+void leadership::expire_clients() {
+  constexpr std::size_t max_expiries = 1'000;
+  auto due = client_keeper_.due(replica_->machine().client_sessions());
+  if (due.empty()) return;
+  due.resize(std::min(due.size(), max_expiries));
+  std::vector<machine::command_body> commands;
+  commands.reserve(due.size());
+  for (const auto e : due) commands.emplace_back(machine::expire_session{e, replica_->core().current_term()});
+  if (!propose(std::move(commands))) return;
+  for (const auto e : due) client_keeper_.on_expiring(e);
+}
+
+void leadership::on_client_changed(const machine::client_changed& c) {
+  if (!leads_) return;
+  for (const auto& runner : c.runners) job_watch_.on_withdrawn(runner);
+  if (c.has_ended()) {
+    client_keeper_.on_ended(c.epoch);
+    job_watch_.on_silent(c.epoch);
+  } else if (const auto* s = replica_->machine().session(c.epoch); s && c.what == machine::client_change::opened) {
+    job_watch_.on_renewed(*s);
+  }
+}
+
 void leadership::on_keepalive(node_id from, const wire::keepalive& k) {
-  keeper_.on_keepalive({from, k.epoch, k.id});
+  const auto* client = replica_->machine().clients().find(k.epoch);
+  if (client != nullptr && client->revoked) return;  // the sender refuses the renewal when it has caught up
+  (client != nullptr ? client_keeper_ : keeper_).on_keepalive({from, k.epoch, k.id});
   const auto* teller = replica_->machine().session(k.epoch);
   if (teller == nullptr) return;
   // What was sent to an earlier leader may come of a process that has ended since: whoever stood still passes it on.
@@ -208,7 +242,7 @@ std::vector<wire::keepalive_ack> leadership::acknowledge(const std::vector<sessi
   std::map<node_id, wire::keepalive_acks> acks;  // who passed several on gets one answer
   for (const auto& w : list) {
     const bool exists = replica_->machine().session(w.epoch) != nullptr;
-    if (exists && !keeper_.may_ack(w.epoch)) continue;
+    if (exists && !(keeper_.may_ack(w.epoch) && client_keeper_.may_ack(w.epoch))) continue;
     // A follower may have applied the Open before this leader has: not gone, only not here yet. The node asks again.
     if (!exists && log_index(w.epoch.value) > replica_->core().applied()) continue;
     const wire::keepalive_ack ack{w.epoch, w.id, !exists, commit};

@@ -54,6 +54,7 @@ class leadership {
   /// The log's entries of sessions are applied.
   void on_session_opened() { job_watch_.on_opened(); }
   void on_session_ended(const machine::session_ended&);
+  void on_client_changed(const machine::client_changed&);
   /// A node unregistered this runner, or stopped taking work for it.
   void on_runner_withdrawn(const std::string& runner);
   void on_activity_changed(node_id);
@@ -66,6 +67,7 @@ class leadership {
   void chore();
 
  private:
+  void expire_clients();
   void reconcile_votes();
   void reconcile_view();
   void reconcile_level();
@@ -81,7 +83,7 @@ class leadership {
   electorate& electorate_;
   event_feed& events_;
 
-  session_keeper keeper_;
+  session_keeper keeper_, client_keeper_;
   job_watch job_watch_;
   view_cut cut_;
   clock_report clocks_;

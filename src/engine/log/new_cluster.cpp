@@ -78,6 +78,15 @@ disk::batch first_node(const new_cluster& c, const machine::machine& state) {
     m.removed = true;
     keep(m);
   }
+  // A client must not continue with holds and sequence numbers that the restored state does not know.
+  for (auto [epoch, client] : state.clients().all()) {
+    client.revoked = true;
+    keep(client);
+  }
+  for (auto [epoch, s] : state.client_sessions()) {
+    s.active = false;
+    keep(s);
+  }
   keep(machine::member_record{
       .id = c.self, .name = c.name, .at = c.at, .view_joined = globals.view, .level = globals.level});
   return b;

@@ -41,6 +41,7 @@ bool node::settle_log() {
 // A new leader takes no commands yet, and a new cluster raises its level before its nodes are ready.
 void node::on_new_leader() {
   session.hurry();
+  client_renewals.on_new_leader();
   if (replica->core().leader_commits() && replica->machine().globals().level == opt.level) session.open_now();
 }
 
@@ -52,6 +53,7 @@ void node::on_applied(applied_command& a) {
     outbox.on_applied(a.session, a.seq, a.outcome.result);
     settle_answers();
   }
+  client_polls.on_applied(a.outcome);
   if (a.orders_job) leadership.on_job_order();
   if (!a.unregistered_runner.empty()) leadership.on_runner_withdrawn(a.unregistered_runner);
   for (const auto& h : a.outcome.happened) {
@@ -97,6 +99,10 @@ void node::on_happening(const machine::happening& h) {
                    kv_watches.on_changed(x);
                  },
                  [&](const machine::entry_taken& x) { queues.on_taken(x); },
+                 [&](const machine::client_changed& x) {
+                   leadership.on_client_changed(x);
+                   client_lists.on_changed(x);
+                 },
                  [&](const machine::token_changed&) { tokens.on_changed(replica->machine()); },
                  [&](const machine::member_changed& x) {
                    tree.on_change();
@@ -132,7 +138,8 @@ void node::on_happening(const machine::happening& h) {
 
 void node::settle_answers() {
   for (const auto& a : outbox.take_answers())
-    if (!locks.on_answer(a) && !jobs.on_answer(a) && !queues.on_answer(a) && !queue_orders.on_answer(a))
+    if (!locks.on_answer(a) && !jobs.on_answer(a) && !queues.on_answer(a) && !queue_orders.on_answer(a) &&
+        !client_locks.on_answer(a))
       submissions.on_answer(a);
 }
 
@@ -182,7 +189,8 @@ void node::settle_locks(bool& busy) {
   }
   for (auto& f : inquiries.take()) {
     busy = true;
-    if (!locks.on_inquired(f) && !guards.on_inquired(f)) lock_lists.on_inquired(std::move(f));
+    if (!locks.on_inquired(f) && !guards.on_inquired(f) && !client_locks.on_inquired(f))
+      lock_lists.on_inquired(std::move(f));
   }
 }
 
@@ -226,6 +234,7 @@ void node::tend_session() {
 
 // The leader confirmed a renewal, by a message or, here, by itself.
 void node::on_keepalive_ack(const wire::keepalive_ack& a) {
+  if (client_renewals.on_ack(a)) return;
   if (const auto sent = session.sent_at(a.epoch, a.id); sent && a.commit)
     reads.on_confirmed(a.commit, opt.bug == planted_bug::young_age ? ctx.now : *sent);
   if (!session.on_ack(a.epoch, a.id, a.ended)) return;

@@ -46,7 +46,7 @@ void node::on_call(call& c) {
   const auto deadline = ctx.now.steady + timeout;
   const auto id = c.id;
   const auto rule = traits_of(c.what);
-  const bool needs_formed = rule.needs == wire::prerequisite::formed_cluster;
+  const bool needs_formed = rule.needs >= wire::prerequisite::formed_cluster;
   if (opt.gossip_only && rule.needs != wire::prerequisite::none)
     return ctx.refuse(id, errc::unavailable,
                       "this node runs with --gossip-only: it supports membership and messaging, but no service that "
@@ -58,6 +58,15 @@ void node::on_call(call& c) {
     return ctx.refuse(id, errc::unavailable,
                       fmt::format("the cluster is not formed yet ({}): wait, or see coterie status",
                                   genesis ? genesis->situation() : ""));
+  if (!c.what.client.session && rule.needs == wire::prerequisite::client_session)
+    return ctx.refuse(id, errc::bad_argument, "this request needs a client session");
+  // An earlier version would ignore the client's header, and execute the command for this node.
+  if (c.what.client.session && (!replica || replica->machine().globals().level < level_with::client_sessions))
+    return ctx.refuse(id, errc::unavailable, "this node does not know the client session yet: use another node");
+  const auto for_caller = [&](machine::command_body&& b) -> machine::command_body&& {
+    b.client = c.what.client;
+    return std::move(b);
+  };
   const auto answer_with = [&](auto&& what) {
     if (what)
       ctx.reply(id, std::move(*what));
@@ -71,9 +80,10 @@ void node::on_call(call& c) {
       ctx.reply(id, r.error());
   };
   const auto submit = [&](machine::command_body&& b) {
-    if (rule.level == first_level) return submissions.submit(id, std::move(b), timeout);
-    from_level(rule.level, id, timeout,
-               [this, id, b = std::move(b)](duration left) mutable { submissions.submit(id, std::move(b), left); });
+    if (rule.level == first_level) return submissions.submit(id, for_caller(std::move(b)), timeout);
+    from_level(rule.level, id, timeout, [this, id, b = for_caller(std::move(b))](duration left) mutable {
+      submissions.submit(id, std::move(b), left);
+    });
   };
   const auto read = [&](linearizable_read r) {
     if (rule.level == first_level) return reads.wait(id, std::move(r), deadline);
@@ -139,7 +149,7 @@ void node::on_call(call& c) {
                    auto job = x.job;
                    if (job.id.empty()) job.id = fmt::format("job-{:016x}{:016x}", ctx.random.next(), ctx.random.next());
                    if (x.local) return local_jobs.add(id, std::move(job));
-                   intake.add(id, std::move(job), timeout);
+                   intake.add(id, for_caller(std::move(job)), timeout);
                  },
                  [&](const wire::remove_job& x) {
                    if (local_jobs.has(x.id)) return local_jobs.remove(id, x.id);
@@ -147,7 +157,7 @@ void node::on_call(call& c) {
                  },
                  [&](const wire::order_job& x) {
                    if (local_jobs.has(x.id)) return local_jobs.order(id, x.id, x.what);
-                   intake.add(id, machine::order_job{x.id, x.what}, timeout);
+                   intake.add(id, for_caller(machine::order_job{x.id, x.what}), timeout);
                  },
                  [&](const wire::get_successes&) { job_lists.successes(id, replica); },
                  [&](const wire::add_runner& x) { jobs.add_runner(id, x); },
@@ -174,7 +184,7 @@ void node::on_call(call& c) {
                    machine::command_body b =
                        machine::journal_append{std::move(x.journal), std::move(x.key), std::move(x.items), x.guard};
                    if (!x.guard) return submit(std::move(b));
-                   submit_guarded(id, std::move(b), x.guard, timeout);
+                   submit_guarded(id, for_caller(std::move(b)), x.guard, timeout);
                  },
                  [&](const wire::keep_journal& x) {
                    submit(machine::journal_retention{x.journal, x.keep});
@@ -200,7 +210,10 @@ void node::on_call(call& c) {
                    journals.begin(id, x, *replica);
                  },
                  [&](const wire::end_process& x) { journals.end(id, x, *replica); },
-                 [&](const wire::watch_journal& x) { journals.watch(id, x, *replica); },
+                 [&](const wire::watch_journal& x) {
+                   shared_cursors.on_watch(id, x);
+                   journals.watch(id, x, *replica);
+                 },
                  [&](const wire::reset_journal& x) {
                    if (const auto ok = journal_calls::place_of(x.journal, x.consumer); !ok)
                      return ctx.reply(id, ok.error());
@@ -211,11 +224,11 @@ void node::on_call(call& c) {
                  [&](wire::set_kv& x) {
                    if (const auto ok = fits_level(x.change, replica); !ok) return ctx.reply(id, ok.error());
                    const auto guard = x.change.guard;
-                   submit_guarded(id, std::move(x.change), guard, timeout);
+                   submit_guarded(id, for_caller(std::move(x.change)), guard, timeout);
                  },
                  [&](wire::step_kv& x) {
                    const auto guard = x.step.guard;
-                   submit_guarded(id, std::move(x.step), guard, timeout);
+                   submit_guarded(id, for_caller(std::move(x.step)), guard, timeout);
                  },
                  [&](const wire::page_kv& x) { x.view == 0 ? read(x) : kv_reads.page(id, x); },
                  [&](const wire::close_pages& x) {
@@ -243,6 +256,12 @@ void node::on_call(call& c) {
                  [&](const wire::list_queues& x) { read(x); },
                  [&](const wire::list_aside& x) { read(x); },
                  [&](const wire::order_entry& x) { read(x); },
+                 // Client sessions
+                 [&](const listed_in<wire::session_requests> auto&) { this->on_client_call(c, timeout); },
+                 [&](const wire::list_clients& x) { read(x); },
+                 [&](const wire::watch_clients& x) { client_lists.watch(id, x); },
+                 [&](const wire::set_instance_state& x) { submit(x.change); },
+                 [&](const wire::revoke_session& x) { submit(machine::revoke_client{x.session}); },
                  // Tokens
                  [&](const wire::add_token& x) { submit(machine::token_add{x.token}); },
                  [&](const wire::remove_token& x) { submit(machine::token_remove{x.id}); },
@@ -340,6 +359,7 @@ void node::serve(call_id id, const linearizable_read& what, const std::optional<
                  [&](const wire::list_queues& x) { queue_lists.list(id, x, *replica); },
                  [&](const wire::list_aside& x) { queue_lists.begin_aside(id, x, *replica); },
                  [&](const wire::order_entry& x) { queue_orders.add(id, x, deadline); },
+                 [&](const wire::list_clients& x) { client_lists.list(id, x, m); },
                  [&](const wire::list_tokens&) { tokens.list(id, m); },
                  [&](const wire::list_locks& x) { lock_lists.begin(id, x, as_of, m); },
                  [&](const wire::list_jobs& x) { job_lists.list(id, x, as_of, m); },

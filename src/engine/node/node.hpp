@@ -74,6 +74,11 @@ struct node : parts {
   /// Why there is no state to read yet.
   std::string no_state() const;
 
+  // ---- client_calls.cpp: the requests of client sessions ----
+  void on_client_call(call&, duration timeout);
+  void open_client(call_id, machine::open_client, duration timeout);
+  void settle_renewals();
+
   std::map<std::string, std::uint64_t> grown;  // journals that this turn's entries lengthened, and their last ids
   std::uint64_t revised = 0;                   // the kv store's last revision by this turn's entries; 0 = as it was
   std::map<std::uint64_t, call_id> discards;   // by genesis write

@@ -40,6 +40,11 @@
 #include "engine/requests/outbox.hpp"
 #include "engine/requests/reads.hpp"
 #include "engine/requests/submissions.hpp"
+#include "engine/services/clients/client_lists.hpp"
+#include "engine/services/clients/client_locks.hpp"
+#include "engine/services/clients/client_polls.hpp"
+#include "engine/services/clients/client_renewals.hpp"
+#include "engine/services/clients/shared_cursors.hpp"
 #include "engine/services/jobs/job_calls.hpp"
 #include "engine/services/jobs/job_intake.hpp"
 #include "engine/services/jobs/job_lists.hpp"
@@ -120,6 +125,11 @@ struct parts {
   lock_calls locks{ctx, outbox, session, inquiries, replica};
   lock_guards guards{ctx, inquiries, links, replica};
   coterie::engine::lock_lists lock_lists{ctx, inquiries, names};
+  coterie::engine::client_renewals client_renewals{ctx, replica};
+  coterie::engine::client_polls client_polls{ctx, replica};
+  coterie::engine::client_locks client_locks{ctx, outbox, inquiries, replica};
+  coterie::engine::client_lists client_lists{ctx, names};
+  coterie::engine::shared_cursors shared_cursors{ctx};
   job_intake intake{ctx, submissions, levels, replica};
   coterie::engine::local_jobs local_jobs{ctx};
   job_calls jobs{ctx, outbox, session, local_jobs, replica};
@@ -150,7 +160,7 @@ struct parts {
   reporter report{ctx,
                   events,
                   {members, genesis, replica, healer, session, joining, relay, tree, levels, names, plugins, activity,
-                   activities, zones, other_clusters, clones, reads}};
+                   activities, zones, other_clusters, clones, reads, shared_cursors}};
 };
 
 /// Gossip and genesis are a layer of their own, which the node hands the time.
@@ -178,13 +188,13 @@ void each_part(parts& all, F f) {
       f(*part);
   };
   // One list binds the members and is walked: a name too few does not compile.
-#define COTERIE_PARTS                                                                                                 \
-  opt, initial, ctx, links, members, genesis, distances, disk, crossing, other_clusters, replica, healer, outbox,     \
-      relay, relay_up, tree, reads, forwards, pace, names, levels, events, placement, electorate, leadership, clones, \
-      hellos, joining, session, handovers, gate, member_waits, zones, submissions, early, inquiries, locks, guards,   \
-      lock_lists, intake, local_jobs, jobs, job_lists, journals, kv_pace, kv_reads, kv_watches, queues, queue_loader, \
-      queue_lists, queue_orders, snapshots, tokens, bus, questions, cache_settings, overview, key_changes, plugins,   \
-      activity, activities, ending, report
+#define COTERIE_PARTS                                                                                                  \
+  opt, initial, ctx, links, members, genesis, distances, disk, crossing, other_clusters, replica, healer, outbox,      \
+      relay, relay_up, tree, reads, forwards, pace, names, levels, events, placement, electorate, leadership, clones,  \
+      hellos, joining, session, handovers, gate, member_waits, zones, submissions, early, inquiries, locks, guards,    \
+      lock_lists, client_renewals, client_polls, client_locks, client_lists, shared_cursors, intake, local_jobs, jobs, \
+      job_lists, journals, kv_pace, kv_reads, kv_watches, queues, queue_loader, queue_lists, queue_orders, snapshots,  \
+      tokens, bus, questions, cache_settings, overview, key_changes, plugins, activity, activities, ending, report
   auto& [COTERIE_PARTS] = all;
   [&give](auto&... part) { (give(part), ...); }(COTERIE_PARTS);
 #undef COTERIE_PARTS

@@ -99,6 +99,7 @@ wire::status_info reporter::status() const {
   s.other_clusters = all_.others.list();
   for (auto& w : all_.others.warnings()) s.warnings.push_back(std::move(w));
   for (auto& w : all_.clones.warnings()) s.warnings.push_back(std::move(w));
+  for (auto& w : all_.shared_cursors.warnings()) s.warnings.push_back(std::move(w));
   if (!ctx_.held_back.empty()) s.warnings.push_back(ctx_.held_back);
   if (all_.genesis && ((!all_.replica && !all_.healer) || !all_.genesis->waiting_for().empty()))
     s.warnings.push_back(all_.genesis->situation());
@@ -363,6 +364,12 @@ void reporter::on_happening(const machine::happening& h) {
                  },
                  [](const machine::journal_grew&) {},  // once a turn: node::settle_log
                  [](const machine::kv_changed&) {},    // as with journals
+                 [&](const machine::client_changed& x) {
+                   events_.say("instance.changed", {{"application", x.instance.application},
+                                                    {"instance", x.instance.name},
+                                                    {"session", number(x.epoch.value)},
+                                                    {"how", to_string(x.what)}});
+                 },
                  [&](const machine::token_changed& x) {
                    events_.say(x.removed ? "token.removed" : "token.added", {{"token", x.id}});
                  },

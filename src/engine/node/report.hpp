@@ -20,6 +20,7 @@
 #include "engine/node/activities.hpp"
 #include "engine/node/activity.hpp"
 #include "engine/requests/reads.hpp"
+#include "engine/services/clients/shared_cursors.hpp"
 #include "engine/tree/relay.hpp"
 #include "engine/tree/tree_keeper.hpp"
 #include "swim/genesis.hpp"
@@ -47,6 +48,7 @@ class reporter {
     const coterie::engine::other_clusters& others;
     const coterie::engine::clones& clones;
     coterie::engine::reads& reads;
+    const coterie::engine::shared_cursors& shared_cursors;
   };
   reporter(context& c, event_feed& e, const parts& p) : ctx_(c), events_(e), all_(p) {}
 

@@ -79,7 +79,7 @@ void node::on_read(const read_done& r) {
   if (!replica) return;
   if (replica->on_read(r)) return;
   if (queues.on_read(r) || queue_loader.on_read(r) || queue_lists.on_read(r) || queue_orders.on_read(r)) return;
-  if (kv_reads.on_read(r) || snapshots.on_read(r)) return;
+  if (kv_reads.on_read(r) || snapshots.on_read(r) || client_polls.on_read(r)) return;
   if (journals.read_by(r.id)) return journals.on_read(r, *replica);
   job_lists.on_read(r);
 }
@@ -183,6 +183,7 @@ void node::settle() {
   run_timers();
   for (int i = 0; i < max_rounds && !ctx.over; ++i)
     if (!settle_once()) break;
+  client_polls.respond();
   kv_watches.tell();
   bus.tell_listeners();
   report.watch_phase();
@@ -197,6 +198,7 @@ bool node::settle_once() {
   if (ctx.over) return false;
   if (replica) tree.settle(*replica);
   tend_session();
+  settle_renewals();
   activity.settle();
   busy |= activities.settle();
   leadership.settle();

@@ -19,6 +19,7 @@ constexpr std::size_t memory_per_work = 512;  // approximately what items take b
 
 /// Nothing that its caller said can get it another answer than other callers get.
 bool is_plain(const machine::command_body& b) {
+  if (b.client.session) return false;
   if (const auto* add = std::get_if<machine::queue_add>(&b))
     return std::ranges::all_of(add->items, [](const auto& i) { return i.key.empty(); });
   const auto* a = std::get_if<machine::journal_append>(&b);
@@ -278,8 +279,8 @@ void outbox::on_refused(const wire::forward_refused& r) {
   }
 }
 
-void outbox::finish(std::map<ticket, item>::iterator it, machine::answer a) {
-  if (it->second.wanted) answers_.push_back({it->first, it->second.seq, std::move(a)});
+void outbox::finish(std::map<ticket, item>::iterator it, machine::answer a, bool is_applied) {
+  if (it->second.wanted) answers_.push_back({it->first, it->second.seq, std::move(a), is_applied});
   if (it->second.seq) {
     by_seq_.erase(it->second.seq);
     sent_bytes_ -= it->second.bytes;
@@ -296,7 +297,7 @@ void outbox::settle(std::map<ticket, item>::iterator it, const machine::answer& 
   if (a.code == errc::unavailable && goes_on && (moved || a.value != 0))
     repeat(it, std::chrono::milliseconds(std::min<std::uint64_t>(a.value, 1'000)));
   else
-    finish(it, a);
+    finish(it, a, true);
 }
 
 // The job moved between the leader's look at it and the entry, or a run of it is about to begin, or a queue's keys go a

@@ -55,6 +55,7 @@ class outbox {
     ticket id;
     request_seq seq;
     machine::answer what;
+    bool is_applied = false;  ///< The answer comes from the log, not from a timeout or a refusal on the way.
   };
   std::vector<answered> take_answers() { return std::exchange(answers_, {}); }
   request_seq seq_of(ticket) const;  ///< zero until it was numbered
@@ -82,7 +83,7 @@ class outbox {
   bool has_data_room(const replica&) const;
   bool is_too_late(const item&) const;
   void number_new(const replica&, std::vector<item*>& batch);
-  void finish(std::map<ticket, item>::iterator, machine::answer);
+  void finish(std::map<ticket, item>::iterator, machine::answer, bool is_applied = false);
   void settle(std::map<ticket, item>::iterator, const machine::answer&);
   void repeat(std::map<ticket, item>::iterator, duration later);
   void erase(std::map<ticket, item>::iterator);

@@ -39,11 +39,12 @@ void submissions::submit(call_id id, machine::command_body&& body, duration time
                       fmt::format("the request has {} bytes, at most {} are allowed: split it into smaller requests",
                                   *size, max_append_bytes)));
   auto expected = expected_of(body);
+  const bool is_for_client = bool(body.client.session);
   const bool alone = replica_ && may_fill_queue(body, replica_->machine(), ctx_.opt->limits);
   const auto t = outbox_.submit(std::move(body), ctx_.now.steady + timeout, alone);
   if (!t) return ctx_.reply(id, t.error());
   if (auto* ids = std::get_if<expects_ids>(&expected)) ids->first = t->first;
-  waiting_.emplace_hint(waiting_.end(), t->id, pending{id, std::move(expected)});
+  waiting_.emplace_hint(waiting_.end(), t->id, pending{id, std::move(expected), is_for_client});
   by_call_.emplace_hint(by_call_.end(), id, t->id);
 }
 
@@ -52,9 +53,12 @@ void submissions::on_answer(const outbox::answered& a) {
   for (auto it = first; it != last; ++it) {
     const auto& call = it->second;
     if (const auto by = find_oldest_first(by_call_, call.call); by != by_call_.end()) by_call_.erase(by);
-    if (a.what.ok()) ctx_.reply(call.call, response_to(call.expected, a.what, replica_->machine(), ctx_.zones.get()));
-    // A full queue drains by itself. The other replicated limits, such as a counter's range, need an intervention.
-    else if (a.what.code == errc::limit && !std::holds_alternative<expects_ids>(call.expected))
+    if (call.is_for_client && !announce_client_outcome(ctx_, call.call, a, replica_->core().applied())) continue;
+    if (a.what.ok()) ctx_.reply(call.call, response_to(call.expected, a.what, replica_->machine(), ctx_));
+    // Queues and sessions drain by themselves. The other replicated limits, such as a counter's range, need an
+    // intervention.
+    else if (a.what.code == errc::limit && !std::holds_alternative<expects_ids>(call.expected) &&
+             !std::holds_alternative<expects_session>(call.expected))
       ctx_.reply(call.call,
                  limit_failure(limit_kind::stored_data, a.what.text.empty() ? describe(a.what.code) : a.what.text));
     else

@@ -23,6 +23,7 @@ class submissions {
   struct pending {
     call_id call;
     expectation expected;
+    bool is_for_client = false;
   };
   context& ctx_;
   outbox& outbox_;

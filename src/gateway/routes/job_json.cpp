@@ -104,4 +104,12 @@ json json_of_params(const machine::job_params& all) {
   return out;
 }
 
+json json_of_due(const machine::job_run_record& run, const machine::job_params& params) {
+  return {{"job", run.job},
+          {"scheduled", rfc3339(run.scheduled)},
+          {"attempt", run.attempt},
+          {"fence", std::to_string(run.fence)},
+          {"params", json_of_params(params)}};
+}
+
 }  // namespace coterie::gateway

@@ -9,5 +9,7 @@ namespace coterie::gateway {
 /// Of the shape job_order.
 machine::job_config job_config_of(const arguments&);
 json json_of_params(const machine::job_params&);
+/// Returns the shape due_run.
+json json_of_due(const machine::job_run_record&, const machine::job_params&);
 
 }  // namespace coterie::gateway

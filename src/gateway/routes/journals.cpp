@@ -67,6 +67,7 @@ void read_journal(exchange& x) {
     auto page = page_of(std::move(items), all.behind > 0 ? json(all.next) : json());
     page["after"] = all.next;
     page["gap"] = all.gap;
+    page["behind"] = all.behind;
     x.reply(page);
   });
 }
@@ -147,12 +148,13 @@ std::span<const route> journal_routes() {
       {.method = "POST", .path = "journals/", .needs = role::write, .serve = append,
        .help = "Append an entry or a batch to a journal. For a single entry, the body is the message.",
        .options = "type batch lock fence Idempotency-Key", .body = "bytes journal_batch", .answer = "added",
-       .status = 201, .most_body = most_batch_bytes},
+       .status = 201, .most_body = most_batch_bytes, .session = session_use::optional},
       {.method = "GET", .path = "journals/", .needs = role::read, .serve = read_journal,
        .help = "Read or watch a journal, starting after a given entry ID or at the oldest entry.",
        .options = "after limit watch", .answer = "journal_page", .lines = "entry_line gap_line"},
       {.method = "PATCH", .path = "journals/", .needs = role::write, .serve = patch_journal,
-       .help = "Set a journal's retention or its message length limit.", .body = "journal_patch", .status = 204},
+       .help = "Set a journal's retention or its message length limit.", .body = "journal_patch", .status = 204,
+       .session = session_use::optional},
       {.method = "GET", .path = "pending/", .needs = role::read, .serve = peek_journal,
        .help = "Peek at a journal's entries after a cursor on this node, without moving the cursor.",
        .options = "consumer limit stale max_age_ms", .answer = "pending_list"},

@@ -148,15 +148,7 @@ void show_lock(exchange& x) {
         [&x](const auto& l) { x.reply(with_age(render::lock_in(x.name, l.locks), l.as_of)); });
 }
 
-void own_lock(exchange& x) {
-  const auto& q = x.query;
-  const auto permits = q.number<std::uint32_t>("permits");
-  if (q.has("permits") && permits == 0)
-    refuse(errc::bad_argument, "'permits' must be at least 1: omit it to acquire an ordinary lock");
-  x.start<hold>(wire::acquire_lock{x.name, label_or_caller(x, q.text("label")), q.span("wait_ms"), false,
-                                   q.flag("shared") || permits != 0, permits, q.span("delay_ms").value_or(0ms)},
-                "held");
-}
+void own_lock(exchange& x) { x.start<hold>(lock_request_in(x), "held"); }
 
 void stand(exchange& x) {
   auto label = x.asked.body.substr(0, x.asked.body.find_last_not_of("\r\n") + 1);
@@ -187,6 +179,15 @@ void show_leader(exchange& x) {
 }
 
 }  // namespace
+
+wire::acquire_lock lock_request_in(const exchange& x) {
+  const auto& q = x.query;
+  const auto permits = q.number<std::uint32_t>("permits");
+  if (q.has("permits") && permits == 0)
+    refuse(errc::bad_argument, "'permits' must be at least 1: omit it to acquire an ordinary lock");
+  return {x.name,  label_or_caller(x, q.text("label")), q.span("wait_ms"), false, q.flag("shared") || permits != 0,
+          permits, q.span("delay_ms").value_or(0ms)};
+}
 
 std::span<const route> lock_routes() {
   // clang-format off

@@ -15,10 +15,13 @@ namespace {
 class message_lines final : public activity {
  public:
   explicit message_lines(exchange& of) : activity(of) {
-    x.follow(wire::listen{x.name, !x.query.flag("remote")}, [this](const wire::response& r, bool) {
+    const bool is_remote = x.query.flag("remote");
+    const auto ignored = is_remote ? x.client_id() : std::string();
+    x.follow(wire::listen{x.name, !is_remote || !ignored.empty()}, [this, ignored](const wire::response& r, bool) {
       if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
       const auto* m = std::get_if<wire::message_out>(&r);
       if (m == nullptr) return beat();
+      if (!ignored.empty() && m->client_id == ignored) return;
       if (x.is_slow() || !x.has_room_for(m->body.size())) return;
       json line{{"type", "message"},
                 {"channel", m->channel},
@@ -58,7 +61,7 @@ class cache_lines final : public activity {
 };
 
 void publish(exchange& x) {
-  x.ask(wire::publish{x.name, std::move(x.asked.body)}, [&x](const wire::done&) { x.reply(); });
+  x.ask(wire::publish{x.name, std::move(x.asked.body), x.client_id()}, [&x](const wire::done&) { x.reply(); });
 }
 
 void listen(exchange& x) { x.start<message_lines>(); }
@@ -98,10 +101,11 @@ std::span<const route> message_routes() {
   // clang-format off
   static constexpr route rows[] = {
       {.method = "POST", .path = "messages/", .needs = role::write, .serve = publish,
-       .help = "Publish the body to a channel's current subscribers.", .body = "bytes", .status = 202},
+       .help = "Publish the body to a channel's current subscribers.", .options = "client", .body = "bytes",
+       .status = 202},
       {.method = "GET", .path = "messages/", .needs = role::read, .serve = listen,
-       .help = "Subscribe to a channel. The subscription is active from the first heartbeat.", .options = "remote",
-       .lines = "message_line"},
+       .help = "Subscribe to a channel. The subscription is active from the first heartbeat.",
+       .options = "remote client", .lines = "message_line"},
       // This request waits for an application, so its age says nothing about the load of the node.
       {.method = "POST", .path = "questions/", .needs = role::write, .serve = ask,
        .help = "Send the body as a request to one node or all nodes, and collect their replies.", .options = "node",

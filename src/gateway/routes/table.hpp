@@ -5,11 +5,15 @@
 #include <span>
 
 #include "gateway/routes.hpp"
+#include "wire/lock_requests.hpp"
 
 namespace coterie::gateway {
 
 /// The body size limit of the routes that accept a batch.
 inline constexpr std::size_t most_batch_bytes = 24u << 20;
+
+/// Returns the lock request that the path and the query describe.
+wire::acquire_lock lock_request_in(const exchange&);
 
 std::span<const route> lock_routes();
 std::span<const route> value_routes();
@@ -19,6 +23,8 @@ std::span<const route> message_routes();
 std::span<const route> job_routes();
 std::span<const route> worker_routes();
 std::span<const route> result_routes();
+std::span<const route> session_routes();
+std::span<const route> instance_routes();
 std::span<const route> cluster_routes();
 
 }  // namespace coterie::gateway

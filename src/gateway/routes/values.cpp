@@ -52,11 +52,12 @@ void reply_revision(exchange& x, std::uint64_t revision) {
 
 void change_value(exchange& x, std::optional<std::string> value) {
   const auto expected = expected_by(x.asked);
-  x.ask(wire::set_kv{{x.name, std::move(value), false, expected, x.guard()}}, [&x, expected](const wire::kv_set& s) {
-    if (s.changed) return reply_revision(x, s.revision);
-    if (expected && *expected != s.revision) has_other_revision(x.name, s.revision);
-    has_no_value(x.name);
-  });
+  x.ask(wire::set_kv{{x.name, std::move(value), x.query.flag("ephemeral"), expected, x.guard()}},
+        [&x, expected](const wire::kv_set& s) {
+          if (s.changed) return reply_revision(x, s.revision);
+          if (expected && *expected != s.revision) has_other_revision(x.name, s.revision);
+          has_no_value(x.name);
+        });
 }
 
 template <class F>
@@ -70,6 +71,7 @@ void take_step(exchange& x, machine::step_kv step, F then) {
 
 /// Serves `If-Match: *`. The state machine compares only revisions, so this retries when another writer intervenes.
 void change_existing(exchange& x, const machine::kv_op& op, int attempts = 16) {
+  if (x.session.session) refuse(errc::bad_argument, "If-Match: * cannot be combined with a session: use a revision");
   if (attempts == 0) throw problem{"limit", "the key is changing too often for If-Match: *", nullptr, true};
   x.ask(wire::get_kv{x.name, false, true}, [&x, op, attempts](const wire::kv_list& l) {
     if (l.values.empty()) has_other_revision(x.name, 0);
@@ -130,11 +132,14 @@ void get_value(exchange& x) {
 }
 
 void put_value(exchange& x) {
+  if (x.query.flag("ephemeral") && !x.session.session)
+    refuse(errc::bad_argument, "an ephemeral key needs a client session: see POST /v1/sessions");
   if (needs_existing(x.asked))
     return change_existing(x, {machine::kv_action::put, x.name, std::move(x.asked.body), 0, ttl_in(x.query)});
   if (!x.query.has("ttl_ms")) return change_value(x, std::move(x.asked.body));
   machine::step_kv step{
       {}, {{machine::kv_action::put, x.name, std::move(x.asked.body), 0, ttl_in(x.query)}}, x.guard()};
+  step.ops.front().ends = x.query.flag("ephemeral");
   if (const auto expected = expected_by(x.asked)) step.conditions.push_back({x.name, *expected});
   take_step(x, std::move(step), [&x](const wire::kv_stepped& s) { reply_revision(x, s.revision); });
 }
@@ -173,13 +178,15 @@ std::span<const route> value_routes() {
        .options = "stale max_age_ms watch after", .answer = "bytes",
        .lines = "reset_line value_line listed_line change_line"},
       {.method = "PUT", .path = "values/", .needs = role::write, .serve = put_value,
-       .help = "Set a key's value to the request body.", .options = "ttl_ms lock fence If-Match If-None-Match",
-       .body = "bytes", .answer = "value_changed"},
+       .help = "Set a key's value to the request body.", .options = "ttl_ms ephemeral lock fence If-Match If-None-Match",
+       .body = "bytes", .answer = "value_changed", .session = session_use::optional},
       {.method = "DELETE", .path = "values/", .needs = role::write, .serve = remove_value,
-       .help = "Delete a key.", .options = "lock fence If-Match", .answer = "value_changed"},
+       .help = "Delete a key.", .options = "lock fence If-Match", .answer = "value_changed",
+       .session = session_use::optional},
       {.method = "POST", .path = "transactions", .needs = role::write, .serve = transact,
        .help = "Change several keys atomically if all revision conditions are met.", .options = "lock fence",
-       .body = "transaction", .answer = "transaction_done", .most_body = most_batch_bytes},
+       .body = "transaction", .answer = "transaction_done", .most_body = most_batch_bytes,
+       .session = session_use::optional},
   };
   // clang-format on
   return rows;

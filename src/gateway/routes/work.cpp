@@ -47,6 +47,37 @@ problem node_is_passive() {
 
 }  // namespace
 
+work_result result_in(const arguments& a) {
+  a.need({"what"});
+  const auto outcome_name = lowered(a.text("what"));
+  work_result r{result_kind_named(outcome_name), a.bytes("message").value_or(""), a.span("pause_ms")};
+  if (a.has("upto")) r.upto = a.number("upto");
+  r.is_back_with_hex = outcome_name == "back" && a.has("message_hex");
+  return r;
+}
+
+machine::work_outcome queue_outcome_of(work_result::kind kind) {
+  switch (kind) {
+    case work_result::kind::done:
+      return machine::work_outcome::done;
+    case work_result::kind::retry:
+      return machine::work_outcome::failed;
+    case work_result::kind::reject:
+      return machine::work_outcome::refused;
+    case work_result::kind::requeue:
+      return machine::work_outcome::handed_back;
+    case work_result::kind::lost:
+      break;
+  }
+  return machine::work_outcome::lost;
+}
+
+machine::outcome run_outcome_of(work_result::kind kind, bool is_stopped) {
+  if (kind == work_result::kind::done) return machine::outcome::success;
+  if (is_stopped || kind == work_result::kind::lost) return machine::outcome::aborted;
+  return kind == work_result::kind::requeue ? machine::outcome::unavailable : machine::outcome::failed;
+}
+
 work::work(exchange& of, bool needs_activity)
     : activity(of),
       tickets_begin_(fmt::format("w{:x}-{}", x.all.options.nonce, ++x.all.last_worker)),
@@ -107,11 +138,7 @@ void work::beat() {
 }
 
 std::optional<wire::request> work::settle(std::uint64_t number, const arguments& a) {
-  a.need({"what"});
-  const auto outcome_name = lowered(a.text("what"));
-  work_result r{result_kind_named(outcome_name), a.bytes("message").value_or(""), a.span("pause_ms")};
-  if (a.has("upto")) r.upto = a.number("upto");
-  r.is_back_with_hex = outcome_name == "back" && a.has("message_hex");
+  const auto r = result_in(a);
   if (number == 0) {
     if (!std::exchange(has_enough_, true)) on_enough();
     return std::nullopt;

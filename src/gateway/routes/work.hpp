@@ -21,6 +21,10 @@ struct work_result {
   bool is_back_with_hex = false;  ///< The outcome was spelled `back` and came with `message_hex`.
 };
 
+work_result result_in(const arguments&);
+machine::work_outcome queue_outcome_of(work_result::kind);
+machine::outcome run_outcome_of(work_result::kind, bool is_stopped);
+
 class work : public activity {
  public:
   /// `needs_activity`: a passive node gives no such work, and so sends its workers elsewhere.

@@ -13,22 +13,6 @@ namespace {
 
 using result_kind = work_result::kind;
 
-machine::work_outcome queue_outcome_of(result_kind kind) {
-  switch (kind) {
-    case result_kind::done:
-      return machine::work_outcome::done;
-    case result_kind::retry:
-      return machine::work_outcome::failed;
-    case result_kind::reject:
-      return machine::work_outcome::refused;
-    case result_kind::requeue:
-      return machine::work_outcome::handed_back;
-    case result_kind::lost:
-      break;
-  }
-  return machine::work_outcome::lost;
-}
-
 class queue_worker final : public work {
  public:
   explicit queue_worker(exchange& of) : work(of, true) {
@@ -87,7 +71,8 @@ class queue_worker final : public work {
 class job_runner final : public work {
  public:
   explicit job_runner(exchange& of) : work(of, true), given_up_(x.all, x.guarded([this] { give_up(); })) {
-    call_ = x.follow(wire::add_runner{x.name}, [this](const wire::response& r, bool last) { on_answer(r, last); });
+    call_ = x.follow(wire::add_runner{x.name, false, x.query.flag("local")},
+                     [this](const wire::response& r, bool last) { on_answer(r, last); });
   }
 
  private:
@@ -100,23 +85,13 @@ class job_runner final : public work {
     if (!x.has_client() || has_enough())
       return x.all.tell(on_result(run.fence, {.of = run.job, .began = x.all.node.now().wall},
                                   {result_kind::requeue, "the runner went away"}));
-    give(run.fence, {.of = run.job}, "run",
-         {{"job", run.job},
-          {"scheduled", rfc3339(run.scheduled)},
-          {"attempt", run.attempt},
-          {"fence", std::to_string(run.fence)},
-          {"params", json_of_params(due->params)}},
-         due->local ? session_epoch() : run.session);
+    give(run.fence, {.of = run.job}, "run", json_of_due(run, due->params), due->local ? session_epoch() : run.session);
   }
 
   wire::request on_result(std::uint64_t fence, const piece& p, const work_result& r) override {
-    using enum machine::outcome;
     // The TypeScript client 0.3.0 sends `back` for a handler that close() interrupted, with its error as message_hex.
     const bool is_lost = r.what == result_kind::lost || (r.is_back_with_hex && has_enough());
-    const auto what = r.what == result_kind::done      ? success
-                      : p.is_stopped || is_lost        ? aborted
-                      : r.what == result_kind::requeue ? unavailable
-                                                       : failed;
+    const auto what = run_outcome_of(r.what, p.is_stopped || is_lost);
     const auto took = std::max(x.all.node.now().wall - p.began, 0ms);
     return wire::finish_job{{p.of, fence, what, r.message, p.began, took, {}, is_lost}};
   }
@@ -190,7 +165,7 @@ class journal_consumer final : public work {
         pause_(x.all, x.guarded([this] { begin(); })) {
     x.query.need({"consumer"});
     if (consumer_.empty()) refuse(errc::bad_name, "'consumer' is empty: specify a consumer name");
-    x.follow(wire::watch_journal{x.name, consumer_}, [this](const wire::response& r, bool) {
+    x.follow(wire::watch_journal{x.name, consumer_, x.client_id()}, [this](const wire::response& r, bool) {
       if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
       if (std::holds_alternative<wire::done>(r)) return say_ready();
       has_news_ = true;
@@ -252,14 +227,15 @@ std::span<const route> worker_routes() {
        .help = "Receive a queue's entries as a worker.", .options = "at_a_time", .body = "result",
        .lines = "ready_line work_line stop_line refused_line", .body_goes_on = true},
       {.method = "POST", .path = "work/jobs/", .needs = role::write, .serve = work_on_jobs,
-       .help = "Register as the named job runner on this node, and receive its runs.", .body = "result",
-       .lines = "ready_line work_line stop_line refused_line", .body_goes_on = true},
+       .help = "Register as the named job runner on this node, and receive its runs.", .options = "local",
+       .body = "result", .lines = "ready_line work_line stop_line refused_line", .body_goes_on = true},
       {.method = "POST", .path = "work/questions/", .needs = role::write, .serve = work_on_questions,
        .help = "Register as a channel's request/reply handler on this node, and receive its requests.",
        .body = "result", .lines = "ready_line work_line refused_line", .body_goes_on = true},
       {.method = "POST", .path = "work/journals/", .needs = role::write, .serve = work_on_journal,
-       .help = "Consume a journal in batches. This node stores the consumer's position.", .options = "consumer limit",
-       .body = "result", .lines = "ready_line work_line gap_line refused_line", .body_goes_on = true},
+       .help = "Consume a journal in batches. This node stores the consumer's position.",
+       .options = "consumer limit client", .body = "result", .lines = "ready_line work_line gap_line refused_line",
+       .body_goes_on = true},
   };
   // clang-format on
   return rows;

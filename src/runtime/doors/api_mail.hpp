@@ -39,7 +39,8 @@ class api_mail {
   /// Workers are included because a stop request must not be overtaken by a heartbeat that extends the work's validity.
   static bool is_urgent(const wire::request& r) {
     return std::holds_alternative<wire::acquire_lock>(r) || std::holds_alternative<wire::release_lock>(r) ||
-           std::holds_alternative<wire::work_queue>(r) || std::holds_alternative<wire::add_runner>(r);
+           std::holds_alternative<wire::work_queue>(r) || std::holds_alternative<wire::add_runner>(r) ||
+           std::holds_alternative<wire::client_renew>(r);
   }
 
   /// Returns true if the reader must be woken. It then calls take_turn() until that returns false.

@@ -24,6 +24,7 @@
 #include "runtime/clocks.hpp"
 #include "runtime/doors/api_mail.hpp"
 #include "runtime/doors/control_names.hpp"
+#include "runtime/doors/process_identity.hpp"
 #include "runtime/start.hpp"
 #include "secure/safe_file.hpp"
 #include "threads/threads.hpp"
@@ -49,6 +50,12 @@ std::string user_at(int fd) {
   ucred who{};
   socklen_t size = sizeof who;
   return ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &size) == 0 ? fmt::format("uid {}", who.uid) : "uid ?";
+}
+
+int pid_at(int fd) {
+  ucred who{};
+  socklen_t size = sizeof who;
+  return ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &size) == 0 ? who.pid : 0;
 }
 
 std::string address_at(int fd) {
@@ -110,6 +117,7 @@ class api_server::impl final : gateway::surroundings {
   void cancel(std::uint64_t call) override { node_.cancel(engine::call_id(call)); }
   void end_runner(std::uint64_t call) override { node_.end_runner(engine::call_id(call)); }
   times now() override { return read_clocks(); }
+  std::optional<std::string> process_identity(int pid) override { return runtime::process_identity(pid); }
   duration lease_left(session_epoch e) override { return node_.lease->left(e); }
   void log(log_level level, std::string text) override { node_.log(level, std::move(text)); }
   void wake_sooner() override { is_sooner_ = true; }
@@ -324,8 +332,9 @@ void api_server::impl::admit(const door& d, any_socket::socket s) {
       !evicts && (clients_.size() - refused_.size() + (d.role ? 0 : kept_for_sockets) >= most_api_clients() ||
                   net::few_descriptors_left(fd, 2 * most_refused));
   if (is_surplus && refused_.size() >= most_refused) refused_.front()->on_over();
-  auto& c = clients_.emplace_back(*this, std::move(s),
-                                  gateway::door{d.role ? user_at(fd) : address_at(fd), d.role, is_surplus});
+  auto& c = clients_.emplace_back(
+      *this, std::move(s),
+      gateway::door{d.role ? user_at(fd) : address_at(fd), d.role, is_surplus, d.role ? pid_at(fd) : 0});
   c.place = std::prev(clients_.end());
   if (is_surplus) refused_.push_back(&c);
   if (!d.role) c.stream->monitor_peer();

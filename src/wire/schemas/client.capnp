@@ -22,6 +22,8 @@ using import "record.capnp".JobRun;
 using import "record.capnp".JournalEntry;
 using Queues = import "queue.capnp";
 using Kv = import "kv.capnp";
+using Sessions = import "session.capnp";
+using SessionCalls = import "session_calls.capnp";
 
 struct Request $C.variant("wire") {
   call @0 :UInt64;  # chosen by the client, unique on its connection while answers may come
@@ -85,6 +87,7 @@ struct Request $C.variant("wire") {
     addRunner :group {
       runner @21 :Text $C.name;
       apart @136 :Bool;  # its runs take none of the node's places
+      localOnly @165 :Bool;
     }
     finishJob @22 :FinishRun $C.member("run");
     appendJournal :group {
@@ -118,6 +121,7 @@ struct Request $C.variant("wire") {
     waitVisible @35 :Void;
     watchJournal :group {
       journal @36 :Text $C.name;
+      clientId @166 :Text $C.name $C.omitEmpty;
     }
     keepJournal :group {
       journal @37 :Text $C.name;
@@ -147,6 +151,7 @@ struct Request $C.variant("wire") {
     publish :group {
       channel @46 :Text $C.name;
       body @47 :Data;
+      clientId @167 :Text $C.name $C.omitEmpty;
     }
     listen :group {
       channel @48 :Text $C.name;
@@ -296,6 +301,33 @@ struct Request $C.variant("wire") {
       worker @163 :UInt64;
       messageBytes @164 :UInt64;
     }
+    clientOpen @168 :Sessions.OpenClient $C.member("open");
+    clientRenew @169 :Void;
+    clientPoll @170 :SessionCalls.ClientPoll;
+    clientClose @171 :Sessions.CloseClient $C.member("close");
+    clientUpdate @172 :Sessions.UpdateClient $C.member("update");
+    clientAcquire @173 :SessionCalls.ClientAcquire;
+    clientRelease :group {
+      name @174 :Text $C.name;
+      request @175 :UInt64;
+    }
+    clientWork @176 :Queues.QueueWork $C.member("work");
+    clientResults @177 :Queues.QueueEnd $C.member("results");
+    clientRunner :group {
+      runner @178 :Text $C.name;
+      registers @179 :Bool;
+    }
+    clientFinish @180 :FinishRun $C.member("run");
+    clientUseCursor @181 :Sessions.UseCursor $C.member("use");
+    clientGetCursor @182 :Text $C.name $C.member("journal");
+    listClients :group {
+      application @183 :Text $C.name;
+      after @184 :UInt64;
+      max @185 :UInt32;
+    }
+    watchClients @186 :Text $C.name $C.member("application");
+    setInstanceState @187 :Sessions.PassivateInstance $C.member("change");
+    revokeSession @188 :UInt64 $C.member("session");
   }
 }
 
@@ -611,6 +643,7 @@ struct Response $C.variant("wire") {
       sender @45 :Text;
       boot @46 :UInt64;
       seq @47 :UInt64;
+      clientId @123 :Text $C.omitEmpty;
     }
     snapshot :group $C.type("snapshot_page") {  # readSnapshot
       view @48 :UInt64;
@@ -696,5 +729,18 @@ struct Response $C.variant("wire") {
     valuesStepped @119 :Kv.KvStepped $C.type("kv_stepped");
     jobSuccesses @120 :List(JobSuccess) $C.member("jobs");  # getSuccesses
     tokens @122 :List(Token) $C.type("token_list") $C.member("tokens");  # listTokens, followTokens
+    clientCommitted @124 :UInt64 $C.member("index");
+    clientGone @125 :Void;
+    clientOpened @126 :SessionCalls.ClientOpened;
+    clientLock @127 :SessionCalls.ClientLock;
+    clientState @128 :SessionCalls.ClientState;
+    cursorPosition :group {
+      position @129 :UInt64;
+      trimmed @130 :UInt64;
+    }
+    clientList :group {
+      clients @131 :List(SessionCalls.ClientInfo);
+      hasMore @132 :Bool;
+    }
   }
 }

@@ -7,6 +7,7 @@ using import "common.capnp".Id;
 using import "common.capnp".Pair;
 using Queues = import "queue.capnp";
 using Kv = import "kv.capnp";
+using Sessions = import "session.capnp";
 
 enum Outcome {
   success @0;
@@ -210,6 +211,7 @@ struct Command $C.variant("machine") {
   seq @1 :UInt64;
   ack @2 :UInt64;
   stamp @3 :Int64;
+  client @102 :Sessions.ClientHeader;  # null unless the node acts for a client session
   union {
     addMember :group {
       id :group {
@@ -269,6 +271,7 @@ struct Command $C.variant("machine") {
       shared @67 :Bool;
       permits @68 :UInt32;  # of a semaphore; 0 = a lock
       delay @69 :Int64;
+      holderAsked @103 :Bool;
     }
     lockRelease :group {
       name @28 :Text $C.name;
@@ -383,6 +386,12 @@ struct Command $C.variant("machine") {
     addToken @99 :Token $C.type("token_add") $C.member("token");
     removeToken @100 :Text $C.name $C.type("token_remove") $C.member("id");  # its id
     setLeadZone @101 :Text $C.member("zone");
+    openClient @104 :Sessions.OpenClient;
+    closeClient @105 :Sessions.CloseClient;
+    updateClient @106 :Sessions.UpdateClient;
+    revokeClient @107 :UInt64 $C.member("epoch");
+    passivateInstance @108 :Sessions.PassivateInstance;
+    useCursor @109 :Sessions.UseCursor;
   }
 }
 

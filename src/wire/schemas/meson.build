@@ -1,5 +1,7 @@
 # Each NAME.capnp yields wire/schemas/NAME.capnp.h. The annotated ones also yield their codecs, as NAME.codec.h.
-annotated = files('common.capnp', 'queue.capnp', 'kv.capnp', 'command.capnp', 'client.capnp')
+annotated = files(
+  'common.capnp', 'queue.capnp', 'kv.capnp', 'session.capnp', 'command.capnp', 'session_calls.capnp', 'client.capnp',
+)
 schemas = annotated + files('codec.capnp', 'gossip.capnp', 'genesis.capnp', 'raft.capnp', 'record.capnp', 'peer.capnp')
 
 # Schemas import one another, so every output depends on all of them.

@@ -167,6 +167,7 @@ struct Peer {
       body @50 :Data;
       boot @51 :UInt64;
       seq @52 :UInt64;
+      clientId @107 :Text;
     }
     handOver :group {  # asks the leader to let that node lead
       to :group {

@@ -1,11 +1,12 @@
 # The values of the replicated state. The first letter of a key says which struct its value is: it stands at each one,
 # with what follows it in the key. Records under lower-case letters are also in memory. Those of queues are in
-# queue.capnp, long values in kv.capnp.
+# queue.capnp, long values in kv.capnp, and those of clients in session.capnp.
 @0xa71b15daa0e18918;
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("coterie::wire::schema");
 using import "command.capnp".JobConfig;
 using import "command.capnp".Outcome;
+using import "common.capnp".Pair;
 
 struct GlobalRecord {  # g: what there is once
   view @0 :UInt64;
@@ -75,6 +76,8 @@ struct SessionRecord {  # s, epoch
   used @10 :List(UsedRequest);
   places @11 :UInt32 = 16;  # for runs
   apart @12 :List(Text);  # runners whose runs take none of them
+  isClient @13 :Bool;
+  tags @14 :List(Pair);
 }
 
 struct LockWaiter {

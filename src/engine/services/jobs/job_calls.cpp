@@ -16,7 +16,7 @@ void job_calls::tell(machine::command_body body) { outbox_.submit_quietly(std::m
 
 /// Says that a runner is here, or is not any more, when that is news.
 void job_calls::announce(const std::string& name) {
-  const bool here = runners_.contains(name);
+  const bool here = runners_.contains(name) && !runners_.at(name).local_only;
   if (!session_.epoch() || here == announced_.contains(name) || !busy_.insert(name).second) return;
   machine::command_body news = machine::unregister_runner{name};
   if (here) news = machine::register_runner{name};
@@ -34,7 +34,7 @@ void job_calls::add_runner(call_id id, const wire::add_runner& r) {
     return ctx_.refuse(id, errc::limit,
                        fmt::format("this node has reached its limit of {} runners: unregister some", max_runners));
   if (auto ok = outbox_.may_submit(); !ok) return ctx_.reply(id, ok.error());
-  runners_[r.runner] = {id, r.apart};
+  runners_[r.runner] = {id, r.apart, r.local_only};
   places_are_news_ = true;
   runner_of_.emplace(id, r.runner);
   ctx_.reply(id, wire::done{}, false);

@@ -21,6 +21,7 @@ class job_calls {
   job_calls(context& c, outbox& o, session& s, local_jobs& l, const std::optional<replica>& r)
       : ctx_(c), outbox_(o), session_(s), local_(l), replica_(r), places_(c.opt->job_places) {}
 
+  std::uint32_t concurrency() const { return places_; }
   void add_runner(call_id, const wire::add_runner&);
   void set_places(call_id, const wire::set_places&);
   void finish(call_id, const wire::finish_job&);
@@ -60,6 +61,7 @@ class job_calls {
   struct runner {
     call_id stream;
     bool apart = false;  // its runs take no place
+    bool local_only = false;
   };
   struct run {
     std::string job;

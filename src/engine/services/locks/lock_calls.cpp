@@ -162,6 +162,7 @@ void lock_calls::try_again(lock_lines::iterator it) {
   if (!l.queue.empty() && l.queue.back().request) return;  // its answer will tell
   const auto* r = places_.record(it->first);
   if (r && (!r->holder || r->holder->until)) return refuse_all();  // others share it, or its delay is not over
+  if (r && places_.is_held_by_client(*r)) return refuse_all();     // a client caches no grants
   if (const auto holder = r ? places_.holder_of(*r) : node_id())
     ask(holder, r->holder->grant);
   else if (l.queue.empty())

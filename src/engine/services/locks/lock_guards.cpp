@@ -21,7 +21,7 @@ node_id lock_guards::keeper(const machine::lock_guard& g) const {
   const auto& h = *l->second.holder;
   const auto* s = m.session(h.session);
   // By that fence something was guarded before: that owner is the last one by this grant.
-  const bool known = h.grant != machine::grant_of(g.fence) || h.guarded >= g.fence || s == nullptr;
+  const bool known = h.grant != machine::grant_of(g.fence) || h.guarded >= g.fence || s == nullptr || s->is_client;
   return known ? node_id() : s->node;
 }
 

@@ -18,7 +18,7 @@ void lock_lists::begin(call_id id, const wire::list_locks& wanted, const std::op
     const auto* s = l.holder ? m.session(l.holder->session) : nullptr;
     if (l.holder && s == nullptr && !l.holder->until) return false;  // it has ended: the lock is free in a moment
     out.locks.locks.push_back(described(l, names_, wanted.name.empty() ? shown_in_lists : l.sharers.size()));
-    if (s != nullptr) where[s->node].push_back({l.name, l.holder->grant});
+    if (s != nullptr && !s->is_client) where[s->node].push_back({l.name, l.holder->grant});
     return true;
   };
   if (wanted.name.empty())

@@ -24,9 +24,10 @@ const machine::lock_record* lock_places::record(const std::string& name) const {
   return it == replica_->machine().locks().end() ? nullptr : &it->second;
 }
 
-node_id lock_places::holder_of(const machine::lock_record& l) const {
-  const auto* s = replica_->machine().session(l.holder->session);
-  return s == nullptr ? node_id() : s->node;
+node_id lock_places::holder_of(const machine::lock_record& l) const { return replica_->machine().caching_node(l.name); }
+
+bool lock_places::is_held_by_client(const machine::lock_record& l) const {
+  return replica_->machine().clients().find(l.holder->session) != nullptr;
 }
 
 // Who would share it has a place of his own, on whatever node he is.

@@ -30,6 +30,7 @@ class lock_places {
   // ---- what the log says ----
   const machine::lock_record* record(const std::string& name) const;  ///< null = nobody has it, as far as is known here
   node_id holder_of(const machine::lock_record&) const;               ///< none: its session has ended
+  bool is_held_by_client(const machine::lock_record&) const;
   bool others_wait(const machine::lock_record&) const;
   /// Who comes from now on has to queue behind those of other nodes.
   void look_behind(lock_lines::iterator, const machine::lock_record&);

@@ -73,6 +73,7 @@ bool lock_shares::ask_keeper(shares::iterator it, const machine::answer& refusal
   if (l != m.locks().end() && !l->second.holder) return false;
   const auto* keeper = l == m.locks().end() ? nullptr : m.session(l->second.holder->session);
   if (l != m.locks().end() && keeper == nullptr) return false;  // its delay is not over
+  if (keeper != nullptr && keeper->is_client) return false;
   s.taken = failure{refusal.code, refusal.text};
   if (keeper == nullptr) {
     arm(id, s, now + freed_in);

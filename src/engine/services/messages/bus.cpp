@@ -376,7 +376,7 @@ void bus::publish(call_id id, const wire::publish& p) {
   for (const auto& ok : {check_channel(ctx_.opt->messages, p.channel), check_body(ctx_.opt->messages, p.body)})
     if (!ok) return ctx_.reply(id, ok.error());
   const auto seq = next_seq(p.channel);
-  for (const auto n : live()) links_.send(n, wire::user_message{p.channel, p.body, ctx_.boot, seq});
+  for (const auto n : live()) links_.send(n, wire::user_message{p.channel, p.body, ctx_.boot, seq, p.client_id});
   if (!hear_own_.empty()) tell_own(p, seq);
   ctx_.reply(id, wire::done{});
 }
@@ -404,7 +404,7 @@ void bus::tell_own(const wire::publish& p, std::uint64_t seq) {
   std::vector<call_id> here;
   std::ranges::copy_if(all->second, std::back_inserter(here), [&](call_id id) { return hear_own_.contains(id); });
   if (here.empty()) return;
-  if (!to_listeners_.add(wire::message_out{p.channel, p.body, ctx_.opt->name, ctx_.boot.value, seq},
+  if (!to_listeners_.add(wire::message_out{p.channel, p.body, ctx_.opt->name, ctx_.boot.value, seq, p.client_id},
                          p.channel.size() + p.body.size(), std::move(here)))
     ctx_.stats.add("message.unheard");
 }
@@ -430,8 +430,9 @@ void bus::on_message(node_id from, const wire::user_message& m) {
   if (std::pair(m.boot, m.seq) <= h) return ctx_.stats.add("message.duplicate");
   h = {m.boot, m.seq};
   const auto* who = members_.find(from);
-  if (!to_listeners_.add(wire::message_out{m.channel, m.body, who ? who->info.name : from.str(), m.boot.value, m.seq},
-                         m.channel.size() + m.body.size(), {it->second.begin(), it->second.end()}))
+  if (!to_listeners_.add(
+          wire::message_out{m.channel, m.body, who ? who->info.name : from.str(), m.boot.value, m.seq, m.client_id},
+          m.channel.size() + m.body.size(), {it->second.begin(), it->second.end()}))
     ctx_.stats.add("message.unheard");
 }
 

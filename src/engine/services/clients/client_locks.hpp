@@ -1,0 +1,47 @@
+// Submits the lock requests of client sessions. The log cannot tell whether a node uses a lock or only caches its
+// grant, so a request that would be refused because of such a grant asks that node first.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "engine/context.hpp"
+#include "engine/log/replica.hpp"
+#include "engine/requests/outbox.hpp"
+#include "engine/services/locks/lock_inquiries.hpp"
+
+namespace coterie::engine {
+
+class client_locks {
+ public:
+  client_locks(context& c, outbox& o, lock_inquiries& i, const std::optional<replica>& r)
+      : ctx_(c), outbox_(o), inquiries_(i), replica_(r) {}
+
+  void acquire(call_id, const machine::client_header&, const wire::client_acquire&, instant deadline);
+  /// These two return false if the result is for another component.
+  bool on_answer(const outbox::answered&);
+  bool on_inquired(const lock_inquiries::finished&);
+  void retry();
+  bool waits() const { return !awaiting_return_.empty(); }
+
+ private:
+  struct attempt {
+    call_id call;
+    machine::client_header header;
+    machine::lock_acquire command;
+    instant deadline;
+    instant return_deadline = never;
+  };
+  void proceed(attempt);
+
+  context& ctx_;
+  outbox& outbox_;
+  lock_inquiries& inquiries_;
+  const std::optional<replica>& replica_;
+  std::map<ticket, attempt> submitted_;
+  std::map<inquiry_id, attempt> inquiring_;
+  std::vector<attempt> awaiting_return_;  // semaphores whose name is still cached as a lock
+};
+
+}  // namespace coterie::engine

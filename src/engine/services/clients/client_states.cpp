@@ -1,0 +1,20 @@
+#include "engine/services/clients/client_states.hpp"
+
+namespace coterie::engine {
+
+client_standing standing_of(const machine::client_header& header, const replica& r) {
+  if (log_index(header.session.value) > r.core().applied()) return client_standing::unknown;
+  const auto* client = r.machine().clients().find(header);
+  return client != nullptr && !client->revoked ? client_standing::live : client_standing::gone;
+}
+
+wire::client_state state_of(session_epoch epoch, const replica& r) {
+  const auto& m = r.machine();
+  wire::client_state state{r.core().applied(), m.session(epoch)->active};
+  for (const auto& request : m.lock_requests_of(epoch)) state.locks.push_back({request.seq, request.fence});
+  for (const auto* run : m.runs_of(epoch))
+    if (run->cancelled) state.stop.push_back({0, run->fence});
+  return state;
+}
+
+}  // namespace coterie::engine
