@@ -316,7 +316,7 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Returns a handle to the named work queue. The queue is created automatically when an entry is added or a worker
   /// starts. Passing queue_options also changes the queue's settings cluster-wide, which needs a quorum. Without
   /// options, the call does not contact the cluster. Fails with errc::bad_name unless `name` is 1 to 255 characters
-  /// from `a-z 0-9 _ .`.
+  /// from `a-z 0-9 _ . -`. A name with a hyphen needs feature level 5 (see docs/how-to/upgrade.md).
   queue open_queue(std::string_view name, std::optional<queue_options> = {});
   queue open_queue(std::string_view name, std::optional<queue_options>, std::error_code&);
 

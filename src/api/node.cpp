@@ -113,7 +113,7 @@ result<void> set_retention(detail::node_core& c, std::string_view name, std::opt
 }
 
 result<void> declare_queue(detail::node_core& c, std::string_view name, const std::optional<queue_options>& options) {
-  if (auto ok = machine::check_journal(name, "queue"); !ok || !options) return ok;
+  if (auto ok = machine::check_queue(name); !ok || !options) return ok;
   return c.calls.wait_for(detail::ordering(wire::set_queue{std::string(name), detail::to_machine(*options)}));
 }
 

@@ -28,6 +28,21 @@ result<void> check_points(std::string_view what, std::string_view text, std::siz
   return {};
 }
 
+result<void> check_identifier(std::string_view name, std::string_view what, bool allows_hyphens) {
+  if (name.empty() || name.size() > 255)
+    return fail(errc::bad_name,
+                fmt::format("the {} name has {} characters: give a name of 1 to 255 characters", what, name.size()));
+  const auto bad = std::find_if_not(name.begin(), name.end(), [allows_hyphens](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '.' || (allows_hyphens && c == '-');
+  });
+  if (bad == name.end()) return {};
+  const auto at = static_cast<std::size_t>(bad - name.begin());
+  return fail(errc::bad_name,
+              fmt::format("the {} name has a forbidden character at byte {}: use a-z, 0-9, {}_ and .", what, at,
+                          allows_hyphens ? "-, " : ""),
+              at);
+}
+
 result<void> check_label(std::string_view label) { return label.empty() ? result<void>{} : check_name("label", label); }
 
 /// Bytes that a parameter counts for params_bytes; nullopt when its text is not UTF-8.
@@ -378,12 +393,12 @@ struct checker {
   }
 
   result<void> operator()(const queue_set& c) const {
-    if (const auto r = check_journal(c.queue, "queue"); !r) return r;
+    if (const auto r = check_queue(c.queue); !r) return r;
     return check_options(c.options, max);
   }
-  result<void> operator()(const queue_drop& c) const { return check_journal(c.queue, "queue"); }
+  result<void> operator()(const queue_drop& c) const { return check_queue(c.queue); }
   result<void> operator()(const queue_add& c) const {
-    if (const auto r = check_journal(c.queue, "queue"); !r) return r;
+    if (const auto r = check_queue(c.queue); !r) return r;
     if (c.items.empty()) return fail(errc::bad_argument, "there is nothing to add: give at least one entry");
     if (c.items.size() > max.items_per_add)
       return fail_too_large(
@@ -396,7 +411,7 @@ struct checker {
     if (c.places > max.queue_places)
       return fail_too_large(fmt::format("a node's total concurrency for one queue may be at most {}, not {}",
                                         max.queue_places, c.places));
-    return check_journal(c.queue, "queue");
+    return check_queue(c.queue);
   }
   result<void> operator()(const queue_end& c) const {
     for (const auto& e : c.ends)
@@ -425,7 +440,7 @@ struct checker {
           "internal error: the request contains the metadata of another queue entry; report this as a bug in coterie");
     if (c.card)
       if (const auto r = check_filed(*c.card); !r) return r;
-    return check_journal(c.queue, "queue");
+    return check_queue(c.queue);
   }
   result<void> operator()(const queue_forget_keys&) const { return {}; }
 };
@@ -447,18 +462,9 @@ result<void> check_name(std::string_view what, std::string_view name) {
   return {};
 }
 
-result<void> check_journal(std::string_view name, std::string_view what) {
-  if (name.empty() || name.size() > 255)
-    return fail(errc::bad_name,
-                fmt::format("the {} name has {} characters: give a name of 1 to 255 characters", what, name.size()));
-  const auto bad = std::find_if_not(name.begin(), name.end(), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '.';
-  });
-  if (bad == name.end()) return {};
-  const auto at = static_cast<std::size_t>(bad - name.begin());
-  return fail(errc::bad_name,
-              fmt::format("the {} name has a forbidden character at byte {}: use a-z, 0-9, _ and .", what, at), at);
-}
+result<void> check_journal(std::string_view name, std::string_view what) { return check_identifier(name, what, false); }
+
+result<void> check_queue(std::string_view name) { return check_identifier(name, "queue", true); }
 
 std::string cut_text(const std::string& s, std::size_t size) {
   if (s.size() <= size) return s;

@@ -14,6 +14,8 @@ namespace coterie::machine {
 result<void> check_name(std::string_view what, std::string_view name);  ///< 1-255 bytes of printable UTF-8
 /// 1-255 of [a-z0-9_.]; those of consumers are alike.
 result<void> check_journal(std::string_view name, std::string_view what = "journal");
+/// Accepts 1 to 255 characters from [a-z0-9_.-]. The name may also need a feature level; see queue_level().
+result<void> check_queue(std::string_view name);
 result<void> check(const command_body&, const limits&);
 /// At most so many bytes of it, and no part of a character.
 std::string cut_text(const std::string&, std::size_t size);

@@ -82,31 +82,36 @@ wall_time time_of_order(std::uint64_t);
 
 // ---- commands, all from level 4 on ---------------------------------------------------------------------------------
 
+/// Returns the feature level that a queue with this name needs.
+constexpr feature_level queue_level(std::string_view name) {
+  return name.find('-') == name.npos ? level_with::queues : level_with::queue_hyphens;
+}
+
 struct queue_set {
   std::string queue;
   queue_options options{};
-  static constexpr command_traits traits() { return {.level = level_with::queues}; }
+  command_traits traits() const { return {.level = queue_level(queue)}; }
 };
 
 /// Removes a queue with all its entries and keys; refused while it has workers. Answer: value = 1 when it was there;
 /// below level 5, `unavailable` with a value if only some of its keys were removed, and the command must be repeated.
 struct queue_drop {
   std::string queue;
-  static constexpr command_traits traits() { return {.level = level_with::queues}; }
+  command_traits traits() const { return {.level = queue_level(queue)}; }
 };
 
 /// All or none. Answer: value = first id, value2 = last id; with a key that was known `ids` has those of all items.
 struct queue_add {
   std::string queue;
   std::vector<queue_item> items{};
-  static constexpr command_traits traits() { return {.level = level_with::queues, .grows_data = true}; }
+  command_traits traits() const { return {.level = queue_level(queue), .grows_data = true}; }
 };
 
 /// The header's session does so many entries at a time; 0 = no more.
 struct queue_work {
   std::string queue;
   std::uint32_t places = 0;
-  static constexpr command_traits traits() { return {.level = level_with::queues}; }
+  command_traits traits() const { return {.level = queue_level(queue)}; }
 };
 
 enum class work_outcome : std::uint8_t {
@@ -128,7 +133,7 @@ struct entry_end {
 struct queue_end {
   std::string queue;
   std::vector<entry_end> ends{};
-  static constexpr command_traits traits() { return {.level = level_with::queues}; }
+  command_traits traits() const { return {.level = queue_level(queue)}; }
 };
 
 /// By the leader: the first cards of a lane, as it read them from its disk when the queue's clock stood at `seen`. Void
@@ -139,7 +144,7 @@ struct queue_load {
   std::uint64_t seen = 0;
   std::vector<entry_card> cards{};
   std::uint64_t next = 0;  ///< of those that are later: the order of the first one behind `cards`
-  static constexpr command_traits traits() { return {.level = level_with::queues}; }
+  command_traits traits() const { return {.level = queue_level(queue)}; }
 };
 
 enum class entry_order : std::uint8_t { retry, remove };
@@ -152,7 +157,7 @@ struct queue_order {
   entry_order what = entry_order::retry;
   std::uint64_t seen = 0;
   std::optional<entry_card> card{};
-  static constexpr command_traits traits() { return {.level = level_with::queues}; }
+  command_traits traits() const { return {.level = queue_level(queue)}; }
 };
 enum class order_outcome : std::uint8_t {
   nothing,  ///< there is no such entry, or it is not aside and was to be tried again

@@ -84,7 +84,7 @@ struct set_queue {
   machine::queue_options options{};
 
   using response_type = done;
-  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::queues}; }
+  operation traits() const { return {.access = access_mode::write, .level = machine::queue_level(queue)}; }
 };
 
 /// Removes a queue with all its entries. Fails with errc::held while it has workers or active entries.
@@ -92,7 +92,7 @@ struct drop_queue {
   std::string queue;
 
   using response_type = queue_changed;
-  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::queues}; }
+  operation traits() const { return {.access = access_mode::write, .level = machine::queue_level(queue)}; }
 };
 
 /// Adds entries atomically, and returns an id for each.
@@ -101,7 +101,7 @@ struct add_entries {
   std::vector<machine::queue_item> items{};
 
   using response_type = appended;
-  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::queues}; }
+  operation traits() const { return {.access = access_mode::write, .level = machine::queue_level(queue)}; }
   std::size_t payload_size() const {
     std::size_t n = 0;
     for (const auto& i : items) n += sizeof i + bytes_of(i);
@@ -175,7 +175,7 @@ struct list_queues {
   std::string queue{};  ///< empty = all
 
   using response_type = queue_list;
-  static constexpr operation traits() { return {.access = access_mode::read, .level = level_with::queues}; }
+  operation traits() const { return {.access = access_mode::read, .level = machine::queue_level(queue)}; }
   std::size_t response_limit() const { return page_size_of(queue.empty() ? 1'000 : 1, described_item); }
 };
 
@@ -186,7 +186,7 @@ struct list_aside {
   std::uint32_t max = 100;
 
   using response_type = entry_list;
-  static constexpr operation traits() { return {.access = access_mode::read, .level = level_with::queues}; }
+  operation traits() const { return {.access = access_mode::read, .level = machine::queue_level(queue)}; }
   std::size_t response_limit() const { return page_size_of(max, largest_item); }
 };
 
@@ -197,7 +197,7 @@ struct order_entry {
   machine::entry_order what = machine::entry_order::retry;
 
   using response_type = queue_changed;
-  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::queues}; }
+  operation traits() const { return {.access = access_mode::write, .level = machine::queue_level(queue)}; }
 };
 
 using queue_requests = type_list<set_queue, drop_queue, add_entries, work_queue, add_credit, end_work, end_entry,

@@ -123,3 +123,26 @@ TEST_CASE("levels: an operator keeps a cluster at its level by one node, until t
   REQUIRE(is<wire::done>(w.ask(1, wire::hold_level{false})));
   REQUIRE(w.run_until([&] { return all_have(w, 2); }));
 }
+
+TEST_CASE("levels: a queue with a hyphen in its name works once the last node is upgraded") {
+  active_nodes w(3, of_level(level_with::queues));
+  for (const std::size_t i : {0, 1}) {
+    w.exchange(i, level_with::queue_hyphens);
+    REQUIRE(w.run_until_active());
+  }
+  const auto worker = w.call(1, wire::work_queue{"send-mail", 1});
+  const wire::add_entries add{"send-mail", {machine::queue_item{"t", "m"}}};
+  const auto refused = w.ask(0, add, 60s);
+  CHECK(refusal(refused) == errc::unavailable);
+  CHECK(reason(refused).find("upgrade c") != std::string::npos);
+
+  w.exchange(2, level_with::queue_hyphens);
+  REQUIRE(w.run_until_active());
+  REQUIRE(w.run_until([&] { return all_have(w, level_with::queue_hyphens); }));
+  CHECK(expect<wire::appended>(w.ask(0, add)).ids.size() == 1);
+  CHECK(w.run_until([&] {
+    for (const auto& response : w.answers(worker).list)
+      if (std::holds_alternative<wire::entry_given>(response)) return true;
+    return false;
+  }));
+}

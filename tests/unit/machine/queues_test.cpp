@@ -369,6 +369,22 @@ TEST_CASE("queues: keys go with their queue, however many there are", "[queues]"
   CHECK(w.add({with_key("a"), with_key("0")}).ids == ids{10'003, 10'004});
 }
 
+TEST_CASE("queues: a hyphen in a name needs its feature level", "[queues]") {
+  queue_world old({}, level_with::queues);
+  CHECK(old.ask(old.c, queue_set{"q-r"}).code == errc::unavailable);
+  CHECK(old.ask(old.c, queue_add{"q-r", {plain()}}).code == errc::unavailable);
+  CHECK(old.ask(old.c, queue_work{"q-r", 1}).code == errc::unavailable);
+  CHECK(old.m.queues().find("q-r") == nullptr);
+
+  queue_world w({}, level_with::queue_hyphens);
+  w.add({plain()});
+  CHECK(w.ask(w.c, queue_add{"q-r", {plain()}}).ok());
+  CHECK(w.ask(w.c, queue_drop{"q"}) == done(1));
+  w.restart();
+  REQUIRE(w.m.queues().find("q-r") != nullptr);
+  CHECK(w.m.queues().find("q-r")->record().entries == 1);
+}
+
 TEST_CASE("queues: a queue at its key quota leaves room for others", "[queues]") {
   limits max;
   max.queue_keys = 100;

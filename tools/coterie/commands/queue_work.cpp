@@ -68,8 +68,8 @@ class shift {
     ahead_ = *ahead;
     if (!s.ready)
       say("the node is not ready, so this worker receives no entries yet: see coterie status");
-    else if (s.level.now < level_with::queues)
-      say(fmt::format("queues need feature level {}: waiting for it, see coterie cluster level", level_with::queues));
+    else if (const auto needed = machine::queue_level(opt_.name); s.level.now < needed)
+      say(fmt::format("this queue needs feature level {}: waiting for it, see coterie cluster level", needed));
     for (auto left = opt_.at_a_time; left > 0;) {
       const auto places = std::min(left, places_a_connection);
       auto& w = calls_.emplace_back(work_call{client(node.socket())});

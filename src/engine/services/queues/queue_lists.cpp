@@ -17,7 +17,7 @@ void queue_lists::list(call_id id, const wire::list_queues& wanted, const replic
   wire::queue_list out;
   if (wanted.queue.empty()) {
     for (const auto& [name, q] : r.machine().queues().all()) out.queues.push_back(described(q, r));
-  } else if (auto ok = machine::check_journal(wanted.queue, "queue"); !ok) {
+  } else if (auto ok = machine::check_queue(wanted.queue); !ok) {
     return ctx_.reply(id, ok.error());
   } else if (const auto* q = r.machine().queues().find(wanted.queue)) {
     out.queues.push_back(described(*q, r));
@@ -27,7 +27,7 @@ void queue_lists::list(call_id id, const wire::list_queues& wanted, const replic
 }
 
 void queue_lists::begin_aside(call_id id, const wire::list_aside& wanted, replica& r) {
-  if (auto ok = machine::check_journal(wanted.queue, "queue"); !ok) return ctx_.reply(id, ok.error());
+  if (auto ok = machine::check_queue(wanted.queue); !ok) return ctx_.reply(id, ok.error());
   if (wanted.max == 0 || wanted.after == ~0ull) return ctx_.reply(id, wire::entry_list{});
   if (pages_.size() >= max_pages)
     return ctx_.refuse(id, errc::limit, "too many queue listings are in progress on this node: try again later");

@@ -10,7 +10,7 @@
 namespace coterie::engine {
 
 void queue_orders::add(call_id id, const wire::order_entry& o, instant deadline) {
-  if (auto ok = machine::check_journal(o.queue, "queue"); !ok) return ctx_.reply(id, ok.error());
+  if (auto ok = machine::check_queue(o.queue); !ok) return ctx_.reply(id, ok.error());
   if (orders_.size() >= ctx_.opt->max_calls)
     return ctx_.refuse(id, errc::limit,
                        "too many requests to retry or remove entries are pending on this node: try again later");

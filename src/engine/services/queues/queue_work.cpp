@@ -264,7 +264,7 @@ void queue_work::tell_ends(const std::string& name, queue& q) {
 }
 
 void queue_work::tell_places(const std::string& name, queue& q) {
-  if (q.tells_places || !session_.epoch() || replica_->machine().globals().level < level_with::queues) return;
+  if (q.tells_places || !session_.epoch() || replica_->machine().globals().level < machine::queue_level(name)) return;
   std::uint32_t told = 0;
   if (const auto* known = replica_->machine().queues().find(name))
     if (const auto it = known->record().workers.find(session_.epoch()); it != known->record().workers.end())
