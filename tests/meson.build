@@ -18,9 +18,9 @@ quickly_compiled = ['optimization=1']  # in half the time; what is tested is com
 hardly_run = ['optimization=g']        # a sixth less again, for what computes little and waits for no clock
 merge_tests = [find_program('../tools/merge_tests'), '@OUTPUT@', '@INPUT@']
 crontab_dep = declare_dependency(
-  sources: files('../tools/coterie/commands/crontab.cpp', '../tools/coterie/commands/crontab_times.cpp'),
+  sources: files('../tools/coterie/commands/crontab.cpp'),
   include_directories: include_directories('../tools/coterie'),
-  dependencies: base_dep,
+  dependencies: [calendar_dep, base_dep],
 )
 line_writer_dep = declare_dependency(
   sources: files('../tools/coterie/shell/line_writer.cpp'),

@@ -44,7 +44,8 @@ enum class dst_overlap {
 using day_off = std::variant<std::chrono::year_month_day, std::chrono::month_day>;
 
 /// A schedule defined by a cron expression in Quartz syntax: `second minute hour day-of-month month day-of-week
-/// [year]`.
+/// [year]`. The five fields of a crontab, `minute hour day-of-month month day-of-week`, are also accepted if they are
+/// unambiguous (see docs/services/jobs.md). A job stores and reports them in Quartz syntax.
 struct cron_schedule {
   std::string expression{};
   std::string zone = "UTC";  ///< A case-insensitive name from the system's time zone database, such as Europe/Berlin.

@@ -7,6 +7,7 @@
 
 #include "api/core/under_way.hpp"
 #include "api/job_types.hpp"
+#include "calendar/crontab_times.hpp"
 #include "calendar/schedule.hpp"
 #include "machine/check.hpp"
 #include "zones/database.hpp"
@@ -20,9 +21,19 @@ class job_core {
 
 namespace {
 
+/// Converts a five-field cron expression to the syntax that is stored, and validates the schedule.
+result<void> prepare_schedule(calendar::schedule& when) {
+  if (auto* c = std::get_if<calendar::cron_schedule>(&when)) {
+    auto quartz = calendar::normalize_cron(c->expression);
+    if (!quartz) return tl::unexpected(quartz.error());
+    c->expression = std::move(*quartz);
+  }
+  return calendar::validate(when);
+}
+
 result<std::optional<wall_time>> next_of(const schedule& s, wall_time after) {
-  const auto when = to_machine(s);
-  if (auto ok = calendar::validate(when); !ok) return tl::unexpected(ok.error());
+  auto when = to_machine(s);
+  if (auto ok = prepare_schedule(when); !ok) return tl::unexpected(ok.error());
   const auto zone = zones::load_zone(zones::system_folder(), calendar::zone_of(when));
   if (!zone) return tl::unexpected(zone.error());
   return calendar::next_after(when, after, after, *zone);
@@ -221,7 +232,7 @@ result<wire::add_job> job_to_add(std::string_view id, const job_config& config, 
   add.job.config.after = terms.after;
   add.job.config.on_failure = terms.on_failure;
   if (has_times(add.job.config))
-    if (auto ok = calendar::validate(add.job.config.when); !ok) return tl::unexpected(ok.error());
+    if (auto ok = prepare_schedule(add.job.config.when); !ok) return tl::unexpected(ok.error());
   add.job.replace = how == if_exists::replace;
   add.local = config.mode == run_mode::local;
   return add;

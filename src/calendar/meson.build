@@ -1,5 +1,6 @@
 sources = files(
   'bounds.cpp',
+  'crontab_times.cpp',
   'expression.cpp',
   'parse.cpp',
   'schedule.cpp',

@@ -217,6 +217,9 @@ def jobs(a, b):
     order = {"runner": "report", "cron": "0 0 3 29 2 ?", "zone": "Europe/Berlin", "params": {"to": ["x", 2], "share": 0.5, "all": True}}
     same("a job is added, and is then there", [a("PUT", "jobs/leap", order).body["changed"] for _ in range(2)], [True, False])
     same("it is not replaced where that is said", a("PUT", "jobs/leap", {**order, "retries": 1}, {"If-None-Match": "*"}).body["changed"], False)
+    same("five cron fields are stored in Quartz syntax",
+         [a("PUT", "jobs/leap", {**order, "cron": cron}).body["changed"] for cron in ("0 3 29 2 *", "0 0 3 29 FEB ?")], [True, False])
+    same("ambiguous fields are refused", some(a("PUT", "jobs/bad", {"runner": "r", "cron": "0 9 1 * 1"}).body, "code", "position"), ["bad_cron", 8])
     same("a wrong expression has its place", some(a("PUT", "jobs/bad", {"runner": "r", "cron": "0 0 25 * * ?"}).body, "code", "position"), ["bad_cron", 4])
     same("it is shown", [some(b("GET", "jobs/leap").body, "zone", "params"), [j["id"] for j in b("GET", "jobs").body["items"]]],
          [["Europe/Berlin", order["params"]], ["leap"]])

@@ -71,6 +71,7 @@ def codes_without_a_node(folder):
     for what, words, wanted in (
             ("a wrong option", ("status", "--frobnicate"), (2, None)),
             ("a wrong expression", ("job", "next", "0 60 * * * ?"), (2, "bad_cron")),
+            ("an ambiguous expression", ("job", "next", "0 9 1 * 1"), (2, "bad_cron")),
             ("a crontab that is refused", ("job", "import", str(folder / "crontab")), (1, None)),
             ("a node that does not start", alone, (1, "bad_argument")),
             ("also with a log in JSON", (*alone, "--log-format", "json"), (1, "bad_argument"))):

@@ -24,6 +24,8 @@ def imported(*words, text=None, **environment):
 
 
 def without_a_node(folder):
+    done = subprocess.run([COTERIE, "job", "next", "30 2 29 2 *", "--count", "3", "--json"], capture_output=True, text=True, timeout=60)
+    check("job next accepts five fields", done.returncode == 0 and [t[4:19] for t in json.loads(done.stdout)] == ["-02-29T02:30:00"] * 3, done)
     file = folder / "tab"
     file.write_bytes(b"\xef\xbb\xbf# t\xe4glich\r\n30 2 * * 0\t/usr/local/bin/backup --full\r\nCRON_TZ=UTC\r\n@hourly x")
     status, out, errors = imported(file, "--dry-run", TZ="Asia/Tokyo")

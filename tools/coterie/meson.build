@@ -29,7 +29,6 @@ sources = files(
   'commands/backup.cpp',
   'commands/cluster.cpp',
   'commands/crontab.cpp',
-  'commands/crontab_times.cpp',
   'commands/dev.cpp',
   'commands/import.cpp',
   'commands/job.cpp',

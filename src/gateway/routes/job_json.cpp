@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "calendar/crontab_times.hpp"
+
 namespace coterie::gateway {
 
 namespace {
@@ -63,7 +65,9 @@ calendar::schedule schedule_from(const arguments& a) {
   if (repeats) return calendar::interval_schedule{*a.span("every_ms"), a.time("begin"), {{}, a.time("end"), except}};
   if (a.has("at")) return calendar::once_schedule{a.time("at")};
   if (!is_cron) return machine::job_config().when;
-  calendar::cron_schedule s{a.text("cron"), a.text("zone", "UTC"), {}, {a.time("begin"), a.time("end"), except}};
+  const auto quartz = calendar::normalize_cron(a.text("cron"));
+  if (!quartz) throw problem_of(quartz.error());
+  calendar::cron_schedule s{*quartz, a.text("zone", "UTC"), {}, {a.time("begin"), a.time("end"), except}};
   s.dst.gap = a.word("dst_gap", {"shift", "skip", "at_transition"}, s.dst.gap);
   s.dst.overlap = a.word("dst_overlap", {"automatic", "first", "both"}, s.dst.overlap);
   return s;

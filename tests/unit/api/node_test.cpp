@@ -284,6 +284,18 @@ TEST_CASE("a run may wait for the node, and long runs do not hold up others") {
   CHECK(eventually([&] { return locked == 2; }));
 }
 
+TEST_CASE("a five-field cron expression is stored in Quartz syntax") {
+  auto& jobs = shared().n.jobs();
+  const job_config config{.runner = "x", .when = cron_schedule{"30 2 * * 1"}};
+  CHECK(next_run(config.when, wall_time()) == wall_time(4 * 24h + 150min));  // 1970 began on a Thursday.
+  CHECK(jobs.schedule_job("five", config));
+  CHECK_FALSE(jobs.schedule_job("five", config, if_exists::replace));
+  CHECK(std::get<cron_schedule>(jobs.details("five").value().config.when).expression == "0 30 2 ? * MON");
+  CHECK(jobs.unschedule("five"));
+  CHECK(code_of([&] { jobs.schedule_job("five", {.runner = "x", .when = cron_schedule{"0 9 1 * 1"}}); }) ==
+        errc::bad_cron);
+}
+
 TEST_CASE("schedules that can't be are refused with the place") {
   auto& w = shared();
   const job_config broken{.runner = "x", .when = cron_schedule{"0 60 * * * ?"}};

@@ -2,7 +2,6 @@
 sources = files(
   'cgroup_test.cpp',
   'crontab_test.cpp',
-  'crontab_times_test.cpp',
   'line_writer_test.cpp',
 )
 uses = [crontab_dep, line_writer_dep, calendar_dep]

@@ -11,9 +11,10 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/hash.hpp"
-#include "commands/crontab_times.hpp"
+#include "calendar/crontab_times.hpp"
 
 namespace coterie::command {
 
@@ -266,7 +267,9 @@ class crontab_reader {
     for (auto& f : fields) f = take_word(line);
     if (fields.back().empty())
       refuse_line("this job is incomplete: expected five fields for the schedule, followed by a command");
-    return job_times_of(fields);
+    auto quartz = calendar::normalize_cron(fmt::format("{}", fmt::join(fields, " ")));
+    if (!quartz) refuse_line(quartz.error().message);
+    return std::move(*quartz);
   }
 
   void take_job(std::string_view line) {

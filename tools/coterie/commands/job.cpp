@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "calendar/crontab_times.hpp"
 #include "commands.hpp"
 #include "coterie/jobs.hpp"
 #include "node/answers.hpp"
@@ -41,6 +42,12 @@ Overlap overlap_of(const cron_options& o) {
                       fmt::format("cron '{}': {}\n{}{}", expression, what, std::string(head.size() + at, ' '),
                                   std::string(std::max<std::size_t>(n, 1), '^')),
                       errc::bad_cron);
+}
+
+std::string quartz_form(const std::string& expression) {
+  auto quartz = calendar::normalize_cron(expression);
+  if (!quartz) wrong_cron(expression, quartz.error().first, quartz.error().message);
+  return std::move(*quartz);
 }
 
 std::optional<wall_time> next_time(const cron_schedule& cron, wall_time after) {
@@ -119,7 +126,7 @@ machine::job_config config_of(const job_add_options& o) {
   if (!o.cron.expression.empty()) {
     next_time({.expression = o.cron.expression}, wall_now());
     auto& when = c.when.emplace<0>();
-    when.expression = o.cron.expression;
+    when.expression = quartz_form(o.cron.expression);
     when.dst = {gap_of<decltype(when.dst.gap)>(o.cron), overlap_of<decltype(when.dst.overlap)>(o.cron)};
     // Whether there is such a zone is for the node to say; how it is spelled may be known here.
     const auto zone = zones::load_zone(zones::system_folder(), o.cron.zone);
@@ -323,7 +330,7 @@ int job_next(const common& c, const cron_options& o, unsigned count) {
   auto t = wall_now();
   auto next = next_time(cron, t);  // which says what is wrong
   const calendar::cron_schedule when{
-      o.expression, name, {gap_of<calendar::dst_gap>(o), overlap_of<calendar::dst_overlap>(o)}};
+      quartz_form(o.expression), name, {gap_of<calendar::dst_gap>(o), overlap_of<calendar::dst_overlap>(o)}};
   for (unsigned i = 0; i < count && next; ++i, next = calendar::next_after(when, t, t, *zone)) {
     t = *next;
     if (c.as_json)

@@ -34,7 +34,8 @@ class job_words : word_group {
     auto* a = add(g, "add", "Schedule a job", [this] { return job_add(c, job_); });
     a->add_option("ID", job_.id, "The ID of the job")->required();
     a->add_option("--cron", job_.cron.expression,
-                  "Run on a Quartz cron schedule: 'second minute hour day-of-month month day-of-week [year]'")
+                  "Run on a cron schedule: 'minute hour day-of-month month day-of-week', or Quartz's 'second minute "
+                  "hour day-of-month month day-of-week [year]'")
         ->type_name("EXPR");
     a->add_option("--every", job_.every, "Run at a fixed interval, e.g. 10m")->type_name("DURATION");
     a->add_option("--at", job_.at, "Run once at this time, e.g. 2026-11-21T02:30:00Z")->type_name("TIME");
@@ -110,7 +111,8 @@ class job_words : word_group {
     auto* n = add(g, "next", "Print the next times that match a cron expression; needs no running node",
                   [this] { return job_next(c, job_.cron, count_); });
     n->add_option("EXPR", job_.cron.expression,
-                  "A Quartz cron expression: 'second minute hour day-of-month month day-of-week [year]'")
+                  "A cron expression: 'minute hour day-of-month month day-of-week', or Quartz's 'second minute hour "
+                  "day-of-month month day-of-week [year]'")
         ->required();
     add_zone(n, job_.cron);
     n->add_option("--count", count_, "Set how many upcoming run times to print")

@@ -1,34 +1,21 @@
 // Times of crontabs against what cron does with them (cronie's crontab(5)).
-#include <array>
 #include <bitset>
-#include <stdexcept>
 #include <string>
 
 #include <fmt/format.h>
 
 #include "base/random.hpp"
+#include "calendar/crontab_times.hpp"
 #include "calendar/expression.hpp"
 #include "catch.hpp"
-#include "commands/crontab_times.hpp"
 
-namespace coterie::command {
+namespace coterie::calendar {
 namespace {
 
-std::array<std::string_view, 5> apart(std::string_view line) {
-  std::array<std::string_view, 5> fields;
-  for (auto& f : fields) {
-    f = line.substr(0, line.find(' '));
-    line.remove_prefix(std::min(f.size() + 1, line.size()));
-  }
-  return fields;
-}
-std::string job_times(std::string_view line) { return job_times_of(apart(line)); }
+std::string job_times(std::string_view line) { return normalize_cron(line).value(); }
 std::string refusal(std::string_view line) {
-  try {
-    return "taken: " + job_times(line);
-  } catch (const std::invalid_argument& e) {
-    return e.what();
-  }
+  const auto r = normalize_cron(line);
+  return r ? "taken: " + *r : r.error().message;
 }
 void says(const std::string& text, std::string_view part) {
   INFO(text);
@@ -42,6 +29,19 @@ TEST_CASE("times of a crontab as an expression") {
   CHECK(job_times("*/15 0-23 1,15 jan,JUL-sep *") == "0 */15 0-23 1,15 JAN,JUL-SEP ?");
   CHECK(job_times("0 0 1 1 *") == "0 0 0 1 JAN ?");
   CHECK(job_times("0 4 * * 1-5") == "0 0 4 ? * MON-FRI");
+}
+
+TEST_CASE("only expressions with five fields are converted") {
+  CHECK(job_times(" 30\t2  * * * ") == "0 30 2 * * ?");
+  for (const auto* text : {"", "0  30 2 ? * 1", "0 30 2 * * ? 2030"}) CHECK(job_times(text) == text);
+  says(refusal("30 2 * *"), "too few fields");
+  says(refusal("0 30 2 * ?"), "ambiguous");
+}
+
+TEST_CASE("an error in five fields has its position in the original string") {
+  const auto r = normalize_cron(" 30  24 * * *");
+  REQUIRE(!r);
+  CHECK(r.error() == failure{errc::bad_cron, "hour '24' is not 0-23", 5, 2});
 }
 
 TEST_CASE("a weekday is 0 to 7, and 0 and 7 are Sunday") {
@@ -61,13 +61,14 @@ TEST_CASE("a weekday is 0 to 7, and 0 and 7 are Sunday") {
 TEST_CASE("steps that are longer than their range leave its beginning") {
   CHECK(job_times("*/60 */24 * * *") == "0 0 0 * * ?");
   CHECK(job_times("5-10/10 * */31 */12 *") == "0 5 * 1 JAN ?");
+  CHECK(job_times("0 0 */2147483647 * *") == "0 0 0 1 * ?");
 }
 
 TEST_CASE("days of the month and weekdays") {
   // Either of them, when both are restricted: that is two jobs.
   says(refusal("0 0 1,15 * 5"), "on days 1,15 of the month and on each FRI");
-  says(refusal("0 0 1,15 * 5"), "write two lines");
-  says(refusal("0 0 1-7 * mon"), "write two lines");
+  says(refusal("0 0 1,15 * 5"), "write two schedules");
+  says(refusal("0 0 1-7 * mon"), "write two schedules");
   CHECK(job_times("0 0 1-31 * 5") == "0 0 0 * * ?");
   CHECK(job_times("0 0 13 * 0-6") == "0 0 0 * * ?");
   // A field that begins with * does not restrict, so both have to match.
@@ -134,7 +135,7 @@ drawn_field draw(rng& r, int min, int max, bool open) {
 
 TEST_CASE("random times are those of cron") {
   using namespace std::chrono;
-  const auto utc = calendar::zone_rules::utc();
+  const auto utc = zone_rules::utc();
   rng r(7);
   int taken = 0;
   for (int round = 0; round < 2'000; ++round) {
@@ -142,18 +143,17 @@ TEST_CASE("random times are those of cron") {
     const auto date = draw(r, 1, 31, r.chance(0.5)), month = draw(r, 1, 12, false);
     auto weekday = draw(r, 0, 7, r.chance(0.5));
     if (weekday.values[7]) weekday.values.set(0);
-    std::string text;
-    INFO(minute.text << ' ' << hour.text << ' ' << date.text << ' ' << month.text << ' ' << weekday.text);
-    try {
-      text = job_times_of({minute.text, hour.text, date.text, month.text, weekday.text});
-    } catch (const std::invalid_argument& e) {
-      CHECK(std::string(e.what()).starts_with("cron runs this line on days"));
+    const auto line = fmt::format("{} {} {} {} {}", minute.text, hour.text, date.text, month.text, weekday.text);
+    INFO(line);
+    const auto text = normalize_cron(line);
+    if (!text) {
+      CHECK(text.error().message.starts_with("cron runs this schedule on days"));
       continue;
     }
     ++taken;
-    INFO(text);
-    const auto expression = calendar::expression::parse(text);
-    REQUIRE(expression);
+    INFO(*text);
+    const auto parsed = expression::parse(*text);
+    REQUIRE(parsed);
     const bool both = date.text[0] == '*' || weekday.text[0] == '*';
     const auto times = minute.values.count() * hour.values.count();
     const sys_days first = 2027y / 12 / 25;
@@ -163,10 +163,10 @@ TEST_CASE("random times are those of cron") {
       const bool on_weekday = weekday.values[std::chrono::weekday(day).c_encoding()];
       const bool runs =
           month.values[static_cast<unsigned>(d.month())] && (both ? on_date && on_weekday : on_date || on_weekday);
-      if (expression->count(day, day + days(1) - 1ms, utc) != (runs ? times : 0))
+      if (parsed->count(day, day + days(1) - 1ms, utc) != (runs ? times : 0))
         FAIL((day - first).count() << " days after Christmas of 2027");
     }
-    const auto one = expression->next(first, utc);
+    const auto one = parsed->next(first, utc);
     if (!one) continue;
     const hh_mm_ss at(*one - floor<days>(*one));
     CHECK(minute.values[static_cast<std::size_t>(at.minutes().count())]);
@@ -176,4 +176,4 @@ TEST_CASE("random times are those of cron") {
 }
 
 }  // namespace
-}  // namespace coterie::command
+}  // namespace coterie::calendar

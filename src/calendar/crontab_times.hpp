@@ -1,0 +1,19 @@
+// Converts five-field cron expressions to Quartz syntax (docs/services/jobs.md, Schedules). Every interface that
+// accepts an expression converts it first, because the replicated log holds only what all versions can parse.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "base/result.hpp"
+
+namespace coterie::calendar {
+
+/// Converts `minute hour day-of-month month day-of-week`, as a crontab interprets it, to Quartz syntax. A string with
+/// no fields or with more than five is returned unchanged and is not validated.
+///
+/// Fails with errc::bad_cron if the expression is incomplete, invalid or ambiguous. failure::first is the byte position
+/// of the offending part, and failure::second is its length.
+result<std::string> normalize_cron(std::string_view text);
+
+}  // namespace coterie::calendar
