@@ -51,10 +51,18 @@ struct cache_settings {
   /// If true, put() sends the new value to the other nodes instead of only invalidating their copies, and the last
   /// writer wins. Values that the loader returns are never sent. Use this mode for small values that rarely change. A
   /// receiving node falls back to invalidating the key if the value exceeds 64 KiB or the two nodes' serializers differ
-  /// in schema_version.
+  /// in schema_version. To check at compile time that the values have a serializer, pass coterie::by_copy to
+  /// cache_manager::get() instead of setting this member.
   bool by_copy = false;
   friend bool operator==(const cache_settings&, const cache_settings&) = default;
 };
+
+/// The type of coterie::by_copy.
+struct by_copy_t {
+  explicit by_copy_t() = default;
+};
+/// Selects the overload of cache_manager::get() that copies values to other nodes and requires a serializer for them.
+inline constexpr by_copy_t by_copy{};
 
 struct entry_terms;
 /// The TTL and tags of one cache entry. To set them, pass a `per_entry` callback to cache_manager::get(). The cache
@@ -537,6 +545,16 @@ class [[gnu::visibility("default")]] cache_manager {
         return f(detail::decode_key<K>(key), *static_cast<const V*>(v));
       };
     return cache<K, V>(open(name, std::move(t), settings, std::move(of_entry)));
+  }
+  /// Returns the named cache with cache_settings::by_copy enabled. The call does not compile unless `S` is a serializer
+  /// for `V`, whereas the overload above reports that mistake at run time with errc::bad_argument.
+  template <class K, class V, class S = default_serializer<V>>
+  requires serializer_for<default_serializer<K>, K> && serializer_for<S, V> cache<K, V> get(
+      by_copy_t, std::string_view name, std::function<V(const K&)> loader, cache_settings settings = {},
+      std::function<std::uint64_t(const K&, const V&)> weigher = {},
+      std::function<entry_options(const K&, const V&)> per_entry = {}) {
+    settings.by_copy = true;
+    return get<K, V, S>(name, std::move(loader), settings, std::move(weigher), std::move(per_entry));
   }
   /// Returns the named node-local cache, creating it on the first call. The cache never sends or receives
   /// invalidations, regardless of `settings.local`, so its keys need no serializer. See get() for the parameters and

@@ -244,13 +244,26 @@ struct price_bytes {
   }
 };
 
+template <class K, class V>
+concept can_invalidate = requires(cache_manager& m, std::function<V(const K&)> load) {
+  m.get<K, V>("c", load, {});
+};
+template <class K, class V, class S = default_serializer<V>>
+concept can_copy = requires(cache_manager& m, std::function<V(const K&)> load) {
+  m.get<K, V, S>(by_copy, "c", load);
+};
+
+static_assert(can_invalidate<int, price> && !can_invalidate<price, int>);
+static_assert(can_copy<int, std::string> && can_copy<int, price, price_bytes<1>>);
+static_assert(!can_copy<int, price> && !can_copy<price, int> && !can_copy<int, std::string, price_bytes<1>>);
+
 }  // namespace
 
 TEST_CASE("a value whose bytes a node can't read is loaded there") {
   cluster w(3);
   const auto load = [](int) { return price{-1}; };
   const cache_settings s{.max_entries = 10, .by_copy = true};
-  auto one = w.nodes[0].caches().get<int, price, price_bytes<1>>("prices", load, s),
+  auto one = w.nodes[0].caches().get<int, price, price_bytes<1>>(by_copy, "prices", load, {.max_entries = 10}),
        same = w.nodes[1].caches().get<int, price, price_bytes<1>>("prices", load, s),
        other = w.nodes[2].caches().get<int, price, price_bytes<2>>("prices", load, s);
   CHECK(other.get(7)->cents == -1);
