@@ -164,6 +164,14 @@ struct [[gnu::abi_tag("since_0_4")]] start_terms {
   std::size_t memory_budget_mib = 0;
 };
 
+/// The subdirectories of the data directory that are reserved for the application. Coterie never replicates, backs up
+/// or deletes their contents.
+enum class local_folder {
+  logs,    ///< The `logs` directory, for the application's log files.
+  tmp,     ///< The `tmp` directory, for temporary files.
+  caches,  ///< The `caches` directory, for files that can be regenerated, such as a search index.
+};
+
 /// The standard subdirectories of the shared directory (node_options::shared_home).
 enum class shared_folder {
   data,     ///< The `data` directory, for attachments and other user content.
@@ -354,6 +362,11 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   std::string address() const;
   /// Returns the absolute path of the node's data directory, or an empty path if it has none.
   std::filesystem::path data_directory() const { return local_home(); }
+  /// Returns a subdirectory of the data directory, creating it if necessary. Fails with errc::not_found if the node has
+  /// no data directory, with errc::unavailable if the subdirectory cannot be created, and with errc::closed if the node
+  /// has stopped.
+  std::filesystem::path data_directory(local_folder) const;
+  std::filesystem::path data_directory(local_folder, std::error_code&) const;
   /// Older name of data_directory().
   std::filesystem::path local_home() const;
   /// Returns the absolute path of the shared directory (node_options::shared_home), or an empty path if none is

@@ -225,6 +225,10 @@ std::string node::owner_of(std::string_view key) const { return impl_->core->own
 const std::string& node::name() const noexcept { return impl_->core->name; }
 std::string node::address() const { return impl_->core->bound; }
 std::filesystem::path node::local_home() const { return impl_->core->home; }
+std::filesystem::path node::data_directory(local_folder f) const { return or_throw(impl_->core->folder(f)); }
+std::filesystem::path node::data_directory(local_folder f, std::error_code& ec) const {
+  return or_code(impl_->core->folder(f), ec);
+}
 std::filesystem::path node::shared_home() const { return impl_->core->shared_home; }
 std::filesystem::path node::shared_home(shared_folder f) const { return or_throw(impl_->core->folder(f)); }
 std::filesystem::path node::shared_home(shared_folder f, std::error_code& ec) const {

@@ -2,6 +2,8 @@
 
 #include <tuple>
 
+#include <fmt/format.h>
+
 #include "api/core/options.hpp"
 #include "api/shared_home.hpp"
 #include "runtime/doors/api_server.hpp"
@@ -84,6 +86,17 @@ result<void> node_core::serve_pages(const std::string& at) {
   http_ = std::move(*pages);
   http_address = http_->port().str();
   return {};
+}
+
+result<std::filesystem::path> node_core::folder(local_folder f) {
+  if (life.over()) return tl::unexpected(node_closed(calls.here()));
+  if (home.empty()) return fail(errc::not_found, host->worded("the node has no data directory: set one with --data"));
+  auto path = home / (f == local_folder::logs ? "logs" : f == local_folder::tmp ? "tmp" : "caches");
+  std::error_code ec;
+  if (std::filesystem::create_directories(path, ec))
+    std::filesystem::permissions(path, std::filesystem::perms::owner_all, ec);
+  if (ec) return fail(errc::unavailable, fmt::format("{} cannot be created: {}", path.string(), ec.message()));
+  return path;
 }
 
 result<std::filesystem::path> node_core::folder(shared_folder f) {

@@ -66,6 +66,7 @@ class node_core : public std::enable_shared_from_this<node_core> {
   /// For the handlers of queues. It may have a thread for each place of the workers that use it.
   runtime::run_pool& workers() noexcept { return workers_; }
   void add_worker_threads(std::int64_t more) noexcept;
+  result<std::filesystem::path> folder(local_folder);
   result<std::filesystem::path> folder(shared_folder);
   /// Where a thread is said to process this journal of this node.
   const void* mark_of(std::string_view journal);

@@ -1,6 +1,8 @@
 // The public API on one real node: locks, jobs, journals, caches, and the end of a node.
 #include <algorithm>
 #include <atomic>
+#include <filesystem>
+#include <fstream>
 #include <future>
 #include <latch>
 #include <limits>
@@ -282,6 +284,24 @@ TEST_CASE("a run may wait for the node, and long runs do not hold up others") {
   w.n.jobs().schedule_job("one", {.runner = "work", .when = once{}});
   w.n.jobs().schedule_job("two", {.runner = "work", .when = once{}});
   CHECK(eventually([&] { return locked == 2; }));
+}
+
+TEST_CASE("the application's folders in the data directory are created on first use") {
+  one_node w;
+  const auto data = w.n.data_directory();
+  CHECK_FALSE(std::filesystem::exists(data / "logs"));
+  CHECK(w.n.data_directory(local_folder::logs) == data / "logs");
+  CHECK(std::filesystem::status(data / "logs").permissions() == std::filesystem::perms::owner_all);
+  std::ofstream(w.n.data_directory(local_folder::tmp) / "upload") << "x";
+  CHECK(w.n.data_directory(local_folder::tmp) == data / "tmp");
+  CHECK(std::filesystem::exists(data / "tmp" / "upload"));
+
+  std::ofstream(data / "caches") << "not a directory";
+  std::error_code ec;
+  CHECK(w.n.data_directory(local_folder::caches, ec).empty());
+  CHECK(ec == errc::unavailable);
+  w.n.stop();
+  CHECK(code_of([&] { w.n.data_directory(local_folder::logs); }) == errc::closed);
 }
 
 TEST_CASE("a five-field cron expression is stored in Quartz syntax") {
