@@ -1,10 +1,12 @@
 // Atomic file replacement, for files that other nodes may read at the same time, such as those in a shared directory on
-// a network file system. These functions do not need a node.
+// a network file system, and digests of plugin files. These functions do not need a node.
 #pragma once
 
 #include <cstddef>
 #include <filesystem>
 #include <span>
+#include <string>
+#include <string_view>
 #include <system_error>
 #include <vector>
 
@@ -30,5 +32,16 @@ namespace coterie {
 /// other I/O errors.
 [[gnu::visibility("default")]] std::vector<std::byte> atomic_read(const std::filesystem::path& path);
 [[gnu::visibility("default")]] std::vector<std::byte> atomic_read(const std::filesystem::path& path, std::error_code&);
+
+/// Returns `version`, followed by `+` and a digest of the file `artifact` in 16 hexadecimal digits. Use the result in
+/// node_options::plugins, so that nodes also detect different builds of the same version. The digest is the same on all
+/// platforms and in all releases, but it is not cryptographic. The call reads the whole file and has no timeout.
+///
+/// Fails with errc::not_found if the file does not exist, errc::bad_argument if it is not a regular file, and
+/// errc::unavailable for other I/O errors.
+[[gnu::visibility("default")]] std::string plugin_version(std::string_view version,
+                                                          const std::filesystem::path& artifact);
+[[gnu::visibility("default")]] std::string plugin_version(std::string_view version,
+                                                          const std::filesystem::path& artifact, std::error_code&);
 
 }  // namespace coterie

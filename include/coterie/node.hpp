@@ -78,7 +78,7 @@ struct node_options {
   std::filesystem::path shared_home{};
   /// A map from the name of each application plugin or component to its version. `coterie status` warns if the versions
   /// differ between nodes. The map can have up to 1,000 entries, and each name and version must be 1 to 255 bytes of
-  /// printable UTF-8.
+  /// printable UTF-8. To compare the plugins' contents too, use plugin_version() from coterie/files.hpp.
   std::map<std::string, std::string> plugins{};
   /// If true, this node stays passive (takes no work) while its `plugins` versions differ from those of any active
   /// node. It activates automatically once the mismatch is gone.

@@ -136,6 +136,22 @@ result<bytes> read_whole(const fs::path& path) {
   }
 }
 
+/// Hashes the file in blocks, each seeded with the hash of the previous one. Nodes of different releases compare the
+/// results, so the block size must never change.
+result<std::string> version_with_digest(std::string_view version, const fs::path& path) {
+  const file_descriptor f(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  struct stat s {};
+  if (!f || ::fstat(f.get(), &s) != 0) return tl::unexpected(trouble(path, "read", errno));
+  if (!S_ISREG(s.st_mode)) return fail(errc::bad_argument, fmt::format("{} is not a regular file", path.string()));
+  bytes block(std::size_t{1} << 20);
+  for (std::uint64_t digest = 0;;) {
+    const auto n = read_all(f.get(), block);
+    if (n < 0) return tl::unexpected(trouble(path, "read", errno));
+    digest = hash64(byte_view(block).first(static_cast<std::size_t>(n)), digest);
+    if (n < std::ssize(block)) return fmt::format("{}+{:016x}", version, digest);
+  }
+}
+
 }  // namespace
 
 void atomic_write(const fs::path& path, std::span<const std::byte> content) {
@@ -147,6 +163,13 @@ void atomic_write(const fs::path& path, std::span<const std::byte> content, std:
 std::vector<std::byte> atomic_read(const fs::path& path) { return runtime::or_throw(read_whole(path)); }
 std::vector<std::byte> atomic_read(const fs::path& path, std::error_code& ec) {
   return runtime::or_code(read_whole(path), ec);
+}
+
+std::string plugin_version(std::string_view version, const fs::path& artifact) {
+  return runtime::or_throw(version_with_digest(version, artifact));
+}
+std::string plugin_version(std::string_view version, const fs::path& artifact, std::error_code& ec) {
+  return runtime::or_code(version_with_digest(version, artifact), ec);
 }
 
 }  // namespace coterie

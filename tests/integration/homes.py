@@ -158,6 +158,35 @@ def differences(folder):
         c.end()
 
 
+def digests(folder):
+    c = cluster(folder)
+    home = folder / "shared"
+    manifest(home, "search", "1.0")
+    declared, jar = home / "plugins" / "search.toml", home / "plugins" / "search.jar"
+    text = declared.read_text()
+    for artifact, cause in (("../search.jar", "inside the plugins directory"), (".", "is not a regular file"), ("search.jar", "cannot be read")):
+        declared.write_text(f'{text}artifact = "{artifact}"\n')
+        status, out, _ = command("plugin", "check", home)
+        check(f"the unusable artifact {artifact} is reported", status == 1 and cause in out, out)
+    jar.write_bytes(b"abc")
+    first, second = "1.0+78af5f94892f3950", "1.0+2d06800538d394c2"
+    try:
+        for name in "abc":
+            c.start(name, "--shared-home", str(home))
+        check("the cluster forms", c.wait(3) == [0, 0, 0] and c.all_ready(), warnings(c, "a"))
+        wanted = [{"name": "search", "version": first, "nodes": ["a", "b", "c"]}]
+        check("the version includes the digest", eventually(lambda: c.json("a", "plugin", "list") == wanted, 30), c.json("a", "plugin", "list"))
+        jar.write_bytes(b"")
+        status, out, _ = c.run("a", "plugin", "check")
+        check("a replaced artifact is reported", status == 1 and f"its manifest says {second}" in out, out)
+        c.stop("c")
+        c.start("c", "--shared-home", str(home))
+        check("another build of the same version is a mismatch",
+              eventually(lambda: f"plugins differ on c: search {second} (here {first})" in warnings(c, "a"), 30), warnings(c, "a"))
+    finally:
+        c.end()
+
+
 # ---- a shared home that is of no use --------------------------------------------------------------------------------
 
 
@@ -185,7 +214,7 @@ def useless(folder):
 
 
 def main():
-    for part in (manifests, differences, useless):
+    for part in (manifests, differences, digests, useless):
         with tempfile.TemporaryDirectory() as folder:
             part(pathlib.Path(folder).resolve())
     finish()

@@ -12,6 +12,7 @@
 #include <tuple>
 
 #include "catch.hpp"
+#include "coterie/files.hpp"
 #include "nodes.hpp"
 
 namespace {
@@ -302,6 +303,20 @@ TEST_CASE("the application's folders in the data directory are created on first 
   CHECK(ec == errc::unavailable);
   w.n.stop();
   CHECK(code_of([&] { w.n.data_directory(local_folder::logs); }) == errc::closed);
+}
+
+TEST_CASE("a plugin's digest is stable and covers the whole file") {
+  const temporary_directory directory;
+  const auto jar = directory.path() / "search.jar";
+  const auto version_of = [&](const std::string& content) {
+    std::ofstream(jar) << content;
+    return plugin_version("2.1", jar);
+  };
+  CHECK(code_of([&] { plugin_version("2.1", jar); }) == errc::not_found);
+  CHECK(version_of("abc") == "2.1+78af5f94892f3950");
+  const std::string large(3'000'000, 'x');
+  CHECK(version_of("a" + large) != version_of("b" + large));
+  CHECK(version_of(large + "a") != version_of(large + "b"));
 }
 
 TEST_CASE("a five-field cron expression is stored in Quartz syntax") {

@@ -12,6 +12,8 @@
 
 #include <fmt/format.h>
 
+#include "coterie/error.hpp"
+#include "coterie/files.hpp"
 #include "run/toml.hpp"
 #include "shell/text.hpp"
 
@@ -57,13 +59,30 @@ std::string text_of(const toml::table& t, std::string_view key) {
   return *text;
 }
 
+/// Returns the declared version, with the digest of the plugin's artifact if the manifest names one.
+std::string manifest_version(const toml::table& t, const fs::path& directory) {
+  auto declared = text_of(t, "version");
+  if (!t.contains("artifact")) return declared;
+  const auto artifact = fs::path(text_of(t, "artifact")).lexically_normal();
+  if (artifact.is_absolute() || *artifact.begin() == "..")
+    throw unusable{"artifact must be a relative path inside the plugins directory"};
+  try {
+    declared = plugin_version(declared, directory / artifact);
+  } catch (const error& e) {
+    throw unusable{e.what()};
+  }
+  if (declared.size() > max_text)
+    throw unusable{fmt::format("the version and its digest have more than {} bytes: shorten the version", max_text)};
+  return declared;
+}
+
 std::pair<std::string, manifest> read_manifest(const fs::path& p) {
   if (!fs::is_regular_file(p)) throw unusable{"it is not a regular file"};
   if (fs::file_size(p) > max_size) throw unusable{fmt::format("it has more than {} KiB", max_size >> 10)};
   const auto text = read_text(p.string());
   if (std::ranges::all_of(text, [](unsigned char c) { return std::isspace(c) != 0; })) throw unusable{"it is empty"};
   const auto t = toml::parse(text);
-  manifest m{p.filename().string(), text_of(t, "version"), false};
+  manifest m{p.filename().string(), manifest_version(t, p.parent_path()), false};
   if (const auto* v = t.get("cluster_compatible")) {
     if (!v->is_boolean())
       throw unusable{fmt::format("line {}: cluster_compatible must be true or false", v->source().begin.line)};
