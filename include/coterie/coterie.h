@@ -1,9 +1,9 @@
 /* The C API, which embeds a node in any language that can call C. See docs/reference/c.md. The C++ headers document the
  * guarantees and errors of each operation.
  *
- * All functions are thread-safe, except those that set options. Do not use a handle while it is being freed. No
- * function throws, and callbacks must not throw. Functions that return int return a coterie_code unless documented
- * otherwise.
+ * All functions are thread-safe, except those that modify options, a transaction or a job definition. Do not use a
+ * handle while it is being freed. No function throws, and callbacks must not throw. Functions that return int return a
+ * coterie_code unless documented otherwise.
  *
  * Names and keys are NUL-terminated strings. Values have an explicit size and may contain any bytes. Arguments are
  * copied, and durations are in milliseconds. A NULL handle or name causes COTERIE_BAD_ARGUMENT, except that freeing
@@ -66,6 +66,8 @@ typedef struct coterie_call coterie_call;
 typedef struct coterie_lease coterie_lease;
 typedef struct coterie_subscription coterie_subscription;
 typedef struct coterie_stop coterie_stop;
+typedef struct coterie_txn coterie_txn;
+typedef struct coterie_job coterie_job;
 
 /* ---- Asynchronous calls
  *
@@ -102,6 +104,9 @@ void coterie_options_free(coterie_options*);
 int coterie_options_text(coterie_options*, const char* name, const char* text);
 /* Sets an option that is a number, a duration in milliseconds, or a boolean (0 or 1). */
 int coterie_options_number(coterie_options*, const char* name, int64_t number);
+/* Declares a plugin, like the option `plugin`, and appends a digest of the file `artifact` to its version. See
+ * plugin_version() in coterie/files.hpp. */
+int coterie_options_plugin(coterie_options*, const char* name, const char* version, const char* artifact);
 
 /* Starts a node and stores its handle in `*node`, or NULL on failure. The node logs warnings and errors to standard
  * error. */
@@ -119,6 +124,25 @@ coterie_call* coterie_node_passivate(coterie_node*, int64_t drain);
 /* Lists the cluster's members. In each item, `name` is the node's name, `value` is its state (such as "alive"), and
  * `number` is 1 for the leader. */
 coterie_call* coterie_node_members(coterie_node*);
+
+/* The data directory, the shared directory, and their subdirectories for the application's files. See
+ * docs/how-to/shared-files-and-plugins.md. */
+enum coterie_directory {
+  COTERIE_DATA_DIRECTORY = 0,
+  COTERIE_LOCAL_LOGS = 1,
+  COTERIE_LOCAL_TMP = 2,
+  COTERIE_LOCAL_CACHES = 3,
+  COTERIE_SHARED_HOME = 100,
+  COTERIE_SHARED_DATA = 101,
+  COTERIE_SHARED_CACHES = 102,
+  COTERIE_SHARED_EXPORTS = 103,
+  COTERIE_SHARED_IMPORTS = 104,
+  COTERIE_SHARED_PLUGINS = 105
+};
+/* Stores the absolute path of a coterie_directory in `*path`, or NULL on failure. The string is valid until the node is
+ * closed. A subdirectory is created if necessary, which can block for up to 5 s in the shared directory. Returns
+ * COTERIE_NO_SHARED_HOME if the node has no shared directory, and COTERIE_NOT_FOUND if it has no data directory. */
+int coterie_node_directory(coterie_node*, int directory, const char** path);
 
 /* ---- Callbacks */
 
@@ -162,6 +186,31 @@ enum coterie_change { COTERIE_PUT = 0, COTERIE_REMOVED = 1, COTERIE_ENDED = 2, C
  * coterie_change. No events follow COTERIE_MISSED: list the keys again and start a new watch. */
 int coterie_kv_watch(coterie_node*, const char* prefix, uint64_t after, coterie_listener, void* user,
                      coterie_subscription**);
+
+/* ---- Transactions
+ *
+ * A transaction applies up to 1,000 conditions and operations atomically. If a function fails to add one of them,
+ * coterie_kv_commit() fails with the same code and changes nothing, so it is enough to check the commit. */
+
+/* Creates an empty transaction. Returns NULL if memory runs out. */
+coterie_txn* coterie_txn_new(void);
+/* Frees the transaction. A commit in progress is not affected. */
+void coterie_txn_free(coterie_txn*);
+/* Adds the condition that the key has this revision; 0 requires that it does not exist. */
+int coterie_txn_if_revision(coterie_txn*, const char* key, uint64_t revision);
+/* Makes the commit fail with COTERIE_LOCK_LOST unless `lock` is still held with the fencing token `fence`. A
+ * transaction can depend on only one lock, so a second call returns COTERIE_EXISTS. */
+int coterie_txn_fence(coterie_txn*, const char* lock, uint64_t fence);
+/* Each of these adds the operation of the coterie_kv_ function with the same name. */
+int coterie_txn_put(coterie_txn*, const char* key, const void* value, size_t size, int64_t ttl);
+int coterie_txn_add(coterie_txn*, const char* key, int64_t amount, int64_t ttl);
+int coterie_txn_touch(coterie_txn*, const char* key, int64_t ttl);
+int coterie_txn_remove(coterie_txn*, const char* key);
+/* Adds an operation that deletes all keys that start with `prefix`, up to 10,000 per transaction. */
+int coterie_txn_remove_all(coterie_txn*, const char* prefix);
+/* Commits a copy of the transaction. The result number is 1 if it was applied, and 0 on a revision mismatch. If it was
+ * applied, the result has one item, whose `number` is the store's revision. */
+coterie_call* coterie_kv_commit(coterie_node*, const coterie_txn*);
 
 /* ---- Locks and leader election */
 
@@ -218,6 +267,79 @@ coterie_call* coterie_journal_append(coterie_node*, const char* journal, const c
  * `more` is 1 if entries before it were missed because they are no longer retained. */
 int coterie_journal_follow(coterie_node*, const char* journal, uint64_t after, coterie_listener, void* user,
                            coterie_subscription**);
+
+/* ---- Fenced writes
+ *
+ * These work like the functions without `_fenced`, but change nothing and fail with COTERIE_LOCK_LOST unless the lock
+ * or election named `lock` is still held with the fencing token `fence`. For other writes, use coterie_txn_fence(). */
+
+coterie_call* coterie_kv_put_fenced(coterie_node*, const char* lock, uint64_t fence, const char* key, const void* value,
+                                    size_t size, int64_t ttl);
+coterie_call* coterie_kv_remove_fenced(coterie_node*, const char* lock, uint64_t fence, const char* key);
+coterie_call* coterie_journal_append_fenced(coterie_node*, const char* lock, uint64_t fence, const char* journal,
+                                            const char* type, const char* message, size_t size, const char* key);
+
+/* ---- Jobs
+ *
+ * Points in time are Unix times in milliseconds. docs/reference/c.md lists the options of a job. */
+
+/* Creates a job definition with default values. Returns NULL if memory runs out. */
+coterie_job* coterie_job_new(void);
+/* Frees the definition. A job that was scheduled with it is not affected. */
+void coterie_job_free(coterie_job*);
+/* Sets a string option, such as `runner` or `cron`. Returns COTERIE_BAD_ARGUMENT if there is no such string option. */
+int coterie_job_text(coterie_job*, const char* name, const char* text);
+/* Sets an option that is a number, a duration, a time or a boolean (0 or 1), such as `every` or `retries`. */
+int coterie_job_number(coterie_job*, const char* name, int64_t number);
+
+/* Creates the job `id`. An existing job is kept unless `replace` is nonzero. The result number is 1 if the job was
+ * created or changed, and otherwise 0. */
+coterie_call* coterie_job_schedule(coterie_node*, const char* id, const coterie_job*, int replace);
+/* Removes a job. The result number is 1 if it existed, and otherwise 0. */
+coterie_call* coterie_job_unschedule(coterie_node*, const char* id);
+/* These pause and resume a job's schedule. The result number is 1 if its state changed, and otherwise 0. */
+coterie_call* coterie_job_pause(coterie_node*, const char* id);
+coterie_call* coterie_job_resume(coterie_node*, const char* id);
+/* Triggers an extra run. The result number is 1, or 0 if the job's overlap policy skipped the run. */
+coterie_call* coterie_job_run_now(coterie_node*, const char* id);
+/* Asks the job's active runs to stop and discards its waiting runs. The result number is how many runs there were. */
+coterie_call* coterie_job_cancel(coterie_node*, const char* id);
+/* Lists the jobs of `runner`, or all jobs if it is NULL. In each item, `name` is the job's id, `value` is its runner,
+ * `number` is the time of its next run (0 if there is none), and `more` is 1 if it is paused. */
+coterie_call* coterie_job_list(coterie_node*, const char* runner);
+
+/* The outcome of a run; see coterie::outcome in coterie/jobs.hpp. A runner returns one of the first four. */
+enum coterie_outcome {
+  COTERIE_RUN_SUCCESS = 0,
+  COTERIE_RUN_FAILED = 1,
+  COTERIE_RUN_ABORTED = 2,
+  COTERIE_RUN_UNAVAILABLE = 3,
+  COTERIE_RUN_SKIPPED = 4,
+  COTERIE_RUN_LOST = 5,
+  COTERIE_RUN_IN_PROGRESS = 100
+};
+/* Lists a job's latest `max` runs (1 to 1,000), newest first. In each item, `name` is the node, `value` is the run's
+ * message, `number` is its scheduled time, and `more` is a coterie_outcome. */
+coterie_call* coterie_job_history(coterie_node*, const char* id, size_t max);
+
+/* One run of a job. It is valid until the runner returns. Later versions may append members. */
+typedef struct coterie_run {
+  const char* job;
+  int64_t scheduled;
+  uint64_t fence;     /* The fencing token, which increases with every run of the job. */
+  uint32_t attempt;   /* 1 for the first attempt. */
+  uint32_t coalesced; /* The number of missed runs that this run replaces. */
+  /* The job's parameters, sorted by `name`. Each `value` is a string, such as "42" or "true". A list has one item for
+   * each element, whose index is in `number`. */
+  const coterie_item* params;
+  size_t param_count;
+} coterie_run;
+/* Registers `f` to execute the jobs of the named runner, up to 16 in parallel per node, each on its own thread. `f`
+ * returns a coterie_outcome and may write to `message`, which holds 256 bytes including the terminating NUL. Freeing
+ * the subscription asks active runs to stop and waits for them. */
+int coterie_job_runner(coterie_node*, const char* runner,
+                       int (*f)(void* user, const coterie_run*, const coterie_stop*, char* message), void* user,
+                       coterie_subscription**);
 
 /* ---- Publish/subscribe */
 

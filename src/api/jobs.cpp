@@ -161,7 +161,7 @@ class runner_entry final : public subscription_state, public std::enable_shared_
     runtime::guarded({}, "", [&] { node_->calls.submit(wire::finish_job{std::move(f)}); });
   }
 
-  void execute(job_run& run) noexcept {
+  void execute(job_run& run) {
     bool told = false;
     {
       const std::scoped_lock lock(mutex_);
@@ -187,7 +187,7 @@ class runner_entry final : public subscription_state, public std::enable_shared_
     node_->watch().remove(watch);
   }
 
-  machine::finish_run result_of(job_run& run) noexcept {
+  machine::finish_run result_of(job_run& run) {
     const auto began = std::chrono::steady_clock::now();
     run.started = wall_now();
     auto r = call(run);
@@ -195,14 +195,27 @@ class runner_entry final : public subscription_state, public std::enable_shared_
     return {run.job, run.fence, to_machine(r.what), std::move(r.message), run.started, took, std::move(r.output)};
   }
 
-  job_result call(const job_run& run) noexcept {
+  job_result call(const job_run& run) try {
     try {
       return run_(run);
     } catch (const std::exception& e) {
       return job_result::failed(e.what());
     } catch (...) {
+      runtime::rethrow_thread_exit();
       return job_result::failed("threw an object that is not a std::exception");
     }
+  } catch (...) {
+    on_thread_exit(run);
+    throw;
+  }
+
+  /// The callback has terminated its thread, as an interpreter does when it shuts down. It must not be called again, so
+  /// the runner is unregistered before the failure can cause a retry.
+  void on_thread_exit(const job_run& run) noexcept {
+    node_->calls.end_runner(call_);
+    tell({run.job, run.fence, machine::outcome::failed, "the runner's thread exited", run.started, {}});
+    forget(run.fence);
+    close();
   }
 
   const std::shared_ptr<node_core> node_;

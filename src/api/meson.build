@@ -1,8 +1,10 @@
 sources = files(
   'backup.cpp',
   'c/handles.cpp',
+  'c/jobs.cpp',
   'c/nodes.cpp',
   'c/services.cpp',
+  'c/transactions.cpp',
   'cache_copies.cpp',
   'caches.cpp',
   'core/calls.cpp',

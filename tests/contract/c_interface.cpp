@@ -1,7 +1,11 @@
 // coterie.h, as a program in another language calls it.
+#include <filesystem>
+#include <fstream>
 #include <memory>
 #include <string>
 #include <string_view>
+
+#include <pthread.h>
 
 #include "coterie/coterie.h"
 #include "hosts.hpp"
@@ -17,6 +21,9 @@ struct freed_by {
 using c_call = std::unique_ptr<coterie_call, freed_by<coterie_call_free>>;
 using c_options = std::unique_ptr<coterie_options, freed_by<coterie_options_free>>;
 using c_lease = std::unique_ptr<coterie_lease, freed_by<coterie_lease_free>>;
+using c_txn = std::unique_ptr<coterie_txn, freed_by<coterie_txn_free>>;
+using c_job = std::unique_ptr<coterie_job, freed_by<coterie_job_free>>;
+using c_node = std::unique_ptr<coterie_node, freed_by<coterie_node_close>>;
 
 c_call succeeds(coterie_call* raw) {
   c_call call(raw);
@@ -205,4 +212,166 @@ TEST_CASE("what is wrong is a code and a text in C") {
   const std::string large(2'000'000, 'x');
   CHECK((end_of(coterie_kv_put(w.n, "k", large.data(), large.size(), 0)) == COTERIE_LIMIT && is_told("1048576")));
   CHECK(coterie_listen(w.n, "c", nullptr, nullptr, w.place()) == COTERIE_BAD_ARGUMENT);
+}
+
+TEST_CASE("a transaction from C is applied completely or not at all") {
+  two_languages w;
+  auto& kv = w.other.n.kv();
+  for (const auto* key : {"old/1", "old/2", "gone", "kept"}) kv.put(key, "v");
+  const c_txn t(coterie_txn_new());
+  coterie_txn_if_revision(t.get(), "new", 0);
+  coterie_txn_put(t.get(), "new", "x", 1, 0);
+  coterie_txn_add(t.get(), "sum", 5, 0);
+  coterie_txn_touch(t.get(), "kept", 3'600'000);
+  coterie_txn_remove(t.get(), "gone");
+  coterie_txn_remove_all(t.get(), "old/");
+  const auto applied = succeeds(coterie_kv_commit(w.n, t.get()));
+  REQUIRE(coterie_call_number(applied.get()) == 1);
+  CHECK(coterie_call_item(applied.get(), 0)->number == kv.get("new").value().revision);
+  CHECK(kv.list().entries.size() == 3);
+  CHECK(kv.time_left("kept").has_value());
+  CHECK(number_of(coterie_kv_commit(w.n, t.get())) == 0);
+
+  const c_txn incomplete(coterie_txn_new());
+  CHECK(coterie_txn_if_revision(incomplete.get(), nullptr, 0) == COTERIE_BAD_ARGUMENT);
+  CHECK(coterie_txn_add(incomplete.get(), "sum", 1, 0) == COTERIE_OK);
+  CHECK(end_of(coterie_kv_commit(w.n, incomplete.get())) == COTERIE_BAD_ARGUMENT);
+  CHECK(end_of(coterie_kv_commit(w.n, nullptr)) == COTERIE_BAD_ARGUMENT);
+  CHECK(kv.get("sum").value().value == "5");
+}
+
+TEST_CASE("fenced writes from C fail once the lock has another owner") {
+  two_languages w;
+  auto first = succeeds(coterie_lock(w.n, "l", -1));
+  const auto fence = coterie_call_number(first.get());
+  const c_txn t(coterie_txn_new());
+  coterie_txn_fence(t.get(), "l", fence);
+  coterie_txn_add(t.get(), "sum", 1, 0);
+  const auto all_end_with = [&](int code, const char* value) {
+    CHECK(end_of(coterie_kv_remove_fenced(w.n, "l", fence, "k")) == code);
+    CHECK(end_of(coterie_kv_put_fenced(w.n, "l", fence, "k", value, 1, 0)) == code);
+    CHECK(end_of(coterie_kv_put_fenced(w.n, "l", fence, "k", value, 1, 3'600'000)) == code);
+    CHECK(end_of(coterie_journal_append_fenced(w.n, "l", fence, "j", "t", value, 1, nullptr)) == code);
+    CHECK(end_of(coterie_kv_commit(w.n, t.get())) == code);
+  };
+  all_end_with(COTERIE_OK, "a");
+  first.reset();
+  const auto second = succeeds(coterie_lock(w.n, "l", -1));
+  all_end_with(COTERIE_LOCK_LOST, "b");
+  CHECK(w.other.n.kv().get("k").value().value == "a");
+  CHECK(w.other.n.kv().get("sum").value().value == "1");
+  CHECK(coterie_txn_fence(t.get(), "other", 1) == COTERIE_EXISTS);
+}
+
+TEST_CASE("job definitions from C") {
+  two_languages w;
+  const c_job j(coterie_job_new());
+  CHECK(coterie_job_text(j.get(), "every", "1s") == COTERIE_BAD_ARGUMENT);
+  CHECK((coterie_job_text(j.get(), "on_overlap", "never") == COTERIE_BAD_ARGUMENT && is_told("queue_one")));
+  CHECK(coterie_job_number(j.get(), "retries", -1) == COTERIE_BAD_ARGUMENT);
+  coterie_job_text(j.get(), "runner", "r");
+  CHECK(end_of(coterie_job_schedule(w.n, "j", j.get(), 0)) == COTERIE_BAD_ARGUMENT);
+  coterie_job_text(j.get(), "cron", "0 9 1 * 1");
+  CHECK(end_of(coterie_job_schedule(w.n, "j", j.get(), 0)) == COTERIE_BAD_CRON);
+
+  constexpr std::int64_t year_2100 = 4'102'444'800'000;
+  coterie_job_number(j.get(), "begin", year_2100);
+  coterie_job_text(j.get(), "cron", "1 0 * * *");
+  coterie_job_text(j.get(), "on_overlap", "queue_one");
+  coterie_job_text(j.get(), "param", "to=a=b");
+  CHECK(number_of(coterie_job_schedule(w.n, "j", j.get(), 0)) == 1);
+  coterie_job_number(j.get(), "retries", 3);
+  CHECK(number_of(coterie_job_schedule(w.n, "j", j.get(), 0)) == 0);
+  CHECK(number_of(coterie_job_schedule(w.n, "j", j.get(), 1)) == 1);
+  const auto stored = w.other.n.jobs().details("j").value().config;
+  CHECK(stored.retries == 3);
+  CHECK(stored.on_overlap == coterie::overlap::queue_one);
+  CHECK(std::get<std::string>(std::get<coterie::job_param>(stored.params.at("to"))) == "a=b");
+  const auto listed = succeeds(coterie_job_list(w.n, nullptr));
+  REQUIRE(coterie_call_count(listed.get()) == 1);
+  CHECK(shown(coterie_call_item(listed.get(), 0)) == "j=r");
+  CHECK(coterie_call_item(listed.get(), 0)->number == std::uint64_t{year_2100 + 60'000});
+
+  CHECK(number_of(coterie_job_pause(w.n, "j")) == 1);
+  CHECK(coterie_call_item(succeeds(coterie_job_list(w.n, "r")).get(), 0)->more == 1);
+  CHECK(number_of(coterie_job_resume(w.n, "j")) == 1);
+  CHECK(end_of(coterie_job_run_now(w.n, "j")) == COTERIE_NO_RUNNER);
+  CHECK(number_of(coterie_job_unschedule(w.n, "j")) == 1);
+  CHECK(end_of(coterie_job_pause(w.n, "j")) == COTERIE_NOT_FOUND);
+}
+
+TEST_CASE("job runners in C") {
+  two_languages w;
+  auto& jobs = w.other.n.jobs();
+  coterie::job_config config{.runner = "r", .when = coterie::interval{std::chrono::hours(24)}};
+  config.params["to"] = std::vector<coterie::job_param>{std::int64_t{7}, true};
+  jobs.schedule_job("j", config);
+  const auto is_runnable = [&] { return jobs.details("j").value().runnable; };
+  const auto run_with = [&](auto runner) {
+    REQUIRE(coterie_job_runner(w.n, "r", runner, &w, w.place()) == COTERIE_OK);
+    REQUIRE(eventually(is_runnable));
+    REQUIRE(number_of(coterie_job_run_now(w.n, "j")) == 1);
+  };
+  const auto reaches = [&](std::uint64_t outcome, const std::string& text) {
+    return eventually([&] {
+      const auto history = succeeds(coterie_job_history(w.n, "j", 1));
+      const auto* last = coterie_call_item(history.get(), 0);
+      return last != nullptr && last->more == outcome && shown(last).find(text) != std::string::npos;
+    });
+  };
+
+  SECTION("a run receives its parameters and can be cancelled") {
+    run_with([](void* self, const coterie_run* run, const coterie_stop* stop, char* message) -> int {
+      auto& x = *static_cast<two_languages*>(self);
+      std::string seen = run->job;
+      for (std::size_t i = 0; i < run->param_count; ++i) seen += " " + shown(&run->params[i]);
+      x.heard.put(seen + " " + std::to_string(coterie_node_close(x.n)));
+      while (coterie_stop_requested(stop, 60'000) == 0) continue;
+      std::string_view("halfway").copy(message, 255);
+      return COTERIE_RUN_ABORTED;
+    });
+    CHECK(w.heard.take() == "j to=7 to=true 13");
+    CHECK(reaches(COTERIE_RUN_IN_PROGRESS, "c="));
+    CHECK(number_of(coterie_job_cancel(w.n, "j")) == 1);
+    CHECK(reaches(COTERIE_RUN_ABORTED, "halfway"));
+  }
+  SECTION("a runner that terminates its thread is unregistered") {
+    run_with([](void*, const coterie_run*, const coterie_stop*, char*) -> int { ::pthread_exit(nullptr); });
+    CHECK(reaches(COTERIE_RUN_LOST, "thread exited"));
+    CHECK(eventually([&] { return !is_runnable(); }));
+  }
+}
+
+TEST_CASE("directories and plugins from C") {
+  const bool has_shared = GENERATE(false, true);
+  const temporary_directory home;
+  const auto data = home.path() / "data", shared = home.path() / "shared", jar = home.path() / "search.jar";
+  const c_options o(coterie_options_new());
+  CHECK(coterie_options_plugin(o.get(), "search", "1", jar.c_str()) == COTERIE_NOT_FOUND);
+  std::ofstream(jar) << "abc";
+  CHECK(coterie_options_plugin(o.get(), "search", "1", jar.c_str()) == COTERIE_OK);
+  coterie_options_text(o.get(), "bind", "127.0.0.1:0");
+  coterie_options_text(o.get(), "data", data.c_str());
+  coterie_options_number(o.get(), "bootstrap", 1);
+  if (has_shared) coterie_options_text(o.get(), "shared-home", shared.c_str());
+  coterie_node* n = nullptr;
+  REQUIRE(coterie_node_start(o.get(), &n) == COTERIE_OK);
+  const c_node closer(n);
+  const auto path_of = [&](int directory, int code = COTERIE_OK) {
+    const char* path = "";
+    REQUIRE(coterie_node_directory(n, directory, &path) == code);
+    return path;
+  };
+  const char* first = path_of(COTERIE_DATA_DIRECTORY);
+  CHECK((data / "tmp").string() == path_of(COTERIE_LOCAL_TMP));
+  CHECK(std::filesystem::is_directory(data / "tmp"));
+  CHECK(path_of(-1, COTERIE_BAD_ARGUMENT) == nullptr);
+  if (has_shared) {
+    CHECK(shared.string() == path_of(COTERIE_SHARED_HOME));
+    CHECK((shared / "export").string() == path_of(COTERIE_SHARED_EXPORTS));
+  } else {
+    CHECK(path_of(COTERIE_SHARED_HOME, COTERIE_NO_SHARED_HOME) == nullptr);
+    CHECK(path_of(COTERIE_SHARED_DATA, COTERIE_NO_SHARED_HOME) == nullptr);
+  }
+  CHECK(data.string() == first);
 }

@@ -100,7 +100,8 @@ void coterie_call::end(int how, std::string text, coterie::c::gift g) {
   why = std::move(text);
   const int listed = coterie::c::guarded([&] {
     items.reserve(gift.rows.size());
-    for (const auto& r : gift.rows) items.push_back({r.name.c_str(), r.value.c_str(), r.value.size(), r.number, 0});
+    for (const auto& r : gift.rows)
+      items.push_back({r.name.c_str(), r.value.c_str(), r.value.size(), r.number, r.more});
   });
   code = listed == COTERIE_OK ? how : listed;
   auto f = std::exchange(then, nullptr);

@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -22,7 +23,7 @@ namespace coterie::c {
 
 struct row {
   std::string name{}, value{};
-  std::uint64_t number = 0;
+  std::uint64_t number = 0, more = 0;
 };
 
 /// What a call gives.
@@ -37,6 +38,8 @@ struct gift {
 struct coterie_node {
   std::shared_ptr<coterie::detail::host_calls> callbacks;
   coterie::node node;
+  std::mutex paths_mutex{};
+  std::set<std::string> paths{};  ///< The strings that coterie_node_directory() has returned.
 };
 struct coterie_subscription {
   /// For a callback that makes several calls, of which one may free this.

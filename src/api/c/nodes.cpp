@@ -6,6 +6,7 @@
 
 #include "api/c/handles.hpp"
 #include "api/edge.hpp"
+#include "coterie/files.hpp"
 #include "settings/table.hpp"
 
 struct coterie_options {
@@ -28,6 +29,27 @@ int change_setting(coterie_options* o, const char* name, F f) noexcept {
     if (s->for_hosts.empty()) refuse_setting(name, "applies only to the CLI, not to an embedded node");
     settings::with_value(*s, o->values, f);
   });
+}
+
+static_assert(COTERIE_LOCAL_CACHES - COTERIE_LOCAL_LOGS == static_cast<int>(local_folder::caches) &&
+              COTERIE_SHARED_PLUGINS - COTERIE_SHARED_DATA == static_cast<int>(shared_folder::plugins));
+
+std::filesystem::path directory_of(const node& n, int which) {
+  if (which >= COTERIE_LOCAL_LOGS && which <= COTERIE_LOCAL_CACHES)
+    return n.data_directory(static_cast<local_folder>(which - COTERIE_LOCAL_LOGS));
+  if (which >= COTERIE_SHARED_DATA && which <= COTERIE_SHARED_PLUGINS)
+    return n.shared_home(static_cast<shared_folder>(which - COTERIE_SHARED_DATA));
+  if (which == COTERIE_DATA_DIRECTORY) {
+    if (n.data_directory().empty())
+      runtime::raise({errc::not_found, "the node has no data directory: set one with --data"});
+    return n.data_directory();
+  }
+  if (which == COTERIE_SHARED_HOME) {
+    if (n.shared_home().empty())
+      runtime::raise({errc::no_shared_home, "the node has no shared home directory: set one with --shared-home"});
+    return n.shared_home();
+  }
+  runtime::raise({errc::bad_argument, fmt::format("{} is not a value of coterie_directory", which)});
 }
 
 }  // namespace
@@ -71,6 +93,15 @@ int coterie_options_number(coterie_options* o, const char* name, std::int64_t nu
     } else {
       c::refuse_setting(name, "is not a number: use coterie_options_text");
     }
+  });
+}
+
+int coterie_options_plugin(coterie_options* o, const char* name, const char* version, const char* artifact) {
+  using namespace coterie;
+  return c::guarded([&] {
+    c::need(o != nullptr, "the options handle");
+    o->values.plugins.insert_or_assign(std::string(c::text_of(name)),
+                                       plugin_version(c::text_of(version), c::text_of(artifact)));
   });
 }
 
@@ -120,4 +151,15 @@ coterie_call* coterie_node_members(coterie_node* n) {
         for (auto& m : all) g.rows.push_back({std::move(m.name), std::move(m.state), m.leader ? 1U : 0U});
         return g;
       });
+}
+
+int coterie_node_directory(coterie_node* n, int directory, const char** path) {
+  using namespace coterie;
+  return c::guarded([&] {
+    c::need(path != nullptr, "the output pointer for the path");
+    *path = nullptr;
+    const auto found = c::directory_of(c::node_of(n), directory);
+    const std::scoped_lock lock(n->paths_mutex);
+    *path = n->paths.insert(found.string()).first->c_str();
+  });
 }
