@@ -133,11 +133,12 @@ def examples(build: pathlib.Path, user: pathlib.Path, address: pathlib.Path) -> 
         say(f"example {number} prints that", good and seen == printed, seen)
 
 
-def suite(user: pathlib.Path, name: str, world: dict[str, object], nodes: served | None = None) -> None:
+def suite(user: pathlib.Path, name: str, world: dict[str, object], nodes: served | None = None, sessions: bool = True) -> None:
     """The process says a line of JSON for each outcome, and for each thing that is to happen to a node."""
+    title = name if sessions else f"{name} without sessions"
     with tempfile.TemporaryFile("w+") as errors, subprocess.Popen(
             [NODE, f"tests/{name}.js", json.dumps(world)], cwd=user, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors,
-            text=True) as process:
+            env=os.environ | {"COTERIE_SESSIONS": str(sessions).lower()}, text=True) as process:
         assert process.stdin and process.stdout
         watchdog = threading.Timer(PATIENCE, process.kill)
         watchdog.start()
@@ -147,17 +148,17 @@ def suite(user: pathlib.Path, name: str, world: dict[str, object], nodes: served
                 if nodes and "order" in said:
                     print(json.dumps(nodes.obey(*said["order"])), file=process.stdin, flush=True)
                 else:
-                    say(f"{name}: {said['test']}", said["error"] is None, said["error"])
+                    say(f"{title}: {said['test']}", said["error"] is None, said["error"])
             status = process.wait()
         finally:
             watchdog.cancel()
             process.kill()
         errors.seek(0)
         seen = errors.read()
-        say(f"{name}: the process ends by itself, without a warning", status == 0 and not seen, (status, seen))
+        say(f"{title}: the process ends by itself, without a warning", status == 0 and not seen, (status, seen))
 
 
-def test(top: pathlib.Path, one: served, three: served) -> None:
+def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
     build, user = top / "build", top / "user"
     shutil.copytree(SOURCE, build, ignore=shutil.ignore_patterns("node_modules", "dist", "*.tgz"))
     shutil.copytree(HERE / "typescript", build / "tests")
@@ -173,16 +174,28 @@ def test(top: pathlib.Path, one: served, three: served) -> None:
         "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "api.key", "-out", "api.pem")
     world = {"token": TOKEN, "caFile": str(top / "api.pem"), "one": one.described(), "three": three.described()}
 
+    def without_sessions() -> None:
+        for name in ("services", "stopping"):
+            suite(user, name, world | {"one": plain.described()}, plain, sessions=False)
+
+    def with_mocks() -> None:
+        suite(user, "mocked", world, sessions=False)
+        suite(user, "protocol", world)
+
+    def with_faults() -> None:
+        suite(user, "faults", world, three, sessions=False)
+        suite(user, "failover", world, three)
+
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
         tasks = [pool.submit(lambda: say("eslint", *run(build, "nice", "npm", "run", "lint", *NPM)))]
-        formed = pool.submit(lambda: one.form() and three.form())
+        formed = pool.submit(lambda: one.form() and plain.form() and three.form())
         if install(build, user) and say("the clusters form", formed.result(), [p.read_text()[-500:] for p in top.glob("*/?.log")]):
             suite(user, "finding", world, one)
-            tasks += [pool.submit(suite, user, "mocked", world), pool.submit(suite, user, "faults", world, three)]
+            tasks += [pool.submit(task) for task in (with_mocks, with_faults, without_sessions)]
             services = pool.submit(suite, user, "services", world, one)
             examples(build, user, one.folder / "s")
             services.result()
-            suite(user, "stopping", world, one)
+            suite(user, "instances", world, one)
         for task in tasks:
             task.result()
 
@@ -194,7 +207,7 @@ def main() -> None:
     version = run(HERE, "node", "--version")[1].strip()
     if tuple(map(int, re.findall(r"\d+", version)[:2])) < (18, 18):
         skip(f"Node.js {version} is older than 18.18")
-    for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "FORCE_COLOR"):
+    for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "COTERIE_APP", "COTERIE_INSTANCE", "COTERIE_SESSIONS", "FORCE_COLOR"):
         os.environ.pop(name, None)
     with tempfile.TemporaryDirectory(prefix="coterie-test-") as name:
         top = pathlib.Path(name).resolve()
@@ -202,11 +215,13 @@ def main() -> None:
         quicken_tools(top / "bin")
         # No load makes the single node lose a lease. Tests with the three expect that it may happen.
         one = served(top, "one", "s", "--bootstrap", "single", "--session-ttl", "120s")
+        plain = served(top, "plain", "s", "--bootstrap", "single", "--session-ttl", "120s")
         three = served(top, "three", "abc", "--session-ttl", "3s")
         try:
-            test(top, one, three)
+            test(top, one, plain, three)
         finally:
             one.end()
+            plain.end()
             three.end()
     finish()
 

@@ -57,7 +57,8 @@ export async function order(...words) {
 
 export function open(addresses, options = {}) {
   const { token, caFile } = world;
-  return connect({ addresses, token, caFile, timeoutMs: PATIENCE_MS / 2, ...options });
+  const limits = { timeoutMs: PATIENCE_MS / 2, sessionTtlMs: PATIENCE_MS };
+  return connect({ addresses, token, caFile, ...limits, ...options });
 }
 
 export async function aborted(signal) {

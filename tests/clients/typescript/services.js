@@ -294,12 +294,97 @@ await test("jobs", async (use) => {
   await jobs.run("job");
   await eventually(async () => (await jobs.history("job"))[0]?.message === "all well");
   assert.deepEqual(runs[0].params, params);
+  assert.equal((await jobs.output("job")).run.fence, runs[0].fence);
   await jobs.run("job");
   await eventually(() => runs.length === 2);
   await jobs.cancel("job");
   await eventually(async () => (await jobs.history("job"))[0].outcome === "aborted");
   await jobs.remove("job");
   assert.equal(await jobs.get("job"), undefined);
+});
+
+await test("a journal's cursor and settings", async () => {
+  const journal = cluster.journal("cursor");
+  await journal.setRetention(3_600_000);
+  await journal.setMaxMessageLength(5_000);
+  const ids = await journal.appendAll(["a", "b", "c".repeat(5_000)]);
+  assert.deepEqual((await journal.peek("c", { limit: 2 })).map((one) => one.message), ["a", "b"]);
+  assert.equal(await journal.count("c"), 3);
+  await journal.reset("c");
+  assert.deepEqual(await journal.consumers(), [{ name: "c", cursor: ids[2], count: 0 }]);
+  await journal.removeConsumer("c");
+  assert.deepEqual(await journal.consumers(), []);
+});
+
+await test("the options of a queue add, and empty keys", async () => {
+  const queue = cluster.queue("keys");
+  const id = await queue.add("m", { key: "k", delayMs: 3_600_000 });
+  assert.equal(await queue.add({ message: "m", key: "k" }), id);
+  const batch = [{ message: "a", key: "" }, { message: "b", key: "" }];
+  const ids = await queue.addAll(batch, { key: "batch" });
+  assert.deepEqual(await queue.addAll(batch, { key: "batch" }), ids);
+  await queue.addAll(batch, { key: "" });
+  await queue.addAll(batch, { key: "" });
+  const { due, later } = (await cluster.queues()).find((one) => one.name === "keys");
+  assert.deepEqual([due, later], [6, 1]);
+});
+
+await test("a counter above 2^53 is exact", async () => {
+  await values.put("huge", "9007199254740992");
+  const { exactResult } = await values.transact({ then: [{ op: "add", key: "huge" }] });
+  assert.equal(exactResult, "9007199254740993");
+});
+
+await test("loading caches and cached references", async (use) => {
+  const load = (id) => (id < 0 ? Promise.reject(new Error("no such user")) : `user ${id}`);
+  const users = use(await cluster.loadingCache("users", load, { tags: (id) => [`t${id}`] }));
+  const other = use(await cluster.loadingCache("users", load, { encodeKey: ({ id }) => `${id}` }));
+  for (const evict of [() => other.invalidate({ id: 7 }), () => other.invalidateTag("t7")]) {
+    await eventually(async () => (await users.get(7)) === users.peek(7));
+    await evict();
+    await eventually(() => !users.peek(7));
+  }
+  await assert.rejects(users.get(-1), /no such user/);
+  await assert.rejects(users.get({}), { code: "bad_argument" });
+  const brief = use(await cluster.loadingCache("brief", load, { expireAfterWriteMs: 50 }));
+  await brief.get(1);
+  await eventually(() => brief.stats().size === 0);
+
+  let theme = "dark";
+  const reference = use(await cluster.cachedReference("theme", () => theme));
+  assert.equal(await reference.get(), "dark");
+  theme = "light";
+  await reference.reset();
+  assert.equal(await reference.get(), "light");
+});
+
+await test("administration", async () => {
+  const { admin } = cluster;
+  assert.match((await admin.addToken("made", { role: "read" })).token, /^cot_made_/);
+  assert.equal((await admin.tokens()).find((one) => one.id === "made").role, "read");
+  await admin.removeToken("made");
+  await admin.updateNode({ tags: { rackName: "7" } });
+  await eventually(async () => (await cluster.members())[0].tags.rackName === "7");
+  assert.equal((await admin.updateCluster({ holdLevel: false })).node, "s");
+  await assert.rejects(admin.removeMember("nobody"), { code: "not_found" });
+  const [first, second] = await admin.events();
+  assert.deepEqual((await admin.events(first.index))[0], second);
+  const held = await cluster.lock("broken");
+  await admin.breakLock(held);
+  assert.equal((await aborted(held.lost)).code, "lock_lost");
+});
+
+await test("an unknown option is a warning in released calls, and otherwise an error", async () => {
+  const [warnings, { emitWarning }] = [[], process];
+  process.emitWarning = (message) => warnings.push(message.split(":")[0]);
+  const puts = [1, 2].map(() => values.put("option", "", { ttl: 5 }));
+  process.emitWarning = emitWarning;
+  await Promise.all(puts);
+  assert.deepEqual(warnings, ["values.put has no option 'ttl'"]);
+  await assert.rejects(cluster.loadingCache("c", String, { max: 1 }), /no option 'max'/);
+  for (const options of [{ sessionTtlMs: 15 }, { application: "a/b" }, { instance: "" }]) {
+    await assert.rejects(open(data, options), { code: "bad_argument" });
+  }
 });
 
 await test("close ends all, and tells an owner before another gets the lock", async (use) => {

@@ -1,5 +1,6 @@
 // Invalidations of a cache. What it holds stays with the program.
 import { Feed, type Cut } from "./feed.js";
+import { CALL, FEED, warnUnknown } from "./options.js";
 import type { Transport } from "./transport.js";
 import type { CallOptions, FeedOptions } from "./types.js";
 import { contentOf } from "./wire.js";
@@ -51,6 +52,7 @@ export class Cache {
    * everything.
    */
   async invalidate(options: InvalidateOptions = {}): Promise<void> {
+    warnUnknown("cache.invalidate", options, [...CALL, "key", "tag", "mark", "wait"]);
     const { name } = this;
     const query = { key: options.key, mark: options.tag ?? options.mark, wait: options.wait };
     const request = { method: "DELETE", path: "caches", name, query, isIdempotent: true } as const;
@@ -62,6 +64,7 @@ export class Cache {
    * clear your local cache.
    */
   follow(options: FeedOptions = {}): Feed<CacheEvent> {
+    warnUnknown("cache.follow", options, FEED);
     let isNew = true;
     return Feed.open(this.#transport, options, {
       request: () => ({ path: "caches", name: this.name }),

@@ -1,21 +1,30 @@
 // The way in: `connect`, and the object that leads to each service.
 import { readFile } from "node:fs/promises";
 
+import { Admin } from "./admin.js";
 import { Cache } from "./caches.js";
 import { controlDirectories, discover } from "./discovery.js";
 import { Door, type Credentials } from "./door.js";
 import { CoterieError, messageOf, unless } from "./errors.js";
+import { Feed, type Cut } from "./feed.js";
 import type { Hold } from "./hold.js";
+import { identityOf, type SessionOptions } from "./identity.js";
+import { Instance, type InstanceInfo } from "./instance.js";
 import { Jobs } from "./jobs.js";
 import { Journal } from "./journals.js";
+import { CachedReference, EXPIRY, LoadingCache } from "./loading-cache.js";
+import type { ExpiryOptions, LoadingCacheOptions } from "./loading-cache.js";
 import { acquire, Election, Locks, type LockOptions } from "./locks.js";
 import { Channel } from "./messages.js";
-import { Queue } from "./queues.js";
+import { CALL, FEED, rejectUnknown, WAIT, warnUnknown } from "./options.js";
+import { Queue, type QueueInfo } from "./queues.js";
+import { Acquisition } from "./session-hold.js";
+import { Sessions } from "./sessions.js";
 import { Transport } from "./transport.js";
-import type { CallOptions, Status } from "./types.js";
+import type { CallOptions, FeedOptions, Status } from "./types.js";
 import { Values } from "./values.js";
 
-export interface ConnectOptions {
+export interface ConnectOptions extends SessionOptions {
   /**
    * The addresses of the nodes to connect to, all in the same cluster, as an array or a
    * comma-separated string. Each is `http://host:port`, `https://host:port`, or the path of a Unix
@@ -94,11 +103,23 @@ async function addressesOf({ addresses, signal }: ConnectOptions): Promise<reado
  * also throws if the token is invalid or the node's certificate is not trusted.
  */
 export async function connect(options: ConnectOptions = {}): Promise<Cluster> {
+  warnUnknown("connect", options, [
+    ...CALL, "addresses", "token", "caFile", "application", "instance", "tags", "advertise",
+    "sessionTtlMs", "sessions", "jobConcurrency", "followNode",
+  ]);
+  const identity = identityOf(options);
   const credentials = await credentialsOf(options);
   const doors = (await addressesOf(options)).map((address) => new Door(address, credentials));
-  const cluster = new Cluster(new Transport(doors, options.timeoutMs ?? 30_000));
+  const ttlMs = identity.usesSessions ? identity.fields.ttlMs : undefined;
+  const sessions = new Sessions(new Transport(doors, options.timeoutMs ?? 30_000, ttlMs), identity);
+  const cluster = new Cluster(sessions);
   try {
     await cluster.status({ signal: options.signal });
+    if (identity.followsNode) {
+      await sessions.pausing.readFirstNode(options.signal);
+      if (sessions.pausing.startsPaused) sessions.lifecycle.state = "passive";
+      cluster.instance.keepOpen();
+    }
     return cluster;
   } catch (error) {
     await cluster.close();
@@ -116,25 +137,34 @@ export class Cluster implements AsyncDisposable {
   readonly values: Values;
   readonly locks: Locks;
   readonly jobs: Jobs;
+  readonly instance: Instance;
+  readonly admin: Admin;
+  readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(transport: Transport) {
+  constructor(sessions: Sessions) {
+    const { transport } = sessions;
+    this.#sessions = sessions;
     this.#transport = transport;
-    this.values = new Values(transport);
+    this.values = new Values(sessions);
     this.locks = new Locks(transport);
-    this.jobs = new Jobs(transport);
+    this.jobs = new Jobs(sessions);
+    this.instance = new Instance(sessions);
+    this.admin = new Admin(transport);
   }
 
   /**
    * Acquires a distributed lock, waiting if necessary, and resolves to a `Hold` that you use to
    * release it. The lock is not reentrant. Throws a `CoterieError` with the code `held` if the lock
-   * is not acquired within `waitMs`.
+   * is not acquired within `waitMs`, and with `passive` if this instance is passive.
    */
   lock(name: string, options: LockOptions = {}): Promise<Hold> {
+    warnUnknown("lock", options, [...WAIT, "shared", "permits", "delayMs"]);
     const { shared, permits, label, delayMs } = options;
     const query = { shared, permits, label, delayMs };
-    return acquire(this.#transport, { method: "POST", path: "locks", name, query }, options);
+    return new Acquisition(this.#sessions, name, options).run((remaining) =>
+      acquire(this.#transport, { method: "POST", path: "locks", name, query }, remaining));
   }
 
   /**
@@ -147,22 +177,22 @@ export class Cluster implements AsyncDisposable {
 
   /** Returns a handle for the named leader election, without contacting a node. */
   election(name: string): Election {
-    return new Election(this.#transport, name);
+    return new Election(this.#sessions, name);
   }
 
   /** Returns a handle for the named work queue, without contacting a node. */
   queue(name: string): Queue {
-    return new Queue(this.#transport, name);
+    return new Queue(this.#sessions, name);
   }
 
   /** Returns a handle for the named journal, without contacting a node. */
   journal(name: string): Journal {
-    return new Journal(this.#transport, name);
+    return new Journal(this.#sessions, name);
   }
 
   /** Returns a handle for the named publish/subscribe channel, without contacting a node. */
   channel(name: string): Channel {
-    return new Channel(this.#transport, name);
+    return new Channel(this.#sessions, name);
   }
 
   /** Returns a handle for invalidating the named cache, without contacting a node. */
@@ -170,13 +200,63 @@ export class Cluster implements AsyncDisposable {
     return new Cache(this.#transport, name);
   }
 
+  /**
+   * Creates an in-process cache that calls `loader` for missing values, and resolves once it
+   * receives invalidations. Create it once and share it: each call returns a separate cache.
+   */
+  loadingCache<K, V>(
+    name: string,
+    loader: (key: K) => V | Promise<V>,
+    options: LoadingCacheOptions<K, V> = {},
+  ): Promise<LoadingCache<K, V>> {
+    return LoadingCache.open(this.#sessions, name, loader, options);
+  }
+
+  /** Creates a loading cache for a single value, such as an application's settings. */
+  async cachedReference<V>(
+    name: string,
+    loader: () => V | Promise<V>,
+    options: ExpiryOptions = {},
+  ): Promise<CachedReference<V>> {
+    rejectUnknown("cachedReference", options, EXPIRY);
+    return new CachedReference(await this.loadingCache<string, V>(name, () => loader(), options));
+  }
+
+  /** Returns the statistics and settings of all queues. */
+  async queues(options: CallOptions = {}): Promise<QueueInfo[]> {
+    rejectUnknown("queues", options, CALL);
+    return (await this.#transport.read<{ items: QueueInfo[] }>({ path: "queues" }, options)).items;
+  }
+
+  /** Returns one item for each open session of an application, or of all applications. */
+  async instances(application?: string, options: CallOptions = {}): Promise<InstanceInfo[]> {
+    rejectUnknown("instances", options, CALL);
+    const request = { path: "instances", query: { application } };
+    const items: InstanceInfo[] = [];
+    for await (const item of this.#transport.list<InstanceInfo>(request, options)) items.push(item);
+    return items;
+  }
+
+  /** Returns a feed that yields the whole list of `instances`, first and after each change. */
+  watchInstances(application?: string, options: FeedOptions = {}): Feed<InstanceInfo[]> {
+    rejectUnknown("watchInstances", options, FEED);
+    return Feed.open(this.#transport, options, {
+      request: () => ({ path: "instances", query: { application, watch: true } }),
+      *hear(line: { type: "instances"; items: InstanceInfo[] } | Cut) {
+        if (line.type === "instances") yield line.items;
+      },
+    });
+  }
+
   /** Returns the status of the node that the client is currently using. */
   status(options: CallOptions = {}): Promise<Status> {
+    warnUnknown("status", options, CALL);
     return this.#transport.json({ method: "GET", path: "status" }, options);
   }
 
   /** Returns the cluster's members, as seen by the node that handles the call. */
   async members(options: CallOptions = {}): Promise<Member[]> {
+    warnUnknown("members", options, CALL);
     const request = { method: "GET", path: "members" } as const;
     return (await this.#transport.json<{ items: Member[] }>(request, options)).items;
   }
@@ -184,7 +264,8 @@ export class Cluster implements AsyncDisposable {
   /**
    * Shuts down all workers gracefully, cancels feeds and pending calls, and closes all sockets and
    * timers. If you still hold a lock, its `lost` signal is aborted. The lock is released
-   * automatically if you do not release it within one second.
+   * automatically if you do not release it within one second. The session then ends, which deletes
+   * its ephemeral keys.
    */
   close(): Promise<void> {
     return this.#transport.close();

@@ -7,20 +7,23 @@ import type { Socket } from "node:net";
 import { join, resolve } from "node:path";
 import type { TLSSocket } from "node:tls";
 
-import { CoterieError, errorOf, ignore, messageOf, type Problem } from "./errors.js";
+import { CoterieError, errorOf, hasCode, ignore, markCommitted, messageOf } from "./errors.js";
+import type { Problem } from "./errors.js";
 import { Stream, type Line } from "./stream.js";
-import { now, within } from "./waiting.js";
+import { now, within, type Priority } from "./waiting.js";
 import { fromJson, MOST_BYTES, targetOf, type Request } from "./wire.js";
 
 /** Well below the two minutes after which a node closes an idle connection. */
 const IDLE_MS = 30_000;
+/** How long the client remembers that a node refuses the parameter `client`. */
+const OUTDATED_MS = 30_000;
 
 export interface Credentials {
   token?: string | undefined;
   ca?: string | undefined;
 }
 
-export interface Attempt {
+export interface Attempt extends Priority {
   signal: AbortSignal;
   /** For the connection, and then for the answer. */
   connectMs: number;
@@ -29,7 +32,15 @@ export interface Attempt {
 
 export interface Answer {
   etag: string | undefined;
+  /** The log index at which a session's write was committed. */
+  index: number | undefined;
   body: Buffer;
+}
+
+/** Returns the log index of a session's write. Throws `bad_answer` if the response has none. */
+export function indexOf({ index }: Answer): number {
+  if (index !== undefined) return index;
+  throw new CoterieError("bad_answer", "the response has no Coterie-Index header");
 }
 
 type Take<T> = (response: http.IncomingMessage, sentAt: number) => T | Promise<T>;
@@ -39,6 +50,7 @@ export class Door {
   readonly #url: URL | undefined;
   readonly #agent: http.Agent;
   readonly #headers: Record<string, string> = {};
+  #outdatedUntil = 0;
 
   constructor(address: string, { token, ca }: Credentials = {}) {
     this.#url = urlOf(address);
@@ -49,20 +61,44 @@ export class Door {
     if (this.#url && token) this.#headers.Authorization = `Bearer ${token}`;
   }
 
+  get isTcp(): boolean {
+    return this.#url !== undefined;
+  }
+
   call(request: Request, attempt: Attempt): Promise<Answer> {
-    return this.#exchange(request, attempt, async (response) => ({
+    return this.#identify(request, attempt, async (response) => ({
       etag: response.headers.etag,
+      index: Number(response.headers["coterie-index"]) || undefined,
       body: await bodyOf(response),
     }));
   }
 
   /** The attempt's signal counts until the answer begins. */
   open<L extends Line>(request: Request, attempt: Attempt): Promise<Stream<L>> {
-    return this.#exchange(request, attempt, (body, at) => new Stream<L>(body, at, this.address));
+    return this.#identify(request, attempt, (body, at) => new Stream<L>(body, at, this.address));
   }
 
   close(): void {
     this.#agent.destroy();
+  }
+
+  /** Closes the pooled connections, so that a load balancer can choose another node. */
+  dropIdle(): void {
+    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
+  }
+
+  /** Sends the request with its client id, and again without it to a node before 0.4.0. */
+  async #identify<T>(request: Request, attempt: Attempt, take: Take<T>): Promise<T> {
+    const { clientId: client, query } = request;
+    if (!client || now() < this.#outdatedUntil) return this.#exchange(request, attempt, take);
+    try {
+      return await this.#exchange({ ...request, query: { ...query, client } }, attempt, take);
+    } catch (error) {
+      if (!hasCode(error, "bad_argument")) throw error;
+    }
+    const result = await this.#exchange(request, attempt, take);
+    this.#outdatedUntil = now() + OUTDATED_MS;
+    return result;
   }
 
   async #exchange<T>(request: Request, attempt: Attempt, take: Take<T>): Promise<T> {
@@ -77,13 +113,14 @@ export class Door {
       path: targetOf(request),
       headers: { ...this.#headers, ...request.headers, "Content-Length": body.length },
     });
+    if (attempt.background) outgoing.once("socket", (socket) => socket.unref());
     const head = new Promise<http.IncomingMessage>((arrived, failed) => {
       outgoing.on("response", arrived).on("error", failed);
     });
 
     // Nothing is written before the connection stands, so a failure until then has done nothing.
     try {
-      await within(Promise.race([connected(outgoing), head]), attempt.connectMs, signal);
+      await within(Promise.race([connected(outgoing), head]), attempt.connectMs, signal, attempt);
     } catch (cause) {
       const distrusted = Boolean((outgoing.socket as TLSSocket | null)?.authorizationError);
       outgoing.destroy();
@@ -101,7 +138,7 @@ export class Door {
     });
     try {
       outgoing.end(body);
-      return await within(answer, attempt.answerMs, signal);
+      return await within(answer, attempt.answerMs, signal, attempt);
     } catch (cause) {
       if (cause instanceof CoterieError && cause !== signal.reason) throw cause;
       outgoing.destroy();
@@ -167,7 +204,9 @@ async function refusalOf(response: http.IncomingMessage): Promise<Error> {
   if (headers["content-type"]?.startsWith("application/problem+json")) {
     const seconds = headers["retry-after"];
     const retryAfterMs = seconds === undefined ? undefined : 1_000 * (Number(seconds) || 1);
-    return errorOf(fromJson(body) as Problem, retryAfterMs);
+    const error = errorOf(fromJson(body) as Problem, retryAfterMs);
+    if (headers["coterie-index"] !== undefined) markCommitted(error);
+    return error;
   }
   // A proxy's own failure does not say whether the node got the request.
   const message = `received HTTP status ${status} from a proxy or a server other than coterie`;

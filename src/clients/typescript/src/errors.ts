@@ -9,7 +9,7 @@ export type ErrorCode =
   | "bad_answer" | "bad_argument" | "bad_certificate" | "bad_cron" | "bad_name" | "closed"
   | "exists" | "held" | "indeterminate" | "limit" | "lock_lost" | "no_quorum" | "no_runner"
   | "no_token" | "not_allowed" | "not_found" | "not_owner" | "other_revision" | "passive"
-  | "retention_gap" | "timeout" | "unavailable" | (string & {});
+  | "retention_gap" | "session_ended" | "timeout" | "unavailable" | (string & {});
 
 /**
  * Whether a failed call can be retried. `safe` means that it had no effect. `same_key` means that
@@ -40,7 +40,8 @@ export class CoterieError extends Error {
   declare readonly remedy?: string;
   /**
    * The key that failed a conditional write's revision check. It is set if `code` is
-   * "other_revision".
+   * "other_revision". After an "indeterminate" queue add or journal append, it is the idempotency
+   * key to pass as the option `key` when you retry the call.
    */
   declare readonly key?: string;
   /**
@@ -107,6 +108,27 @@ export function errorOf(problem: Problem, retryAfterMs?: number): CoterieError {
 /** @internal */
 export function hasCode(error: unknown, ...codes: ErrorCode[]): error is CoterieError {
   return error instanceof CoterieError && codes.includes(error.code);
+}
+
+const committed = new WeakSet<CoterieError>();
+
+/** @internal Marks an error as the final outcome of a session's write, not of one attempt. */
+export function markCommitted(error: CoterieError): void {
+  committed.add(error);
+}
+
+/** @internal */
+export function isCommitted(error: unknown): error is CoterieError & { status: number } {
+  return error instanceof CoterieError && committed.has(error);
+}
+
+/** @internal Adds the idempotency key to the error of a write whose outcome is unknown. */
+export async function namingKey<T>(key: string, write: Promise<T>): Promise<T> {
+  try {
+    return await write;
+  } catch (error) {
+    throw hasCode(error, "indeterminate") ? Object.assign(error, { key }) : error;
+  }
 }
 
 /** @internal Gives `undefined` in place of the error with that code. */

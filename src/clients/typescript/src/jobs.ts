@@ -1,8 +1,11 @@
 // Jobs, their history, and the runners that do them.
 import { unless } from "./errors.js";
+import { runnerConnector } from "./local-runs.js";
+import { CALL, READ, rejectUnknown, warnUnknown, WORKER } from "./options.js";
+import type { Sessions } from "./sessions.js";
 import type { Transport } from "./transport.js";
-import type { CallOptions, ReadOptions } from "./types.js";
-import { toJson, type Request } from "./wire.js";
+import type { CallOptions, Content, ReadOptions } from "./types.js";
+import { contentOf, toJson, type Request } from "./wire.js";
 import { Worker, type WorkContext, type WorkerOptions } from "./worker.js";
 
 /** A job's parameters, which its handler receives on each run. */
@@ -16,7 +19,10 @@ export type JobParams = Record<string, string | number | boolean | (string | num
 export interface JobOrder {
   /** The name of the handler that executes the job, as registered with `Jobs.runner`. */
   runner: string;
-  /** A Quartz cron expression: second, minute, hour, day, month, weekday and optional year. */
+  /**
+   * A Quartz cron expression: second, minute, hour, day, month, weekday and optional year. The five
+   * fields of a crontab are also accepted where they are unambiguous.
+   */
   cron?: string;
   /** The time zone of the cron expression, e.g. "Europe/Berlin". Defaults to UTC. */
   zone?: string;
@@ -31,6 +37,8 @@ export interface JobOrder {
    * second, minute or hour field contains a wildcard, range or step.
    */
   dstOverlap?: "automatic" | "first" | "both";
+  /** The dates to skip, such as "2026-12-24", or "12-24" for every year. */
+  except?: string[];
   /** Runs the job repeatedly at this interval. */
   everyMs?: number;
   /** Runs the job once, at this time. */
@@ -67,7 +75,7 @@ export interface JobOrder {
    * How long the cluster keeps the job once it has no more runs scheduled. Defaults to seven days.
    */
   keepMs?: number;
-  /** Restricts the job to nodes that have these tags. */
+  /** Restricts the job to nodes and instances that have these tags. */
   tags?: Record<string, string>;
   /**
    * The name of the handler to call when a run has failed and will not be retried. Register the
@@ -108,6 +116,8 @@ export interface Job {
   version: number;
   /** The job's parameters. `Jobs.get` returns them, but `Jobs.list` does not. */
   params?: JobParams;
+  /** The dates that the job skips. Only `Jobs.get` returns them. */
+  except?: string[];
 }
 
 /** One run in a job's history. */
@@ -144,11 +154,13 @@ export interface DueRun {
  * registering a named handler, called a runner, with `Jobs.runner`.
  */
 export class Jobs {
+  readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(transport: Transport) {
-    this.#transport = transport;
+  constructor(sessions: Sessions) {
+    this.#sessions = sessions;
+    this.#transport = sessions.transport;
   }
 
   /**
@@ -161,18 +173,21 @@ export class Jobs {
     order: JobOrder,
     options: CallOptions & { replace?: boolean } = {},
   ): Promise<JobAdded> {
+    warnUnknown("jobs.put", options, [...CALL, "replace"]);
     const headers: Request["headers"] = options.replace === false ? { "If-None-Match": "*" } : {};
     const body = toJson(order);
-    return this.#transport.json({ method: "PUT", path: "jobs", name: id, headers, body }, options);
+    return this.#sessions.json({ method: "PUT", path: "jobs", name: id, headers, body }, options);
   }
 
   /** Returns the job with its parameters, or `undefined` if it does not exist. */
   get(id: string, options: ReadOptions = {}): Promise<Job | undefined> {
+    warnUnknown("jobs.get", options, READ);
     return unless("not_found", this.#transport.read<Job>({ path: "jobs", name: id }, options));
   }
 
   /** Iterates over all jobs, or only those with the given `runner` name. */
   list(options: ReadOptions & { runner?: string } = {}): AsyncIterableIterator<Job> {
+    warnUnknown("jobs.list", options, [...READ, "runner"]);
     return this.#transport.list({ path: "jobs", query: { runner: options.runner } }, options);
   }
 
@@ -181,12 +196,14 @@ export class Jobs {
    * `CoterieError` with the code `not_found` for an unknown job.
    */
   pause(id: string, options: CallOptions = {}): Promise<void> {
+    warnUnknown("jobs.pause", options, CALL);
     const body = toJson({ paused: true });
     return this.#order({ method: "PATCH", path: "jobs", name: id, body }, options);
   }
 
   /** Resumes a paused job. Throws a `CoterieError` with the code `not_found` for an unknown job. */
   resume(id: string, options: CallOptions = {}): Promise<void> {
+    warnUnknown("jobs.resume", options, CALL);
     const body = toJson({ paused: false });
     return this.#order({ method: "PATCH", path: "jobs", name: id, body }, options);
   }
@@ -196,6 +213,7 @@ export class Jobs {
    * `CoterieError` with the code `not_found` for an unknown job.
    */
   run(id: string, options: CallOptions = {}): Promise<void> {
+    warnUnknown("jobs.run", options, CALL);
     return this.#order({ method: "POST", path: "runs", name: id }, options);
   }
 
@@ -204,6 +222,7 @@ export class Jobs {
    * unknown job.
    */
   cancel(id: string, options: CallOptions = {}): Promise<void> {
+    warnUnknown("jobs.cancel", options, CALL);
     return this.#order({ method: "DELETE", path: "runs", name: id }, options);
   }
 
@@ -212,13 +231,30 @@ export class Jobs {
    * unknown job.
    */
   remove(id: string, options: CallOptions = {}): Promise<void> {
+    warnUnknown("jobs.remove", options, CALL);
     return this.#order({ method: "DELETE", path: "jobs", name: id }, options);
   }
 
   /** Returns up to `limit` (default: 100) of the job's runs, newest first. */
   async history(id: string, options: ReadOptions & { limit?: number } = {}): Promise<Run[]> {
+    warnUnknown("jobs.history", options, [...READ, "limit"]);
     const request = { path: "runs", name: id, query: { limit: options.limit } };
     return (await this.#transport.read<{ items: Run[] }>(request, options)).items;
+  }
+
+  /**
+   * Returns the job's latest finished run and its output, or the run with the fencing token
+   * `fence`. Returns `undefined` if there is no such run.
+   */
+  async output(
+    id: string,
+    options: CallOptions & { fence?: string } = {},
+  ): Promise<(Content & { run: Run }) | undefined> {
+    rejectUnknown("jobs.output", options, [...CALL, "fence"]);
+    interface Output { run: Run; output?: string; outputHex?: string }
+    const request = { path: "output", name: id, query: { fence: options.fence } };
+    const found = await unless("not_found", this.#transport.read<Output>(request, options));
+    return found && { run: found.run, ...contentOf(found.output, found.outputHex) };
   }
 
   /**
@@ -226,15 +262,16 @@ export class Jobs {
    * Resolves to a `Worker` that you can close to unregister the handler. A run succeeds if the
    * handler returns and fails if it throws. A returned string is stored in the job's history.
    *
-   * Each node accepts one runner per name. Throws a `CoterieError` with the code `exists` if every
-   * node known to the client already has a runner with this name.
+   * Any number of clients can register the same name. Without a session, each node accepts only
+   * one, and the call throws a `CoterieError` with the code `exists` if every node has one.
    */
   runner(
     name: string,
     handler: (run: DueRun, context: WorkContext) => unknown,
     options: WorkerOptions = {},
   ): Promise<Worker> {
-    return Worker.start<{ run: DueRun }>(this.#transport, options, {
+    warnUnknown("jobs.runner", options, WORKER);
+    const connect = runnerConnector<{ run: DueRun }>(this.#sessions, name, {
       request: { path: "work/jobs", name },
       startsOnce: true,
       async perform({ run }, { signal }, result) {
@@ -242,9 +279,10 @@ export class Jobs {
         if (typeof said === "string") result.message = said.slice(0, 10_000);
       },
     });
+    return Worker.start(this.#transport, options, connect);
   }
 
   async #order(request: Request, options: CallOptions): Promise<void> {
-    await this.#transport.send(request, options);
+    await this.#sessions.write(request, options);
   }
 }

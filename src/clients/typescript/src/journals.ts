@@ -1,12 +1,18 @@
 // A journal: entries in one order, which every reader gets.
 import { randomUUID } from "node:crypto";
 
-import { CoterieError } from "./errors.js";
+import { Cursor, CursorWorker } from "./cursor.js";
+import { CoterieError, namingKey } from "./errors.js";
 import { Feed, type Cut } from "./feed.js";
+import {
+  CALL, checkInteger, FEED, GUARDED, rejectUnknown, warnUnknown, WORKER,
+} from "./options.js";
+import type { Sessions } from "./sessions.js";
+import type { Trade } from "./shift.js";
 import type { Transport } from "./transport.js";
 import type { CallOptions, FeedOptions, GuardedOptions } from "./types.js";
-import { guardQuery, toJson } from "./wire.js";
-import { Worker, type WorkContext, type WorkerOptions } from "./worker.js";
+import { guardQuery, headerOf, toJson, type Request } from "./wire.js";
+import { streamConnector, Worker, type WorkContext, type WorkerOptions } from "./worker.js";
 
 export interface NewJournalEntry {
   message: string;
@@ -84,20 +90,19 @@ export interface BatchContext extends WorkContext {
   readonly doneUpTo: (id: number) => void;
 }
 
+/** A journal consumer whose cursor is stored on a node. */
+export interface ConsumerInfo {
+  name: string;
+  /** The id of the last processed entry, or 0. */
+  cursor: number;
+  /** The number of entries after the cursor. */
+  count: number;
+}
+
 type JournalLine =
   | { type: "entry"; after: number; entry: JournalEntry }
   | { type: "beat"; after?: number }
   | ({ type: "gap" } & Gap);
-
-/** Node.js writes headers as Latin-1, and HTTP drops spaces at their ends. */
-function headerOf(key: string): string {
-  if (/^$|^ | $|\p{Cc}/u.test(key)) {
-    throw new CoterieError("bad_argument",
-      `invalid idempotency key ${JSON.stringify(key)}: use a non-empty string without ` +
-      "control characters or leading or trailing spaces");
-  }
-  return Buffer.from(key).toString("latin1");
-}
 
 function refuseGap({ first, last }: Gap): never {
   throw new CoterieError("retention_gap",
@@ -107,12 +112,14 @@ function refuseGap({ first, last }: Gap): never {
 /** A durable, append-only log. Every reader receives every entry in the same order. */
 export class Journal {
   readonly name: string;
+  readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(transport: Transport, name: string) {
+  constructor(sessions: Sessions, name: string) {
     this.name = name;
-    this.#transport = transport;
+    this.#sessions = sessions;
+    this.#transport = sessions.transport;
   }
 
   /** Appends an entry and resolves to its id once it is durable. */
@@ -127,20 +134,23 @@ export class Journal {
     all: (string | NewJournalEntry)[],
     options: AppendOptions = {},
   ): Promise<number[]> {
+    warnUnknown("journal.append", options, [...GUARDED, "key"]);
     const entries = all.map((one) => (typeof one === "string" ? { message: one } : one));
-    const { ids } = await this.#transport.json<{ ids: number[] }>({
+    const key = options.key ?? randomUUID();
+    const { ids } = await namingKey(key, this.#sessions.json<{ ids: number[] }>({
       method: "POST",
       path: "journals",
       name: this.name,
       query: { batch: true, ...guardQuery(options.guard) },
-      headers: { "Idempotency-Key": headerOf(options.key ?? randomUUID()) },
+      headers: { "Idempotency-Key": headerOf(key) },
       body: toJson({ entries }),
-    }, options);
+    }, options));
     return ids;
   }
 
   /** Returns a page of up to `limit` (default: 100) entries with ids greater than `after`. */
   read(options: CallOptions & Position & { limit?: number } = {}): Promise<JournalPage> {
+    warnUnknown("journal.read", options, [...CALL, "after", "limit"]);
     const { name } = this;
     const query = { after: options.after, limit: options.limit };
     return this.#transport.json({ method: "GET", path: "journals", name, query }, options);
@@ -151,6 +161,7 @@ export class Journal {
    * deleted before they could be read.
    */
   follow(options: FeedOptions & Position = {}): Feed<JournalEvent> {
+    warnUnknown("journal.follow", options, [...FEED, "after"]);
     let { after } = options;
     return Feed.open(this.#transport, options, {
       request: () => ({ path: "journals", name: this.name, query: { watch: true, after } }),
@@ -166,17 +177,20 @@ export class Journal {
    * Starts a worker that passes batches of entries to `handler`. When the handler returns, the read
    * position is saved under the consumer's name. If the handler throws, the batch is redelivered.
    *
-   * The position is stored only on the first node in the client's address list, so the worker does
-   * not fail over to other nodes.
+   * A named instance has its own replicated position, and processes every entry through any node.
+   * Other clients share a position on the first node in their address list, and do not fail over.
    */
-  process(
+  async process(
     consumer: string,
     handler: (entries: JournalEntry[], context: BatchContext) => unknown,
     options: ProcessOptions = {},
   ): Promise<Worker> {
-    const query = { consumer, limit: options.limit };
-    return Worker.start<{ entries: JournalEntry[] }>(this.#transport, options, {
-      request: { path: "work/journals", name: this.name, query },
+    warnUnknown("journal.process", options, [...WORKER, "limit", "onGap"]);
+    const { limit } = options;
+    checkInteger("limit", limit, 1, 10_000);
+    const { clientId } = this.#sessions.identity;
+    const trade: Trade<{ entries: JournalEntry[] }> = {
+      request: { path: "work/journals", name: this.name, query: { consumer, limit }, clientId },
       stays: true,
       onGap: options.onGap ?? refuseGap,
       async perform({ entries }, { signal }, result) {
@@ -188,6 +202,101 @@ export class Journal {
         await handler(entries, { signal, doneUpTo });
         delete result.upto;
       },
+    };
+    const connectToNode = streamConnector(this.#transport, trade);
+    return Worker.start(this.#transport, options, (course, report) =>
+      this.#withCursor(consumer, course, async (cursor, left) => {
+        if (!cursor) return connectToNode({ ...course, ...left }, report);
+        // The read reports an invalid name or a missing permission to the caller.
+        await cursor.read(left);
+        return new CursorWorker(cursor, trade, limit, report);
+      }));
+  }
+
+  /** Returns the consumer's next `limit` (default: 100) entries, without moving its cursor. */
+  async peek(
+    consumer: string,
+    options: CallOptions & { limit?: number } = {},
+  ): Promise<JournalEntry[]> {
+    rejectUnknown("journal.peek", options, [...CALL, "limit"]);
+    const { limit } = options;
+    const { items } = await this.#withCursor(consumer, options, async (cursor, left) => cursor
+      ? cursor.page((await cursor.read(left)).position, limit, left)
+      : this.#readAtNode<{ items: JournalEntry[] }>("pending", { consumer, limit }, left));
+    return items;
+  }
+
+  /** Returns the number of entries that the consumer has not processed yet. */
+  async count(consumer: string, options: CallOptions = {}): Promise<number> {
+    rejectUnknown("journal.count", options, CALL);
+    return this.#withCursor(consumer, options, async (cursor, left) => {
+      if (!cursor) {
+        return (await this.#readAtNode<{ count: number }>("cursors", { consumer }, left)).count;
+      }
+      const { items, behind } = await cursor.page((await cursor.read(left)).position, 1, left);
+      return items.length + behind;
     });
+  }
+
+  /** Moves the consumer's cursor past all existing entries. A running batch finishes first. */
+  async reset(consumer: string, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("journal.reset", options, CALL);
+    await this.#withCursor(consumer, options, (cursor, left) =>
+      cursor ? cursor.reset(left) : this.#writeAtNode("POST", "cursors", consumer, left));
+  }
+
+  /** Returns the consumers on the first node. The cursors of named instances are not included. */
+  async consumers(options: CallOptions = {}): Promise<ConsumerInfo[]> {
+    rejectUnknown("journal.consumers", options, CALL);
+    return (await this.#readAtNode<{ items: ConsumerInfo[] }>("consumers", {}, options)).items;
+  }
+
+  /** Deletes a consumer's cursor on the first node. The consumer must not be running. */
+  async removeConsumer(consumer: string, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("journal.removeConsumer", options, CALL);
+    await this.#writeAtNode("DELETE", "consumers", consumer, options);
+  }
+
+  /** Sets how long the journal keeps its entries. The minimum is one second. */
+  async setRetention(retentionMs: number, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("journal.setRetention", options, CALL);
+    await this.#patch({ retentionMs }, options);
+  }
+
+  /** Sets the maximum length of a message, from 2,047 to 1,048,576 characters. */
+  async setMaxMessageLength(maxMessageLength: number, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("journal.setMaxMessageLength", options, CALL);
+    await this.#patch({ maxMessageLength }, options);
+  }
+
+  #patch(change: object, options: CallOptions): Promise<unknown> {
+    const [name, body] = [this.name, toJson(change)];
+    return this.#sessions.write({ method: "PATCH", path: "journals", name, body }, options);
+  }
+
+  /** Calls `action` with the instance's cursor, or without one if the node's cursor applies. */
+  #withCursor<T>(
+    consumer: string,
+    options: CallOptions,
+    action: (cursor: Cursor | undefined, remaining: CallOptions) => Promise<T>,
+  ): Promise<T> {
+    if (!this.#sessions.identity.fields.named) return action(undefined, options);
+    return this.#sessions.use(options, (session, remaining) =>
+      action(session && new Cursor(session, this, consumer), remaining));
+  }
+
+  #readAtNode<T>(path: string, query: Request["query"], options: CallOptions): Promise<T> {
+    const request = { method: "GET", path, name: this.name, query } as const;
+    return this.#transport.json(request, { ...options, door: this.#transport.first });
+  }
+
+  async #writeAtNode(
+    method: Request["method"],
+    path: string,
+    consumer: string,
+    options: CallOptions,
+  ): Promise<void> {
+    const request = { method, path, name: this.name, query: { consumer } };
+    await this.#transport.send(request, { ...options, door: this.#transport.first });
   }
 }

@@ -1,7 +1,11 @@
 // Locks and elections: waiting for a hold, and looking at those of others.
 import { CoterieError, hasCode, ignore } from "./errors.js";
 import { Feed, type Cut } from "./feed.js";
-import { Hold, type HoldLine } from "./hold.js";
+import type { Hold } from "./hold.js";
+import { FEED, READ, WAIT, warnUnknown } from "./options.js";
+import { Acquisition } from "./session-hold.js";
+import type { Sessions } from "./sessions.js";
+import { StreamHold, type HoldLine } from "./stream-hold.js";
 import type { Transport } from "./transport.js";
 import type { CallOptions, FeedOptions, ReadOptions } from "./types.js";
 import { now } from "./waiting.js";
@@ -83,7 +87,7 @@ export function acquire(
         if (line.type !== "held" && line.type !== "leading") continue;
         turn.signal.throwIfAborted();
         const opened = { door: turn.door, stream, first: line };
-        hold = new Hold(transport, opened, { name: request.name, fence: line.fence });
+        hold = new StreamHold(transport, opened, { name: request.name, fence: line.fence });
         if (hold.valid) return hold;
         await hold.release().catch(ignore);
         break;
@@ -111,11 +115,13 @@ export class Locks {
 
   /** Returns the lock's current holders and the number of callers waiting for it. */
   info(name: string, options: ReadOptions = {}): Promise<LockInfo> {
+    warnUnknown("locks.info", options, READ);
     return this.#transport.read({ path: "locks", name }, options);
   }
 
   /** Iterates over the locks that are currently held in the cluster. */
   list(options: ReadOptions = {}): AsyncIterableIterator<LockInfo> {
+    warnUnknown("locks.list", options, READ);
     return this.#transport.list({ path: "locks" }, options);
   }
 }
@@ -123,12 +129,14 @@ export class Locks {
 /** A leader election, in which at most one candidate is the leader at a time. */
 export class Election {
   readonly name: string;
+  readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(transport: Transport, name: string) {
+  constructor(sessions: Sessions, name: string) {
     this.name = name;
-    this.#transport = transport;
+    this.#sessions = sessions;
+    this.#transport = sessions.transport;
   }
 
   /**
@@ -137,9 +145,12 @@ export class Election {
    * `waitMs`.
    */
   campaign(options: WaitOptions = {}): Promise<Hold> {
+    warnUnknown("election.campaign", options, WAIT);
     const { name } = this;
     const request = { method: "POST", path: "elections", name, body: options.label } as const;
-    return acquire(this.#transport, request, options);
+    const { signal, timeoutMs, waitMs, label } = options;
+    return new Acquisition(this.#sessions, name, { signal, timeoutMs, waitMs, label, permits: 1 })
+      .run((remaining) => acquire(this.#transport, request, remaining));
   }
 
   /** Alias of `campaign`. */
@@ -149,6 +160,7 @@ export class Election {
 
   /** Returns the current leader. Its `node` is null if there is no leader. */
   leader(options: ReadOptions = {}): Promise<Leader> {
+    warnUnknown("election.leader", options, READ);
     return this.#transport.read({ path: "elections", name: this.name }, options);
   }
 
@@ -157,6 +169,7 @@ export class Election {
    * replaced very quickly may not be reported.
    */
   watch(options: FeedOptions = {}): Feed<Leader> {
+    warnUnknown("election.watch", options, FEED);
     let told: Leader | undefined;
     return Feed.open(this.#transport, options, {
       request: () => ({ path: "elections", name: this.name, query: { watch: true } }),

@@ -1,11 +1,13 @@
 // Messages and questions: from node to node, at most once, and never stored.
 import { CoterieError } from "./errors.js";
 import { Feed, type Cut } from "./feed.js";
+import { CALL, FEED, warnUnknown, WORKER } from "./options.js";
+import type { Sessions } from "./sessions.js";
 import type { Transport } from "./transport.js";
 import type { CallOptions, Content, Data, FeedOptions } from "./types.js";
 import { later } from "./waiting.js";
 import { contentOf } from "./wire.js";
-import { Worker, type WorkContext, type WorkerOptions } from "./worker.js";
+import { streamConnector, Worker, type WorkContext, type WorkerOptions } from "./worker.js";
 
 /** A listener remembers the last number of so many senders. */
 const MOST_SENDERS = 10_000;
@@ -17,9 +19,7 @@ export interface Message extends Content {
   readonly sender: string;
   /** An identifier that changes whenever the sending node restarts. */
   readonly boot: string;
-  /**
-   * The sender's sequence number for this message. A skipped number means that messages were lost.
-   */
+  /** The sending node's sequence number for this message. */
   readonly seq: number;
 }
 
@@ -27,7 +27,10 @@ export interface Message extends Content {
 export type MessageEvent = Message | { type: "gap" };
 
 export interface ListenOptions extends FeedOptions {
-  /** If true, excludes messages published on the node that this subscriber is connected to. */
+  /**
+   * If true, excludes the messages that this client publishes. With `sessions: false` or a node
+   * before 0.4.0, it excludes all messages published on the subscriber's node instead.
+   */
   remote?: boolean | undefined;
 }
 
@@ -65,6 +68,9 @@ export interface AskOptions extends CallOptions {
 
 type Sent<T> = Omit<T, keyof Content> & { body?: string; bodyHex?: string };
 
+/** Stands in for one of this client's own messages, whose number is therefore not a gap. */
+type Omitted = { type: "omitted" } & Pick<Message, "sender" | "boot" | "seq">;
+
 function received<T>({ body, bodyHex, ...rest }: Sent<T>): T {
   return { ...rest, ...contentOf(body, bodyHex) } as T;
 }
@@ -72,18 +78,22 @@ function received<T>({ body, bodyHex, ...rest }: Sent<T>): T {
 /** A named channel for publish/subscribe and request/reply. Messages are not stored. */
 export class Channel {
   readonly name: string;
+  readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(transport: Transport, name: string) {
+  constructor(sessions: Sessions, name: string) {
     this.name = name;
-    this.#transport = transport;
+    this.#sessions = sessions;
+    this.#transport = sessions.transport;
   }
 
   /** Sends a message to the channel's current subscribers, with at-most-once delivery. */
   async publish(body: Data, options: CallOptions = {}): Promise<void> {
+    warnUnknown("channel.publish", options, CALL);
     const { name } = this;
-    await this.#transport.send({ method: "POST", path: "messages", name, body }, options);
+    const { clientId } = this.#sessions.identity;
+    await this.#transport.send({ method: "POST", path: "messages", name, body, clientId }, options);
   }
 
   /**
@@ -91,24 +101,28 @@ export class Channel {
    * `ready` promise resolves.
    */
   listen(options: ListenOptions = {}): Feed<MessageEvent> {
+    warnUnknown("channel.listen", options, [...FEED, "remote"]);
+    const { clientId } = this.#sessions.identity;
+    const query = { remote: options.remote };
     const last = new Map<string, { boot: string; seq: number }>();
     return Feed.open(this.#transport, options, {
-      request: () => ({ path: "messages", name: this.name, query: { remote: options.remote } }),
-      *hear(line: Sent<Message> | Cut): Iterable<MessageEvent> {
+      request: () => ({ path: "messages", name: this.name, query, clientId }),
+      *hear(line: Sent<Message> | Omitted | Cut): Iterable<MessageEvent> {
         if (line.type === "cut here" || last.size > MOST_SENDERS) last.clear();
         if (line.type === "cut here") yield { type: "gap" };
-        if (line.type !== "message") return;
+        if (line.type !== "message" && line.type !== "omitted") return;
         const { sender, boot, seq } = line;
         const before = last.get(sender);
         last.set(sender, { boot, seq });
         if (before?.boot === boot && seq > before.seq + 1) yield { type: "gap" };
-        yield received<Message>(line);
+        if (line.type === "message") yield received<Message>(line);
       },
     });
   }
 
   /** Sends a request to all nodes, or only to `node`, and returns one `Answer` per node. */
   async ask(body: Data = "", options: AskOptions = {}): Promise<Answer[]> {
+    warnUnknown("channel.ask", options, [...CALL, "node", "patienceMs"]);
     const { node, signal, patienceMs = 5_000, timeoutMs = this.#transport.timeoutMs } = options;
     const query = { node, timeoutMs: patienceMs };
     const { items } = await this.#transport.json<{ items: Sent<Answer>[] }>(
@@ -130,7 +144,8 @@ export class Channel {
     handler: (question: Question, context: WorkContext) => Data | Promise<Data>,
     options: WorkerOptions = {},
   ): Promise<Worker> {
-    return Worker.start<{ question: Sent<Question> }>(this.#transport, options, {
+    warnUnknown("channel.answer", options, WORKER);
+    const connect = streamConnector<{ question: Sent<Question> }>(this.#transport, {
       request: { path: "work/questions", name: this.name },
       most: 100,
       async perform({ question }, stop, result) {
@@ -144,5 +159,6 @@ export class Channel {
         }
       },
     });
+    return Worker.start(this.#transport, options, connect);
   }
 }

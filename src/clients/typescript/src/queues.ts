@@ -1,10 +1,14 @@
 // A queue: each entry is done by one worker at a time, until it is done.
 import { randomUUID } from "node:crypto";
 
-import { CoterieError } from "./errors.js";
+import { CoterieError, namingKey } from "./errors.js";
+import { CALL, checkInteger, warnUnknown, WORKER } from "./options.js";
+import { sessionConnector } from "./session-worker.js";
+import type { Sessions } from "./sessions.js";
+import type { Trade } from "./shift.js";
 import type { Transport } from "./transport.js";
 import type { CallOptions } from "./types.js";
-import { toJson } from "./wire.js";
+import { headerOf, toJson } from "./wire.js";
 import { Worker, type WorkContext, type WorkerOptions } from "./worker.js";
 
 export interface NewQueueEntry {
@@ -12,7 +16,7 @@ export interface NewQueueEntry {
   type?: string;
   /**
    * An idempotency key. Within the queue's deduplication window, adding an entry with the same key
-   * adds nothing and returns the original id.
+   * adds nothing and returns the original id. An empty key is the same as no key.
    */
   key?: string;
   /** The name of the entry's group. Entries in the same group are processed one at a time. */
@@ -26,6 +30,25 @@ export interface NewQueueEntry {
    * worker has started processing it by then.
    */
   expiresMs?: number;
+}
+
+/** The options of `Queue.add`. Fields that the entry itself specifies take precedence. */
+export interface AddOptions extends CallOptions, Omit<NewQueueEntry, "message"> {}
+
+export interface AddAllOptions extends CallOptions {
+  /**
+   * An idempotency key for the batch. Each entry without a key of its own gets this key, followed
+   * by a slash and its index. If it is empty or omitted, the client generates a key.
+   */
+  key?: string | undefined;
+}
+
+const ENTRY_FIELDS = ["type", "key", "group", "priority", "delayMs", "expiresMs"] as const;
+
+function entryOf(entry: string | NewQueueEntry): NewQueueEntry {
+  if (typeof entry === "string") return { message: entry };
+  // An empty key would replace the key of the request, so a retry would add the entry again.
+  return entry.key === "" ? { ...entry, key: undefined } : entry;
 }
 
 export interface QueueEntry {
@@ -107,20 +130,27 @@ export interface QueueWorkerOptions extends WorkerOptions {
 /** A durable work queue. Each entry is delivered at least once, to one worker at a time. */
 export class Queue {
   readonly name: string;
+  readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(transport: Transport, name: string) {
+  constructor(sessions: Sessions, name: string) {
     this.name = name;
-    this.#transport = transport;
+    this.#sessions = sessions;
+    this.#transport = sessions.transport;
   }
 
   /**
    * Adds an entry and returns its id once it is durable. Throws a `CoterieError` with the code
    * `limit` if the queue is full.
    */
-  async add(entry: string | NewQueueEntry, options: CallOptions = {}): Promise<number> {
-    const [id] = await this.addAll([entry], options);
+  async add(entry: string | NewQueueEntry, options: AddOptions = {}): Promise<number> {
+    warnUnknown("queue.add", options, [...CALL, ...ENTRY_FIELDS]);
+    const own = entryOf(entry);
+    const fields = ENTRY_FIELDS.map((field) => [field, own[field] ?? options[field]] as const);
+    const merged = entryOf({ ...own, ...Object.fromEntries(fields) });
+    const key = randomUUID();
+    const [id] = await namingKey(merged.key ?? `${key}/0`, this.#add([merged], key, true, options));
     if (id === undefined) throw new CoterieError("bad_answer", "the response has no entry id");
     return id;
   }
@@ -129,17 +159,10 @@ export class Queue {
    * Adds the entries atomically and returns their ids. Throws a `CoterieError` with the code
    * `limit` if the entries would exceed the queue's size limits.
    */
-  async addAll(all: (string | NewQueueEntry)[], options: CallOptions = {}): Promise<number[]> {
-    const entries = all.map((one) => (typeof one === "string" ? { message: one } : one));
-    const { ids } = await this.#transport.json<{ ids: number[] }>({
-      method: "POST",
-      path: "queues",
-      name: this.name,
-      query: { batch: true },
-      headers: { "Idempotency-Key": randomUUID() },
-      body: toJson({ entries }),
-    }, options);
-    return ids;
+  async addAll(all: (string | NewQueueEntry)[], options: AddAllOptions = {}): Promise<number[]> {
+    warnUnknown("queue.addAll", options, [...CALL, "key"]);
+    const key = options.key || randomUUID();
+    return namingKey(key, this.#add(all.map(entryOf), key, !options.key, options));
   }
 
   /**
@@ -150,17 +173,22 @@ export class Queue {
    * immediately. Once the handler's `signal` is aborted, errors other than `Reject` requeue the
    * entry without counting a failed attempt.
    */
-  work(
+  async work(
     handler: (entry: QueueEntry, context: WorkContext) => unknown,
     options: QueueWorkerOptions = {},
   ): Promise<Worker> {
+    warnUnknown("queue.work", options, [...WORKER, "concurrency", "atATime"]);
     const atATime = options.concurrency ?? options.atATime;
-    return Worker.start<{ entry: QueueEntry }>(this.#transport, options, {
-      request: { path: "work/queues", name: this.name, query: { atATime } },
+    checkInteger("concurrency", atATime, 1);
+    const { name } = this;
+    const trade: Trade<{ entry: QueueEntry }> = {
+      request: { path: "work/queues", name, query: { atATime } },
       async perform({ entry }, { signal }) {
         await handler(entry, { signal });
       },
-    });
+    };
+    const subscription = { kind: "queues", name, concurrency: atATime ?? 1, trade } as const;
+    return Worker.start(this.#transport, options, sessionConnector(this.#sessions, subscription));
   }
 
   /**
@@ -168,6 +196,7 @@ export class Queue {
    * if it does not exist.
    */
   info(options: CallOptions = {}): Promise<QueueInfo> {
+    warnUnknown("queue.info", options, CALL);
     return this.#transport.json({ method: "GET", path: "queues", name: this.name }, options);
   }
 
@@ -179,8 +208,9 @@ export class Queue {
     settings: Partial<QueueSettings>,
     options: CallOptions = {},
   ): Promise<QueueSettings> {
+    warnUnknown("queue.configure", options, CALL);
     const body = toJson(settings);
-    return this.#transport.json({ method: "PUT", path: "queues", name: this.name, body }, options);
+    return this.#sessions.json({ method: "PUT", path: "queues", name: this.name, body }, options);
   }
 
   /**
@@ -188,6 +218,7 @@ export class Queue {
    * times.
    */
   deadLetters(options: CallOptions = {}): AsyncIterableIterator<QueueEntry> {
+    warnUnknown("queue.deadLetters", options, CALL);
     return this.#transport.list({ path: "aside", name: this.name }, options);
   }
 
@@ -201,6 +232,7 @@ export class Queue {
    * no dead letter with this id.
    */
   retry(id: number, options: CallOptions = {}): Promise<boolean> {
+    warnUnknown("queue.retry", options, CALL);
     return this.#order("POST", id, options);
   }
 
@@ -209,12 +241,32 @@ export class Queue {
    * `CoterieError` with the code `held` if a worker is processing the entry.
    */
   remove(id: number, options: CallOptions = {}): Promise<boolean> {
+    warnUnknown("queue.remove", options, CALL);
     return this.#order("DELETE", id, options);
   }
 
   /** Deletes the queue and all its entries. Fails if the queue still has workers. */
   async drop(options: CallOptions = {}): Promise<void> {
-    await this.#transport.send({ method: "DELETE", path: "queues", name: this.name }, options);
+    warnUnknown("queue.drop", options, CALL);
+    await this.#sessions.write({ method: "DELETE", path: "queues", name: this.name }, options);
+  }
+
+  async #add(
+    entries: NewQueueEntry[],
+    key: string,
+    isGenerated: boolean,
+    options: CallOptions,
+  ): Promise<number[]> {
+    const { ids } = await this.#sessions.json<{ ids: number[] }>({
+      method: "POST",
+      path: "queues",
+      name: this.name,
+      query: { batch: true },
+      headers: { "Idempotency-Key": headerOf(key) },
+      hasAutomaticKey: isGenerated && entries.every((entry) => !entry.key),
+      body: toJson({ entries }),
+    }, options);
+    return ids;
   }
 
   async #order(method: "POST" | "DELETE", id: number, options: CallOptions): Promise<boolean> {

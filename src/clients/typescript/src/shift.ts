@@ -1,10 +1,12 @@
 // One stream of work at one node: its tickets, their handlers and their results.
 import { CoterieError, hasCode, messageOf, Reject, Retry } from "./errors.js";
-import type { Opened, Transport } from "./transport.js";
+import { isFinal, type Opened, type Transport } from "./transport.js";
 import type { Data } from "./types.js";
 import { Validity, type Timed } from "./validity.js";
-import { Scope } from "./waiting.js";
+import { pause, Scope } from "./waiting.js";
 import { hexOf, toJson, type Request } from "./wire.js";
+
+const MAX_RESULT_TRIES = 30;
 
 export type WorkLine<W> = Timed & (
   | { type: "ready"; ticket: string }
@@ -44,6 +46,27 @@ interface Piece {
 
 /** Wraps what `onGap` has thrown. */
 export class Fatal extends Error {}
+
+/** Calls the handler, and converts its return or its error into a result. */
+export async function perform<W>(
+  trade: Trade<W>,
+  work: W,
+  stop: Scope,
+  report: (error: unknown) => void,
+): Promise<Result> {
+  const result: Omit<Result, "what"> = {};
+  try {
+    await trade.perform(work, stop, result);
+    return { ...result, what: "done" };
+  } catch (error) {
+    result.message = messageOf(error).slice(0, 1_000);
+    if (error instanceof Reject) return { ...result, what: "failed" };
+    if (stop.signal.aborted) return { ...result, what: "back" };
+    if (error instanceof Retry) return { ...result, what: "again", pauseMs: error.pauseMs };
+    report(error);
+    return { ...result, what: "again" };
+  }
+}
 
 export class Shift<W> {
   readonly #transport: Transport;
@@ -86,6 +109,7 @@ export class Shift<W> {
       this.stopAll(new CoterieError("lock_lost", "the node closed the worker's stream"));
     } catch (cause) {
       this.#broken.abort(cause);
+      if (!isFinal(cause)) this.#transport.avoid(this.#opened.door);
       const message = `the worker lost its connection and its work items: ${messageOf(cause)}`;
       this.stopAll(new CoterieError("lock_lost", message, { cause }));
       throw cause;
@@ -148,7 +172,9 @@ export class Shift<W> {
     this.#pieces.set(line.ticket, piece);
     this.#validity.check();
     const begins = !this.#hasEnough && !stop.signal.aborted;
-    const result: Result = begins ? await this.#perform(line, stop) : { what: "back" };
+    const result: Result = begins
+      ? await perform(this.#trade, line, stop, this.#report)
+      : { what: "back" };
     if (begins && result.what === "back" && this.#trade.startsOnce) {
       // A node of 0.3.0 refuses `lost`. The stream is then closed, which has the same effect.
       result.what = piece.isStoppedByNode ? "failed" : "lost";
@@ -158,18 +184,19 @@ export class Shift<W> {
     await this.#tell(line.ticket, result);
   }
 
-  async #perform(work: W, stop: Scope): Promise<Result> {
-    const result: Omit<Result, "what"> = {};
-    try {
-      await this.#trade.perform(work, stop, result);
-      return { ...result, what: "done" };
-    } catch (error) {
-      result.message = messageOf(error).slice(0, 1_000);
-      if (error instanceof Reject) return { ...result, what: "failed" };
-      if (stop.signal.aborted) return { ...result, what: "back" };
-      if (error instanceof Retry) return { ...result, what: "again", pauseMs: error.pauseMs };
-      this.#report(error);
-      return { ...result, what: "again" };
+  /** Only the stream's node knows the ticket, but a load balancer may choose another node. */
+  async #sendResult(request: Request): Promise<void> {
+    const { door } = this.#opened;
+    const { signal } = this.#broken;
+    for (let tries = 1; ; ++tries) {
+      try {
+        await this.#transport.send(request, { door, signal });
+        return;
+      } catch (error) {
+        if (!hasCode(error, "lock_lost") || !door.isTcp || tries === MAX_RESULT_TRIES) throw error;
+      }
+      await pause(1, signal);
+      door.dropIdle();
     }
   }
 
@@ -178,8 +205,7 @@ export class Shift<W> {
     try {
       const messageHex = message === undefined ? undefined : hexOf(message);
       const body = toJson({ ticket, messageHex, ...result });
-      const request = { method: "POST", path: "results", body } as const;
-      await this.#transport.send(request, { door: this.#opened.door, signal });
+      await this.#sendResult({ method: "POST", path: "results", body });
     } catch (error) {
       if (signal.aborted) return;
       // The node may still count the work as out: only the end of the stream gives it back then.

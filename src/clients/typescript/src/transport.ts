@@ -1,17 +1,21 @@
 // Which node is asked, and what may be repeated at another. It knows no service.
 import type { Answer, Attempt, Door } from "./door.js";
-import { CoterieError, hasCode } from "./errors.js";
+import { CoterieError, hasCode, ignore, isCommitted } from "./errors.js";
 import { SILENCE_MS, type Line, type Stream } from "./stream.js";
-import type { CallOptions, ReadOptions } from "./types.js";
-import { backoffMs, now, pause, Scope } from "./waiting.js";
+import type { CallOptions, ReadOptions, Status } from "./types.js";
+import { backoffMs, now, pause, Scope, type Priority } from "./waiting.js";
 import { fromJson, type Request } from "./wire.js";
 
 /** The first attempt waits so long for a node, each further one twice as long. */
 const FIRST_PATIENCE_MS = 2_000;
 /** A node gets so much longer than `timeout_ms` to say that the time is over. */
 const MARGIN_MS = 1_000;
+/** The slowest rate at which a request's body is expected to be sent and committed. */
+const BYTES_PER_MS = 1_000;
+/** How often a client that has left its first node checks whether that node is healthy again. */
+const PROBE_INTERVAL_MS = 5_000;
 
-export interface Course extends CallOptions {
+export interface Course extends CallOptions, Priority {
   /** After a cut: `free` has left nothing behind, `keyed` is safe to retry, `once` is not. */
   kind: "free" | "keyed" | "once";
   /** No other node will do. */
@@ -20,13 +24,21 @@ export interface Course extends CallOptions {
   lasting?: boolean;
   /** It gives something back, and so goes on while the client closes. */
   tidies?: boolean;
+  /** The caller retries by itself. After any failure, later calls start at the next node. */
+  singleAttempt?: boolean;
 }
 
 export interface Turn extends Attempt {
   door: Door;
+  /** How long the node may wait for a quorum. */
+  nodeMs: number;
+  /** The time until the deadline of the call. */
+  leftMs: number;
   /** The deadline counts from now. */
   renew(): void;
 }
+
+type Limits = Pick<Turn, "leftMs" | "connectMs" | "nodeMs" | "answerMs">;
 
 export interface Opened<L extends Line> {
   door: Door;
@@ -52,15 +64,21 @@ export class Transport {
   /** What `close()` ends, in this order: handlers may hold locks. */
   readonly workers = new Set<() => Promise<void>>();
   readonly holds = new Set<() => Promise<void>>();
-  readonly #doors: Door[];
+  /** Closes the client's sessions, after the workers and holds have ended. */
+  onClose: (() => Promise<void>) | undefined;
+  readonly doors: readonly Door[];
+  readonly #sessionTtlMs: number | undefined;
   readonly #closing = new Scope();
   readonly #closed = new Scope();
   #preferred: Door;
+  #nextProbe = 0;
 
-  constructor(doors: Door[], timeoutMs: number) {
+  /** `sessionTtlMs` is undefined if sessions are turned off. */
+  constructor(doors: Door[], timeoutMs: number, sessionTtlMs: number | undefined) {
     if (!doors[0]) throw new CoterieError("bad_argument", "the list of addresses is empty");
     this.timeoutMs = timeoutMs;
-    this.#doors = doors;
+    this.doors = doors;
+    this.#sessionTtlMs = sessionTtlMs;
     this.first = this.#preferred = doors[0];
   }
 
@@ -76,15 +94,25 @@ export class Transport {
 
   /** Calls that follow begin at the next node. */
   avoid(door: Door): void {
-    if (this.#preferred === door) this.#preferred = this.#after(door);
+    if (this.#preferred === door) this.prefer(this.#after(door));
+  }
+
+  /** Makes later calls start at this node. */
+  prefer(door: Door): void {
+    this.#preferred = door;
+    this.#nextProbe = now() + PROBE_INTERVAL_MS;
+  }
+
+  /** Returns a call's time limit. Throws `bad_argument` unless it is positive. */
+  timeoutOf({ timeoutMs = this.timeoutMs }: CallOptions): number {
+    if (timeoutMs > 0) return timeoutMs;
+    throw new CoterieError("bad_argument", `timeoutMs must be above 0, but is ${timeoutMs}`);
   }
 
   /** Makes attempts until one succeeds, a repetition is not allowed, or the time is over. */
   async persist<T>(course: Course, attempt: (turn: Turn) => Promise<T>): Promise<T> {
-    const timeoutMs = course.lasting ? Infinity : (course.timeoutMs ?? this.timeoutMs);
-    if (!(timeoutMs > 0)) {
-      throw new CoterieError("bad_argument", `timeoutMs must be above 0, but is ${timeoutMs}`);
-    }
+    const timeoutMs = course.lasting ? Infinity : this.timeoutOf(course);
+    this.#probeFirst();
     const scope = new Scope(course.signal, course.tidies ? undefined : this.closed);
     const { signal } = scope;
     let deadline = now() + timeoutMs;
@@ -95,31 +123,33 @@ export class Transport {
     try {
       for (let failures = 0; ; ++failures) {
         signal.throwIfAborted();
-        const leftMs = Math.max(deadline - now(), 1);
-        const connectMs = Math.min(FIRST_PATIENCE_MS * 2 ** failures, SILENCE_MS, leftMs);
-        const answerMs = (course.kind === "once" ? leftMs : connectMs) + MARGIN_MS;
+        const limits = this.#limits(course, failures, Math.max(deadline - now(), 1));
         try {
-          return await attempt({ door, signal, connectMs, answerMs, renew });
+          return await attempt({ ...limits, door, signal, renew, background: course.background });
         } catch (error) {
-          if (!(error instanceof CoterieError)) throw error;
+          if (!(error instanceof CoterieError) || isCommitted(error)) throw error;
           if (error.repeat === "same_key" && course.kind !== "free") doubt = error;
           signal.throwIfAborted();
           // Another node may have a good certificate, or no runner of that name yet.
           const isOfNode = hasCode(error, "bad_certificate") ||
             (hasCode(error, "exists") && course.kind === "free");
           if (isOfNode && !course.lasting) refusing.add(door);
-          if (error.repeat !== "no" && error.code !== "limit") this.avoid(door);
+          if (course.singleAttempt || (error.repeat !== "no" && error.code !== "limit")) {
+            this.avoid(door);
+            // The connection that carried the error returns to the pool after this tick.
+            setImmediate(door.dropIdle.bind(door));
+          }
           const pauseMs = Math.max(backoffMs(failures), error.retryAfterMs ?? 0);
-          const goesOn = isOfNode ? refusing.size < this.#doors.length : mayRepeat(error, course);
-          if (!goesOn || now() + pauseMs >= deadline) throw error;
-          await pause(pauseMs, signal);
+          const goesOn = isOfNode ? refusing.size < this.doors.length : mayRepeat(error, course);
+          if (!goesOn || course.singleAttempt || now() + pauseMs >= deadline) throw error;
+          await pause(pauseMs, signal, course);
           door = course.door ?? this.#after(door);
         }
       }
     } catch (error) {
       course.signal?.throwIfAborted();
       // Whatever a later attempt was told, an earlier one may have been done.
-      if (doubt) throw doubt;
+      if (doubt && !isCommitted(error)) throw doubt;
       if (!hasCode(error, "indeterminate")) throw error;
       throw new CoterieError("unavailable", error.message, { repeat: "safe", cause: error.cause });
     } finally {
@@ -130,16 +160,22 @@ export class Transport {
   send(request: Request, options: Omit<Course, "kind" | "lasting">): Promise<Answer> {
     const isKeyed = request.isIdempotent ?? request.headers?.["Idempotency-Key"] !== undefined;
     const kind = request.method === "GET" ? "free" : isKeyed ? "keyed" : "once";
-    const { signal, timeoutMs, door, tidies } = options;
-    return this.persist({ kind, signal, timeoutMs, door, tidies }, (turn) => {
-      // The node gives up before the client does, and so can say whether anything was done.
-      const patienceMs = Math.min(turn.answerMs - MARGIN_MS, 10_000);
-      const query = { timeoutMs: patienceMs, ...request.query };
-      return turn.door.call({ ...request, query }, turn);
-    });
+    const { signal, timeoutMs, door, tidies, background, singleAttempt } = options;
+    const course = { kind, signal, timeoutMs, door, tidies, background, singleAttempt } as const;
+    return this.persist(course, (turn) => this.attempt(request, turn));
   }
 
-  async json<T>(request: Request, options: CallOptions): Promise<T> {
+  /** Sends a request once, and allows extra time for its body and its `waitMs`. */
+  attempt(request: Request, turn: Turn): Promise<Answer> {
+    const extraMs = Math.floor((request.body?.length ?? 0) / BYTES_PER_MS) + (request.waitMs ?? 0);
+    // The node gives up before the client does, and so can say whether anything was done.
+    const query = { timeoutMs: Math.min(turn.nodeMs + extraMs, turn.leftMs, 10_000) };
+    const answerMs = Math.min(turn.answerMs + extraMs, turn.leftMs + MARGIN_MS);
+    const timed = { ...request, query: { ...query, ...request.query } };
+    return turn.door.call(timed, { ...turn, answerMs });
+  }
+
+  async json<T>(request: Request, options: Omit<Course, "kind" | "lasting">): Promise<T> {
     return fromJson((await this.send(request, options)).body) as T;
   }
 
@@ -180,11 +216,36 @@ export class Transport {
     await Promise.allSettled([...this.workers].map((end) => end()));
     this.#closed.abort(why);
     await Promise.allSettled([...this.holds].map((end) => end()));
-    for (const door of this.#doors) door.close();
+    await this.onClose?.();
+    for (const door of this.doors) door.close();
+  }
+
+  #limits(course: Course, failures: number, leftMs: number): Limits {
+    const ttlMs = this.#sessionTtlMs;
+    const patienceMs = Math.min(SILENCE_MS, ttlMs === undefined
+      ? FIRST_PATIENCE_MS * 2 ** failures
+      : Math.min(FIRST_PATIENCE_MS, ttlMs / 4) * 2 ** Math.floor(failures / 3));
+    const connectMs = Math.min(patienceMs, leftMs);
+    if (ttlMs !== undefined && course.kind !== "once") {
+      return { leftMs, connectMs, nodeMs: 0.9 * patienceMs, answerMs: patienceMs };
+    }
+    const nodeMs = course.kind === "once" ? leftMs : connectMs;
+    return { leftMs, connectMs, nodeMs, answerMs: nodeMs + MARGIN_MS };
+  }
+
+  /** Returns to the first node once it is healthy, so that clients do not pile up on one node. */
+  #probeFirst(): void {
+    if (this.#sessionTtlMs === undefined) return;
+    if (this.#preferred === this.first || now() < this.#nextProbe) return;
+    this.#nextProbe = now() + PROBE_INTERVAL_MS;
+    const course = { door: this.first, background: true, singleAttempt: true };
+    this.json<Status>({ method: "GET", path: "status" }, course).then(({ state, quorum }) => {
+      if (state === "active" && quorum) this.prefer(this.first);
+    }, ignore);
   }
 
   #after(door: Door): Door {
-    return this.#doors[this.#doors.indexOf(door) + 1] ?? this.first;
+    return this.doors[this.doors.indexOf(door) + 1] ?? this.first;
   }
 }
 

@@ -60,6 +60,9 @@ export interface FeedOptions {
   signal?: AbortSignal | undefined;
 }
 
+/** The lifecycle states of an instance, which it passes through in this order. */
+export type InstanceState = "activating" | "active" | "passivating" | "passive";
+
 /** The status of one node, and the state of the cluster as that node sees it. */
 export interface Status {
   cluster: string;

@@ -1,9 +1,12 @@
 // Values by key: single ones, lists, transactions and watches.
 import { CoterieError, unless } from "./errors.js";
 import { Feed, type Cut } from "./feed.js";
+import { FEED, GUARDED, READ, warnUnknown } from "./options.js";
+import type { Sessions } from "./sessions.js";
 import type { Transport } from "./transport.js";
 import type { Content, Data, FeedOptions, GuardedOptions, ReadOptions } from "./types.js";
-import { contentOf, guardQuery, hexOf, MOST_BYTES, toJson, type Request } from "./wire.js";
+import { contentOf, fromJson, guardQuery, hexOf, MOST_BYTES, toJson } from "./wire.js";
+import type { Request } from "./wire.js";
 
 /** A key with its value and the revision at which it was last written. */
 export interface Value extends Content {
@@ -22,6 +25,11 @@ export interface RemoveOptions extends GuardedOptions {
 export interface PutOptions extends RemoveOptions {
   /** The key's time to live. By default, the key does not expire. */
   ttlMs?: number | undefined;
+  /**
+   * If true, the key is deleted when the client's session ends. The client does not write it again
+   * in its next session. The write fails if sessions are turned off or unsupported.
+   */
+  ephemeral?: boolean | undefined;
 }
 
 /**
@@ -101,15 +109,18 @@ function condition({ ifRevision }: RemoveOptions): Request["headers"] {
 
 /** The cluster's replicated key-value store. Reads are linearizable by default. */
 export class Values {
+  readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(transport: Transport) {
-    this.#transport = transport;
+  constructor(sessions: Sessions) {
+    this.#sessions = sessions;
+    this.#transport = sessions.transport;
   }
 
   /** Returns the key's value and revision, or `undefined` if the key does not exist. */
   async get(key: string, options: ReadOptions = {}): Promise<Value | undefined> {
+    warnUnknown("values.get", options, READ);
     const query = { stale: options.stale, maxAgeMs: options.maxAgeMs };
     const request = { method: "GET", path: "values", name: key, query } as const;
     const answer = await unless("not_found", this.#transport.send(request, options));
@@ -125,12 +136,15 @@ export class Values {
    * no longer held.
    */
   async put(key: string, value: Data, options: PutOptions = {}): Promise<number> {
-    const query = { ttlMs: options.ttlMs, ...guardQuery(options.guard) };
-    const { revision } = await this.#transport.json<{ revision: number }>(
-      { method: "PUT", path: "values", name: key, query, headers: condition(options), body: value },
-      options,
-    );
-    return revision;
+    warnUnknown("values.put", options, [...GUARDED, "ifRevision", "ttlMs", "ephemeral"]);
+    const ephemeral = options.ephemeral || undefined;
+    const query = { ttlMs: options.ttlMs, ephemeral, ...guardQuery(options.guard) };
+    const request: Request =
+      { method: "PUT", path: "values", name: key, query, headers: condition(options), body: value };
+    const { body } = await (ephemeral
+      ? this.#sessions.require("an ephemeral key", options, (own, left) => own.write(request, left))
+      : this.#sessions.write(request, options));
+    return (fromJson(body) as { revision: number }).revision;
   }
 
   /**
@@ -148,8 +162,9 @@ export class Values {
 
   /** Removes the key and returns whether it existed. */
   async remove(key: string, options: RemoveOptions = {}): Promise<boolean> {
+    warnUnknown("values.remove", options, [...GUARDED, "ifRevision"]);
     const query = guardQuery(options.guard);
-    const call = this.#transport.send(
+    const call = this.#sessions.write(
       { method: "DELETE", path: "values", name: key, query, headers: condition(options) },
       options,
     );
@@ -161,12 +176,14 @@ export class Values {
    * pages of 1,000, so they are not a consistent snapshot.
    */
   async *list(prefix = "", options: ReadOptions = {}): AsyncIterableIterator<Value> {
+    warnUnknown("values.list", options, READ);
     const request = { path: "values", query: { prefix, limit: 1_000 } };
     for await (const one of this.#transport.list<Listed>(request, options)) yield valueOf(one);
   }
 
   /** Iterates in order over the keys that start with `prefix`, without fetching values. */
   async *keys(prefix = "", options: ReadOptions = {}): AsyncIterableIterator<string> {
+    warnUnknown("values.keys", options, READ);
     const request = { path: "values", query: { prefix, limit: 1_000, keysOnly: true } };
     for await (const one of this.#transport.list<Listed>(request, options)) yield one.key;
   }
@@ -175,12 +192,14 @@ export class Values {
    * Commits a transaction atomically. If a condition fails, it throws a `CoterieError` with the
    * code `other_revision` and changes nothing. Returns the new revision and a `result`. If the last
    * operation was `add`, `result` is the counter's new value. Otherwise, it is the number of keys
-   * that the last operation affected.
+   * that the last operation affected. If a counter is too large for a `number`, `result` is rounded
+   * and `exactResult` contains its decimal digits.
    */
   async transact(
     transaction: Transaction,
     options: GuardedOptions = {},
-  ): Promise<{ revision: number; result: number }> {
+  ): Promise<{ revision: number; result: number; exactResult?: string }> {
+    warnUnknown("values.transact", options, GUARDED);
     const then = transaction.then.map((change) =>
       change.op === "put" && typeof change.value !== "string"
         ? { ...change, value: undefined, valueHex: hexOf(change.value) }
@@ -188,7 +207,11 @@ export class Values {
     );
     const body = toJson({ ...transaction, then });
     const query = guardQuery(options.guard);
-    return this.#transport.json({ method: "POST", path: "transactions", query, body }, options);
+    const request = { method: "POST", path: "transactions", query, body } as const;
+    const answer = await this.#sessions.write(request, options);
+    const done = fromJson(answer.body) as { revision: number; result: number };
+    if (Number.isSafeInteger(done.result)) return done;
+    return { ...done, exactResult: /"result":\s*(-?\d+)/.exec(answer.body.toString())?.[1] };
   }
 
   /**
@@ -208,6 +231,7 @@ export class Values {
   }
 
   #watch(what: Pick<Request, "name" | "query">, options: WatchOptions): Feed<ValueEvent> {
+    warnUnknown("values.watch", options, [...FEED, "after"]);
     let { after } = options;
     // The changes of a revision whose last has not come: the next stream would tell them again.
     let heldBack: ChangeLine[] = [];

@@ -38,8 +38,18 @@ export class Silence extends Error {
   }
 }
 
+export interface Priority {
+  /** If true, the timers and sockets of this operation do not keep the process alive. */
+  background?: boolean | undefined;
+}
+
 /** The promise's outcome, unless the signal or `Silence` comes first. The promise goes on. */
-export function within<T>(promise: Promise<T>, ms: number, signal?: AbortSignal): Promise<T> {
+export function within<T>(
+  promise: Promise<T>,
+  ms: number,
+  signal?: AbortSignal,
+  { background }: Priority = {},
+): Promise<T> {
   return new Promise((resolve, reject) => {
     const leave = (): void => {
       clearTimeout(timer);
@@ -51,7 +61,9 @@ export function within<T>(promise: Promise<T>, ms: number, signal?: AbortSignal)
     };
     const abort = (): void => { fail(signal?.reason as Error); };
     // After a blocked event loop timers come first: what has arrived meanwhile gets its turn.
-    const timer = later(ms, () => setImmediate(() => { fail(new Silence(ms)); }));
+    const expire = (): unknown => setImmediate(() => { fail(new Silence(ms)); });
+    const timer = ms === Infinity ? setInterval(() => {}, LONGEST_TIMER_MS) : later(ms, expire);
+    if (background) timer.unref();
     signal?.addEventListener("abort", abort);
     if (signal?.aborted) abort();
     promise.then((value) => {
@@ -61,9 +73,9 @@ export function within<T>(promise: Promise<T>, ms: number, signal?: AbortSignal)
   });
 }
 
-export async function pause(ms: number, signal: AbortSignal): Promise<void> {
+export async function pause(ms: number, signal: AbortSignal, priority?: Priority): Promise<void> {
   try {
-    await within(new Promise(() => {}), ms, signal);
+    await within(new Promise(() => {}), ms, signal, priority);
   } catch {
     signal.throwIfAborted();
   }
@@ -72,4 +84,38 @@ export async function pause(ms: number, signal: AbortSignal): Promise<void> {
 /** A random pause that grows with the number of failures, to 2 s at most. */
 export function backoffMs(failures: number): number {
   return Math.min(20 * 2 ** failures, 2_000) * (0.5 + Math.random() / 2);
+}
+
+/** A condition variable: its owner calls `notify` after each change that others may wait for. */
+export class Condition {
+  readonly #listeners = new Set<() => void>();
+
+  notify(): void {
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** Calls `listener` after each change, until the returned function is called. */
+  subscribe(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Returns true once `isMet` does, or false after `ms`. Throws the signal's reason. */
+  async until(isMet: () => boolean, ms = Infinity, signal?: AbortSignal): Promise<boolean> {
+    if (isMet()) return true;
+    let unsubscribe!: () => void;
+    const met = new Promise<boolean>((resolve) => {
+      unsubscribe = this.subscribe(() => {
+        if (isMet()) resolve(true);
+      });
+    });
+    try {
+      return await within(met, ms, signal);
+    } catch {
+      signal?.throwIfAborted();
+      return false;
+    } finally {
+      unsubscribe();
+    }
+  }
 }

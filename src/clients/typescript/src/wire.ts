@@ -8,6 +8,12 @@ export const MOST_BYTES = 64 << 20;
 export interface Request {
   /** Doing it twice does no harm, so it is retried after a lost answer. */
   isIdempotent?: true;
+  /** The library generated all idempotency keys of this queue add. */
+  hasAutomaticKey?: boolean;
+  /** The parameter `client`, which is omitted for nodes that do not know it. */
+  clientId?: string | undefined;
+  /** How long the node is expected to delay its response. */
+  waitMs?: number;
   method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   /** Below `/v1/`. */
   path: string;
@@ -73,6 +79,16 @@ export function targetOf({ path, name, query }: Request): string {
     }
   }
   return `/v1/${path}${name === undefined ? "" : "/"}${parts.length ? "?" : ""}${parts.join("&")}`;
+}
+
+/** Node.js writes headers as Latin-1, and HTTP drops spaces at their ends. */
+export function headerOf(key: string): string {
+  if (/^$|^ | $|\p{Cc}/u.test(key)) {
+    throw new CoterieError("bad_argument",
+      `invalid idempotency key ${JSON.stringify(key)}: use a non-empty string without ` +
+      "control characters or leading or trailing spaces");
+  }
+  return Buffer.from(key).toString("latin1");
 }
 
 export function guardQuery(guard: Guard | undefined): Request["query"] {

@@ -1,7 +1,7 @@
 // A worker of any kind: one shift after the other, until it is closed.
 import { CoterieError, ignore, messageOf } from "./errors.js";
 import { Fatal, Shift, type Trade, type WorkLine } from "./shift.js";
-import { isFinal, Pacing, type Opened, type Transport } from "./transport.js";
+import { isFinal, Pacing, type Transport } from "./transport.js";
 import type { CallOptions } from "./types.js";
 import { later, Scope } from "./waiting.js";
 
@@ -28,8 +28,45 @@ export interface WorkerOptions extends CallOptions {
   onError?: ((error: unknown) => void) | undefined;
 }
 
+/** @internal */
+export type Report = (error: unknown) => void;
+
+/** @internal Receives and handles work for as long as one stream or session lasts. */
+export interface WorkLoop {
+  /** Settles after all handlers have returned. Throws if the stream or session was lost. */
+  run(): Promise<void>;
+  /** Stops accepting work. */
+  finish(): void;
+  /** Aborts the signals of the running handlers. */
+  stopAll(why: Error): void;
+}
+
+/** @internal Registers a worker. `lasting` is set when the worker reconnects. */
+export type Connector =
+  (course: CallOptions & { lasting?: boolean }, report: Report) => Promise<WorkLoop>;
+
+/** @internal Returns a connector for work that is bound to a request. */
+export function streamConnector<W>(transport: Transport, trade: Trade<W>): Connector {
+  const request = { ...trade.request, method: "POST" } as const;
+  const door = trade.stays ? transport.first : undefined;
+  return async (course, report) => {
+    const opened = await transport.open<WorkLine<W>>(request, { ...course, door });
+    return new Shift(transport, opened, trade, report);
+  };
+}
+
 function warn(error: unknown): void {
   process.emitWarning(messageOf(error), "CoterieWorker");
+}
+
+function reporterOf(options: WorkerOptions): Report {
+  return (error) => {
+    try {
+      (options.onError ?? warn)(error);
+    } catch (another) {
+      warn(another);
+    }
+  };
 }
 
 /**
@@ -39,10 +76,10 @@ function warn(error: unknown): void {
 export class Worker implements AsyncDisposable {
   /** Resolves when the worker has closed. Rejects on a permanent error, e.g. a revoked token. */
   readonly done: Promise<void>;
-  readonly #transport: Transport;
+  readonly #report: Report;
   readonly #options: WorkerOptions;
   readonly #closing = new Scope();
-  #shift: Pick<Shift<never>, "finish" | "stopAll"> | undefined;
+  #shift: WorkLoop | undefined;
   #closed: Promise<void> | undefined;
 
   private constructor(
@@ -50,7 +87,7 @@ export class Worker implements AsyncDisposable {
     options: WorkerOptions,
     run: (worker: Worker) => Promise<void>,
   ) {
-    this.#transport = transport;
+    this.#report = reporterOf(options);
     this.#options = options;
     const close = (): Promise<void> => this.close();
     transport.workers.add(close);
@@ -59,20 +96,20 @@ export class Worker implements AsyncDisposable {
   }
 
   /** @internal */
-  static async start<W>(
+  static async start(
     transport: Transport,
     options: WorkerOptions,
-    trade: Trade<W>,
+    connect: Connector,
   ): Promise<Worker> {
-    const request = { ...trade.request, method: "POST" } as const;
-    const door = trade.stays ? transport.first : undefined;
     const { signal, timeoutMs } = options;
-    const opened = await transport.open<WorkLine<W>>(request, { door, signal, timeoutMs });
-    if (transport.closing.aborted) opened.stream.close();
     transport.closing.throwIfAborted();
-    const reopen = (closing: AbortSignal): Promise<typeof opened> =>
-      transport.open(request, { door, signal: closing, lasting: true });
-    return new Worker(transport, options, (worker) => worker.#run(trade, opened, reopen));
+    const first = await connect({ signal, timeoutMs }, reporterOf(options));
+    if (transport.closing.aborted) {
+      first.finish();
+      first.run().catch(ignore);
+      throw transport.closing.reason;
+    }
+    return new Worker(transport, options, (worker) => worker.#run(first, connect));
   }
 
   /**
@@ -96,38 +133,22 @@ export class Worker implements AsyncDisposable {
     clearTimeout(grace);
   }
 
-  async #run<W>(
-    trade: Trade<W>,
-    opened: Opened<WorkLine<W>>,
-    reopen: (closing: AbortSignal) => Promise<Opened<WorkLine<W>>>,
-  ): Promise<void> {
+  async #run(first: WorkLoop, connect: Connector): Promise<void> {
     const { signal } = this.#closing;
     const pacing = new Pacing();
-    for (;;) {
-      const shift = (this.#shift = new Shift(this.#transport, opened, trade, this.#report));
-      if (signal.aborted) shift.finish();
+    this.#shift = first;
+    do {
       try {
-        await shift.run();
-      } catch (error) {
-        if (isFinal(error)) throw error instanceof Fatal ? error.cause : error;
-        this.#transport.avoid(opened.door);
-        this.#report(error);
-      }
-      try {
-        await pacing.wait(signal);
-        opened = await reopen(signal);
+        this.#shift ??= await connect({ signal, timeoutMs: Infinity, lasting: true }, this.#report);
+        if (signal.aborted) this.#shift.finish();
+        await this.#shift.run();
       } catch (error) {
         if (error === signal.reason) return;
-        throw error;
+        if (isFinal(error)) throw error instanceof Fatal ? error.cause : error;
+        this.#report(error);
       }
-    }
+      this.#shift = undefined;
+      await pacing.wait(signal).catch(ignore);
+    } while (!signal.aborted);
   }
-
-  readonly #report = (error: unknown): void => {
-    try {
-      (this.#options.onError ?? warn)(error);
-    } catch (another) {
-      warn(another);
-    }
-  };
 }

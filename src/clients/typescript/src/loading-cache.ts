@@ -1,0 +1,244 @@
+// Caches that load their own values and apply the cluster's invalidations.
+import { CacheStore } from "./cache-store.js";
+import { Cache, type CacheEvent } from "./caches.js";
+import { CoterieError, messageOf } from "./errors.js";
+import type { Feed } from "./feed.js";
+import { CALL, checkInteger, rejectUnknown } from "./options.js";
+import type { Sessions } from "./sessions.js";
+import type { CallOptions } from "./types.js";
+
+export interface ExpiryOptions {
+  /** A value expires this long after it was loaded. By default, it does not. */
+  expireAfterWriteMs?: number | undefined;
+  /** A value expires this long after it was last read. By default, it does not. */
+  expireAfterAccessMs?: number | undefined;
+}
+
+export interface LoadingCacheOptions<K, V> extends ExpiryOptions {
+  /** Above this many entries, the least recently used one is evicted. Defaults to 10,000. */
+  maxEntries?: number | undefined;
+  /**
+   * Converts a key to the string that identifies it across the cluster. Strings, integers and
+   * booleans need no encoder, and are encoded as in the other languages.
+   */
+  encodeKey?: ((key: K) => string) | undefined;
+  /** Returns the cache tags of a loaded value, for `invalidateTag`. */
+  tags?: ((key: K, value: V) => readonly string[]) | undefined;
+}
+
+export interface EvictOptions extends CallOptions {
+  /** If true, the call resolves only after all live nodes have received the invalidation. */
+  wait?: boolean | undefined;
+}
+
+export interface CacheStats {
+  /** The number of values in memory. */
+  size: number;
+  hits: number;
+  misses: number;
+  loads: number;
+  loadFailures: number;
+}
+
+/** @internal */
+export const EXPIRY = ["expireAfterWriteMs", "expireAfterAccessMs"];
+
+function encodePrimitive(key: unknown): string {
+  const isExact = ["string", "bigint", "boolean"].includes(typeof key) || Number.isSafeInteger(key);
+  if (isExact) return String(key);
+  throw new CoterieError("bad_argument",
+    "a cache key must be a string, an integer or a boolean, unless the cache has encodeKey");
+}
+
+/**
+ * An in-process cache that calls your loader for missing values and applies invalidations from the
+ * whole cluster. It caches nothing while it may be missing invalidations, or after it is closed.
+ */
+export class LoadingCache<K, V> implements AsyncDisposable {
+  readonly name: string;
+  readonly #cache: Cache;
+  readonly #loader: (key: K) => V | Promise<V>;
+  readonly #encode: (key: K) => string;
+  readonly #tags: LoadingCacheOptions<K, V>["tags"];
+  readonly #store: CacheStore<V>;
+  /** An invalidation removes a load from here, so that its value is neither stored nor shared. */
+  readonly #loads = new Map<string, Promise<V>>();
+  readonly #counts = { hits: 0, misses: 0, loads: 0, loadFailures: 0 };
+  readonly #feed: Feed<CacheEvent>;
+  readonly #following: Promise<void>;
+  #isVerified = false;
+
+  private constructor(
+    sessions: Sessions,
+    name: string,
+    loader: (key: K) => V | Promise<V>,
+    options: LoadingCacheOptions<K, V>,
+  ) {
+    const { maxEntries = 10_000, expireAfterWriteMs = Infinity } = options;
+    const { expireAfterAccessMs = Infinity } = options;
+    this.name = name;
+    this.#cache = new Cache(sessions.transport, name);
+    this.#loader = loader;
+    this.#encode = options.encodeKey ?? encodePrimitive;
+    this.#tags = options.tags;
+    this.#store = new CacheStore({ maxEntries, expireAfterWriteMs, expireAfterAccessMs });
+    this.#feed = this.#cache.follow();
+    this.#following = this.#feed.ready.then(() => this.#follow(sessions), () => undefined);
+  }
+
+  /** @internal */
+  static async open<K, V>(
+    sessions: Sessions,
+    name: string,
+    loader: (key: K) => V | Promise<V>,
+    options: LoadingCacheOptions<K, V>,
+  ): Promise<LoadingCache<K, V>> {
+    rejectUnknown("loadingCache", options, [...EXPIRY, "maxEntries", "encodeKey", "tags"]);
+    for (const limit of ["maxEntries", "expireAfterWriteMs", "expireAfterAccessMs"] as const) {
+      checkInteger(limit, options[limit], 1);
+    }
+    const cache = new LoadingCache(sessions, name, loader, options);
+    await cache.#feed.ready;
+    // The feed's initial reset has arrived. Applying it later would discard the first load.
+    await new Promise((resolve) => setImmediate(resolve));
+    return cache;
+  }
+
+  /**
+   * Returns the key's value, and loads it if it is not cached. Concurrent calls for one key share a
+   * load. If the loader throws, they all throw that error and nothing is cached.
+   */
+  async get(key: K): Promise<V> {
+    const encoded = this.#encode(key);
+    const cached = this.#store.get(encoded);
+    ++this.#counts[cached ? "hits" : "misses"];
+    return cached ? cached.value : (this.#loads.get(encoded) ?? this.#load(key, encoded));
+  }
+
+  /** Returns the key's cached value, or `undefined` if there is none. Never calls the loader. */
+  peek(key: K): V | undefined {
+    return this.#store.get(this.#encode(key))?.value;
+  }
+
+  /** Evicts the key from this cache immediately, and then from all caches with the same name. */
+  async invalidate(key: K, options: EvictOptions = {}): Promise<void> {
+    await this.#invalidate({ key: this.#encode(key) }, options);
+  }
+
+  /** Evicts the entries that have this cache tag, cluster-wide. */
+  invalidateTag(tag: string, options: EvictOptions = {}): Promise<void> {
+    return this.#invalidate({ mark: tag }, options);
+  }
+
+  /** Evicts all entries, cluster-wide. */
+  invalidateAll(options: EvictOptions = {}): Promise<void> {
+    return this.#invalidate({}, options);
+  }
+
+  /** Returns the statistics of this object since it was created. */
+  stats(): CacheStats {
+    return { size: this.#store.size, ...this.#counts };
+  }
+
+  /** Frees the values and stops receiving invalidations. Closing the client does the same. */
+  async close(): Promise<void> {
+    await this.#feed.close();
+    await this.#following;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #load(key: K, encoded: string): Promise<V> {
+    const isCurrent = (): boolean => this.#loads.get(encoded) === load;
+    const load: Promise<V> = Promise.resolve().then(async () => {
+      ++this.#counts.loads;
+      try {
+        const value = await this.#loader(key);
+        const tags = this.#tags?.(key, value) ?? [];
+        if (isCurrent() && this.#isVerified) this.#store.set(encoded, value, tags);
+        return value;
+      } catch (error) {
+        ++this.#counts.loadFailures;
+        throw error;
+      } finally {
+        if (isCurrent()) this.#loads.delete(encoded);
+      }
+    });
+    this.#loads.set(encoded, load);
+    return load;
+  }
+
+  async #invalidate(what: { key?: string; mark?: string }, options: EvictOptions): Promise<void> {
+    rejectUnknown("an invalidation", options, [...CALL, "wait"]);
+    this.#evict(what);
+    await this.#cache.invalidate({ ...options, ...what });
+  }
+
+  #evict({ key, mark }: { key?: string; mark?: string } = {}): void {
+    if (key !== undefined) {
+      this.#loads.delete(key);
+      this.#store.delete(key);
+      return;
+    }
+    // The tags of a value are unknown until its load has finished.
+    this.#loads.clear();
+    if (mark === undefined) this.#store.clear();
+    else this.#store.deleteTagged(mark);
+  }
+
+  async #follow({ lifecycle }: Sessions): Promise<void> {
+    const participant = { activate: (): void => { this.#evict(); } };
+    lifecycle.participants.add(participant);
+    try {
+      for await (const event of this.#feed) {
+        if (event.type === "verified" && event.is === this.#isVerified) continue;
+        if (event.type === "verified") this.#isVerified = event.is;
+        this.#evict(event.type === "invalidated" ? event : {});
+      }
+    } catch (error) {
+      process.emitWarning(`cache ${this.name} is disabled: ${messageOf(error)}`, "CoterieCache");
+    } finally {
+      lifecycle.participants.delete(participant);
+      this.#isVerified = false;
+      this.#evict();
+    }
+  }
+}
+
+/** A single cached value that is loaded on demand and can be reset from anywhere in the cluster. */
+export class CachedReference<V> implements AsyncDisposable {
+  readonly name: string;
+  readonly #cache: LoadingCache<string, V>;
+
+  /** @internal */
+  constructor(cache: LoadingCache<string, V>) {
+    this.name = cache.name;
+    this.#cache = cache;
+  }
+
+  /** Returns the value, and loads it if it is not cached. */
+  get(): Promise<V> {
+    return this.#cache.get("");
+  }
+
+  /** Returns the cached value, or `undefined` if there is none. Never calls the loader. */
+  peek(): V | undefined {
+    return this.#cache.peek("");
+  }
+
+  /** Evicts the value here immediately, and then from all references with the same name. */
+  reset(options: EvictOptions = {}): Promise<void> {
+    return this.#cache.invalidateAll(options);
+  }
+
+  /** Frees the value and stops receiving invalidations. Closing the client does the same. */
+  close(): Promise<void> {
+    return this.#cache.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

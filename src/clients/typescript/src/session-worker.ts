@@ -1,0 +1,214 @@
+// Runs the handlers of one queue worker or job runner for the lifetime of one session.
+import { CoterieError, hasCode, ignore, messageOf } from "./errors.js";
+import type { Lifecycle, Participant } from "./lifecycle.js";
+import { registrationOf } from "./registration.js";
+import type { Outcome, Receiver, Registration, WorkKind } from "./registration.js";
+import type { Delivery, Session } from "./session.js";
+import type { Sessions } from "./sessions.js";
+import { perform, type Trade } from "./shift.js";
+import type { CallOptions } from "./types.js";
+import { Condition, now, Scope, Silence, within } from "./waiting.js";
+import { streamConnector, type Connector, type Report, type WorkLoop } from "./worker.js";
+
+/** How long a passivation waits for the handlers that it has asked to stop. */
+export const STOP_MS = 2_000;
+
+const OUTCOMES = {
+  done: "done", again: "retry", failed: "reject", back: "requeue", lost: "lost",
+} as const;
+
+export interface Subscription<W> {
+  kind: WorkKind;
+  name: string;
+  concurrency: number;
+  trade: Trade<W>;
+}
+
+interface Task {
+  delivery: Delivery;
+  stop: Scope;
+  startedAt: number;
+  isReported: boolean;
+}
+
+export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
+  readonly concurrency: number;
+  readonly #session: Session;
+  readonly #lifecycle: Lifecycle;
+  readonly #trade: Trade<W>;
+  readonly #registration: Registration;
+  readonly #report: Report;
+  /** The deliveries whose handlers have not returned. */
+  readonly #tasks = new Set<Task>();
+  readonly #changed = new Condition();
+  /** The number of deliveries whose results are not committed. */
+  #unsettled = 0;
+  /** The number of those deliveries that wait to be started. */
+  #deferred = 0;
+  /** Deliveries can arrive before the registration is confirmed. They wait for `run`. */
+  #isRunning = false;
+  #leaving: Promise<void> | undefined;
+
+  constructor(session: Session, lifecycle: Lifecycle, of: Subscription<W>, report: Report) {
+    this.concurrency = of.concurrency;
+    this.#session = session;
+    this.#lifecycle = lifecycle;
+    this.#trade = of.trade;
+    this.#registration = registrationOf(session, of.kind, of.name);
+    this.#report = report;
+  }
+
+  get load(): number {
+    return this.#tasks.size;
+  }
+
+  /** Registers the worker. After a failure, the registration is undone in the background. */
+  async register({ signal, timeoutMs = Infinity }: CallOptions): Promise<this> {
+    let refusal: Error | undefined;
+    this.#registration.receivers.add(this);
+    try {
+      await within(this.#registration.update((error) => (refusal = error)), timeoutMs, signal);
+      return this;
+    } catch (error) {
+      this.finish();
+      if (!(error instanceof Silence)) throw error;
+      const message = `cannot register the worker: ${error.message}`;
+      throw refusal ?? new CoterieError("unavailable", message, { repeat: "safe" });
+    }
+  }
+
+  async run(): Promise<void> {
+    const session = this.#session;
+    const cleanups = [
+      session.watch(),
+      session.changed.subscribe(() => { this.#applyState(); }),
+      this.#lifecycle.changed.subscribe(() => { this.#changed.notify(); }),
+      () => this.#lifecycle.participants.delete(this),
+    ];
+    this.#lifecycle.participants.add(this);
+    this.#isRunning = true;
+    this.#changed.notify();
+    await this.#changed.until(() => this.#isOver && this.#unsettled === 0);
+    await this.#leaving;
+    for (const cleanup of cleanups) cleanup();
+    if (session.ended.aborted) throw lostWork(session);
+  }
+
+  finish(): void {
+    this.#leaving ??= this.#leave();
+    this.#changed.notify();
+  }
+
+  stopAll(why: Error): void {
+    for (const task of this.#tasks) task.stop.abort(why);
+    this.#changed.notify();
+  }
+
+  receive(delivery: Delivery): void {
+    void this.#handle({ delivery, stop: new Scope(), startedAt: now(), isReported: false });
+  }
+
+  drain(_: Error, drainMs: number): Promise<unknown> {
+    return this.#changed.until(() => this.#unsettled === this.#deferred, drainMs);
+  }
+
+  async surrender(why: Error): Promise<void> {
+    this.stopAll(why);
+    await this.drain(why, STOP_MS);
+    // A queue entry stays with its handler, because another worker would otherwise overlap with it.
+    const runs = [...this.#tasks]
+      .filter(({ delivery }) => delivery.run && this.#session.started.has(delivery.ticket));
+    const outcome = { what: "reject", stopped: true, message: why.message } as const;
+    await Promise.all(runs.map((task) => this.#settle(task, outcome)));
+  }
+
+  get #isOver(): boolean {
+    return this.#leaving !== undefined || this.#session.ended.aborted;
+  }
+
+  #applyState(): void {
+    const { ended, state } = this.#session;
+    if (ended.aborted) this.stopAll(lostWork(this.#session));
+    for (const { delivery, stop } of state.stop.size > 0 ? this.#tasks : []) {
+      if (!state.stop.has(delivery.ticket)) continue;
+      stop.abort(new CoterieError("closed", "the cluster asked this handler to stop"));
+    }
+    this.#changed.notify();
+  }
+
+  /** Unregisters the worker, and polls until no delivery for it can be on its way. */
+  async #leave(): Promise<void> {
+    const session = this.#session;
+    this.#registration.receivers.delete(this);
+    const updated = this.#registration.update();
+    // The remaining workers keep polling, and take over late deliveries.
+    if (this.#registration.receivers.size > 0) {
+      await within(updated, STOP_MS).catch(ignore);
+      return;
+    }
+    try {
+      await session.drainTo(await updated);
+    } catch (error) {
+      session.lapse(`a worker could not unregister: ${messageOf(error)}`, error);
+    }
+  }
+
+  async #handle(task: Task): Promise<void> {
+    ++this.#unsettled;
+    this.#tasks.add(task);
+    const outcome = await this.#execute(task);
+    this.#tasks.delete(task);
+    await this.#settle(task, outcome);
+    --this.#unsettled;
+    this.#changed.notify();
+  }
+
+  async #execute({ delivery, stop }: Task): Promise<Outcome> {
+    const session = this.#session;
+    const isCancelled = (): boolean => session.state.stop.has(delivery.ticket);
+    const isRefused = (): boolean => this.#isOver || !session.state.active ||
+      stop.signal.aborted || isCancelled();
+    // After an activation, work waits until the listeners have run and the caches are cleared.
+    ++this.#deferred;
+    await this.#changed.until(() =>
+      isRefused() || (this.#isRunning && this.#lifecycle.state === "active"));
+    --this.#deferred;
+    if (!session.isValid() || isRefused()) return { what: "requeue", stopped: isCancelled() };
+
+    session.started.add(delivery.ticket);
+    const result = await perform(this.#trade, delivery as W, stop, this.#report);
+    const stopped = isCancelled();
+    let what: Outcome["what"] = OUTCOMES[result.what];
+    if (what === "requeue" && this.#trade.startsOnce) what = stopped ? "reject" : "lost";
+    // One invalid field would make the node refuse the results of other handlers in the same batch.
+    const message = result.message && Buffer.from(result.message).toString();
+    const { pauseMs = NaN } = result;
+    const isUsable = Number.isSafeInteger(pauseMs) && pauseMs >= 0;
+    return { what, message, stopped, pauseMs: isUsable ? pauseMs : undefined };
+  }
+
+  async #settle(task: Task, outcome: Outcome): Promise<void> {
+    if (task.isReported) return;
+    task.isReported = true;
+    const tookMs = Math.round(now() - task.startedAt);
+    try {
+      await this.#registration.report(task.delivery, { ...outcome, tookMs });
+    } catch (error) {
+      if (!hasCode(error, "session_ended", "indeterminate")) this.#report(error);
+    }
+  }
+}
+
+/** Returns the error for the handlers of a session that has ended. */
+export function lostWork({ ended }: Session): CoterieError {
+  const message = `the worker lost its work items because ${messageOf(ended.reason)}`;
+  return new CoterieError("lock_lost", message, { cause: ended.reason });
+}
+
+/** Registers a worker with the client's session, or opens a work stream if there is no session. */
+export function sessionConnector<W>(sessions: Sessions, subscription: Subscription<W>): Connector {
+  const fallback = streamConnector(sessions.transport, subscription.trade);
+  return (course, report) => sessions.use(course, (session, remaining) => session
+    ? new SessionWorker(session, sessions.lifecycle, subscription, report).register(remaining)
+    : fallback({ ...course, ...remaining }, report));
+}

@@ -1,0 +1,195 @@
+// The successive sessions of one client: opening them on demand, the fallback, and closing them.
+import { randomBytes } from "node:crypto";
+
+import { leaseTime } from "./clock.js";
+import type { Answer } from "./door.js";
+import { CoterieError, hasCode, isCommitted, unless } from "./errors.js";
+import type { Identity } from "./identity.js";
+import { Lifecycle } from "./lifecycle.js";
+import { Pausing } from "./pausing.js";
+import { GRACE_MS, Session, type Grant } from "./session.js";
+import type { Transport } from "./transport.js";
+import type { CallOptions } from "./types.js";
+import { now, pause, Scope, Silence, within } from "./waiting.js";
+import { fromJson, toJson, type Request } from "./wire.js";
+
+/** How long the client remembers that the cluster does not support sessions. */
+const FALLBACK_MS = 30_000;
+
+/** One opening of a session, shared by all callers. It is cancelled when the last one leaves. */
+interface Opening {
+  scope: Scope;
+  callers: number;
+  result: Promise<Session | undefined>;
+}
+
+/** The sessions of all clients in this process that have not been closed. */
+const unclosed = new Set<Session>();
+
+/** Other `beforeExit` listeners run first. If one starts a write, the event is emitted again. */
+function closeBeforeExit(): void {
+  setImmediate(() => {
+    for (const session of unclosed) if (!session.isWriting) void session.close();
+  });
+}
+
+export class Sessions {
+  readonly transport: Transport;
+  readonly identity: Identity;
+  readonly pausing: Pausing;
+  readonly lifecycle = new Lifecycle();
+  #current: Session | undefined;
+  #opening: Opening | undefined;
+  #lastFailure: unknown;
+  #fallsBackUntil = 0;
+
+  constructor(transport: Transport, identity: Identity) {
+    this.transport = transport;
+    this.identity = identity;
+    this.pausing = new Pausing(transport, identity);
+    transport.onClose = () => this.#close();
+  }
+
+  /** Returns a valid session, or `undefined` if sessions are turned off or unsupported. */
+  async get(options: CallOptions & { background?: boolean }): Promise<Session | undefined> {
+    const timeoutMs = this.transport.timeoutOf(options);
+    options.signal?.throwIfAborted();
+    this.transport.closed.throwIfAborted();
+    if (this.#current?.isValid()) return this.#current;
+    if (!this.identity.usesSessions || now() < this.#fallsBackUntil) return undefined;
+    if (!this.#opening) {
+      const scope = new Scope(this.transport.closed);
+      this.#opening = { scope, callers: 0, result: this.#open(scope.signal) };
+    }
+    const opening = this.#opening;
+    ++opening.callers;
+    try {
+      return await within(opening.result, timeoutMs, options.signal, options);
+    } catch (error) {
+      if (!(error instanceof Silence)) throw error;
+      const cause = this.#lastFailure;
+      if (cause instanceof CoterieError && cause.repeat === "safe") throw cause;
+      const message = `cannot open a session: ${error.message}`;
+      throw new CoterieError("unavailable", message, { repeat: "safe", cause });
+    } finally {
+      if (--opening.callers === 0) {
+        this.#opening = undefined;
+        opening.scope.abort();
+        opening.scope.leave();
+      }
+    }
+  }
+
+  /**
+   * Calls `action` with the result of `get` and the remaining time. Calls it again if it had no
+   * effect because the session ended or the cluster was at a temporary limit.
+   */
+  async use<T>(
+    options: CallOptions,
+    action: (session: Session | undefined, remaining: CallOptions) => Promise<T>,
+  ): Promise<T> {
+    const deadline = now() + this.transport.timeoutOf(options);
+    const scope = new Scope(options.signal, this.transport.closed);
+    const left = (signal: AbortSignal | undefined): CallOptions =>
+      ({ signal, timeoutMs: Math.max(deadline - now(), 1) });
+    try {
+      for (;;) {
+        const session = await this.get(left(options.signal));
+        try {
+          return await action(session, left(session ? scope.signal : options.signal));
+        } catch (error) {
+          options.signal?.throwIfAborted();
+          const limitMs = isCommitted(error) ? error.retryAfterMs : undefined;
+          const pauseMs = hasCode(error, "session_ended") ? 20 : limitMs;
+          if (pauseMs === undefined || now() + pauseMs >= deadline) throw error;
+          await pause(pauseMs, scope.signal);
+        }
+      }
+    } finally {
+      scope.leave();
+    }
+  }
+
+  /** Like `use`, but throws instead of falling back. The error message names `feature`. */
+  require<T>(
+    feature: string,
+    options: CallOptions,
+    action: (session: Session, remaining: CallOptions) => Promise<T>,
+  ): Promise<T> {
+    return this.use(options, (session, remaining) => {
+      if (session) return action(session, remaining);
+      throw this.identity.usesSessions
+        ? new CoterieError("not_found", `${feature} requires sessions: upgrade all nodes to 0.4.0`)
+        : new CoterieError("bad_argument", `${feature} requires sessions, which are turned off`);
+    });
+  }
+
+  /** Executes a write exactly once if sessions are available, and at most once otherwise. */
+  write(request: Request, options: CallOptions): Promise<Answer> {
+    return this.use(options, (session, remaining) =>
+      session ? session.write(request, remaining) : this.transport.send(request, remaining));
+  }
+
+  async json<T>(request: Request, options: CallOptions): Promise<T> {
+    return fromJson((await this.write(request, options)).body) as T;
+  }
+
+  async #open(signal: AbortSignal): Promise<Session | undefined> {
+    const session = await unless("not_found", this.#request(signal));
+    if (!session) {
+      this.#fallsBackUntil = now() + FALLBACK_MS;
+      return undefined;
+    }
+    if (unclosed.size === 0) process.on("beforeExit", closeBeforeExit);
+    unclosed.add(session);
+    void session.closed.then(() => {
+      unclosed.delete(session);
+      if (unclosed.size === 0) process.off("beforeExit", closeBeforeExit);
+    });
+    try {
+      await this.pausing.attach(session, signal);
+      signal.throwIfAborted();
+    } catch (error) {
+      if (!signal.aborted && !session.isValid()) return this.#open(signal);
+      void session.close();
+      throw error;
+    }
+    this.#current = session;
+    this.lifecycle.attach(session);
+    return session;
+  }
+
+  #request(signal: AbortSignal): Promise<Session> {
+    const { transport, identity: { fields } } = this;
+    let [key, firstSentAt] = ["", -Infinity];
+    this.#lastFailure = undefined;
+    const course = { kind: "free", signal, timeoutMs: Infinity, background: true } as const;
+    return transport.persist(course, async (turn) => {
+      // Validity counts from a key's first attempt, so an old key would leave no time to renew.
+      if (leaseTime() - firstSentAt > fields.ttlMs / 3) {
+        [key, firstSentAt] = [randomBytes(16).toString("hex"), leaseTime()];
+      }
+      const body = toJson({ key, ...fields, paused: this.pausing.startsPaused });
+      try {
+        const answer = await transport.attempt({ method: "POST", path: "sessions", body }, turn);
+        const grant = fromJson(answer.body) as Grant;
+        if (!(grant.handle && grant.validMs > 0 && grant.ttlMs > 0 && grant.window > 0)) {
+          throw new CoterieError("bad_answer", "the response does not describe a session");
+        }
+        return new Session(transport, grant, firstSentAt, fields.process);
+      } catch (error) {
+        this.#lastFailure = error;
+        throw error;
+      }
+    });
+  }
+
+  async #close(): Promise<void> {
+    const own = [...unclosed].filter((session) => session.transport === this.transport);
+    await Promise.all(own.map(async (session) => {
+      // Pending releases go first, because closing would apply their lock delays.
+      await session.changed.until(() => !session.isWriting, GRACE_MS);
+      await session.close();
+    }));
+  }
+}

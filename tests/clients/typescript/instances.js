@@ -1,0 +1,173 @@
+// Sessions and instances on a real node. The last test passivates that node.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+
+import { Retry } from "coterie";
+
+import {
+  aborted, collect, eventually, finish, gate, open, order, take, test, world,
+} from "./harness.js";
+
+const { data, url } = world.one.s;
+const cluster = await open(data);
+const { admin } = cluster;
+
+function statesOf(client) {
+  const states = [];
+  client.instance.onState((state) => states.push(state));
+  return states;
+}
+
+await test("instances are listed and watched, and their ephemeral keys end", async (use) => {
+  const lists = collect(use(cluster.watchInstances("shop")));
+  const tags = { rack_name: "7" };
+  const web = use(await open(url, { application: "shop", instance: "w", tags, advertise: "w:80" }));
+  await web.instance.register();
+  await web.values.put("online/w", "", { ephemeral: true });
+  const held = await web.lock("listed");
+  const [info] = await cluster.instances("shop");
+  assert.deepEqual([typeof info.session, info.instance, info.address, info.tags, info.locks],
+    ["string", "w", "w:80", tags, ["listed"]]);
+  await eventually(() => lists.at(-1)?.length === 1);
+  await held.release();
+  await web.close();
+  await eventually(() => lists.at(-1).length === 0);
+  assert.equal(await cluster.values.get("online/w"), undefined);
+});
+
+await test("an idle session lets the process exit, and is then closed", async () => {
+  const options = { ...world, addresses: url };
+  const program = `import { connect } from "coterie";
+    const { addresses, token, caFile } = JSON.parse(process.argv[1]);
+    const cluster = await connect({ addresses, token, caFile, sessionTtlMs: 600_000 });
+    cluster.instance.onState(() => {});
+    await (await cluster.lock("exit")).release();
+    await cluster.values.put("exit", "", { ephemeral: true });
+    console.log(cluster.instance.application, cluster.instance.name);`;
+  const words = ["--input-type=module", "-e", program, JSON.stringify(options)];
+  const env = { ...process.env, COTERIE_APP: "script", COTERIE_INSTANCE: "one" };
+  const output = await promisify(execFile)(process.execPath, words, { env, timeout: 90_000 });
+  assert.deepEqual(output, { stdout: "script one\n", stderr: "" });
+  await eventually(async () => !(await cluster.values.get("exit")));
+});
+
+await test("a remote listener omits only its own client, without a gap", async (use) => {
+  const [own, other] = [cluster, use(await open(data))].map((client) => client.channel("own"));
+  const feed = use(own.listen({ remote: true }));
+  await feed.ready;
+  for (const [channel, text] of [[other, "a"], [own, "b"], [other, "c"]]) {
+    await channel.publish(text);
+  }
+  assert.deepEqual((await take(feed, 2)).map((one) => one.text), ["a", "c"]);
+});
+
+await test("each named instance processes every journal entry", async (use) => {
+  const journalOf = async (instance) => use(await open(data, { instance })).journal("named");
+  const [a, twin, b, c] = await Promise.all(["a", "a", "b", "c"].map(journalOf));
+  await a.appendAll(["1", "2", "3"]);
+  const seen = { a: [], b: [] };
+  const record = (name, batch) => seen[name].push(batch.map((one) => one.message).join(""));
+  for (const journal of [a, a, twin]) {
+    await journal.process("index", (batch) => record("a", batch), { limit: 1 });
+  }
+  await b.process("index", (batch, { doneUpTo }) => {
+    doneUpTo(batch[0].id);
+    if (record("b", batch) === 1) throw new Retry("not yet", { pauseMs: 1 });
+  });
+  await eventually(() => seen.b.length === 2);
+  await a.append("4");
+  await eventually(async () => (await a.count("index")) + (await b.count("index")) === 0);
+  assert.deepEqual(seen, { a: ["1", "2", "3", "4"], b: ["123", "23", "4"] });
+  assert.deepEqual([await c.count("index"), (await c.peek("index"))[0].message], [4, "1"]);
+  await c.reset("index");
+  assert.deepEqual(await c.peek("index"), []);
+});
+
+await test("workers share a queue, and clients share a runner's name", async (use) => {
+  const queue = cluster.queue("send-email");
+  const done = [];
+  const start = (concurrency) => queue.work(({ id }) => done.push(id), { concurrency });
+  const [first] = (await Promise.all([start(5), start(20)])).map(use);
+  assert.equal((await queue.info()).places, 25);
+  const adding = Promise.all(Array.from({ length: 300 }, () => queue.add("m")));
+  await eventually(() => done.length);
+  await first.close();
+  await eventually(async () => (await queue.info()).totals.done === 300);
+  assert.deepEqual([done.sort(), (await queue.info()).places], [(await adding).sort(), 20]);
+
+  for (const site of ["x", "y"]) {
+    await use(await open(data, { tags: { site } })).jobs.runner("shared", () => site);
+  }
+  await cluster.jobs.put("tagged", { runner: "shared", cron: "0 3 1 1 *", tags: { site: "y" } });
+  await cluster.jobs.run("tagged");
+  const message = await eventually(async () => (await cluster.jobs.history("tagged"))[0]?.message);
+  assert.equal(message, "y");
+});
+
+await test("a runner also receives its node's local jobs", async (use) => {
+  const ran = gate();
+  use(await cluster.jobs.runner("local", ({ job }) => ran.open(job)));
+  await order("run", "s", "job", "add", "tidy", "--local", "--every", "1s", "--runner", "local");
+  assert.equal(await ran, "tidy");
+  await cluster.jobs.remove("tidy");
+});
+
+await test("passivation drains and releases, and activation clears caches", async (use) => {
+  const client = use(await open(data, { instance: "standby" }));
+  const events = statesOf(client);
+  const cache = await client.loadingCache("standby", String);
+  const held = await client.lock("standby");
+  held.lost.addEventListener("abort", () => events.push("lost"));
+  const waiting = assert.rejects(client.lock("standby"), { code: "passive" });
+  const begun = gate();
+  await client.queue("standby").work(async ({ message }) => {
+    begun.open();
+    await aborted(held.ending);
+    events.push(message);
+  });
+  await cluster.queue("standby").addAll(["first", "second"]);
+  await begun;
+  await Promise.all([client.instance.passivate(), waiting]);
+  assert.deepEqual(events.splice(0), ["passivating", "first", "lost", "passive"]);
+  await (await cluster.tryLock("standby")).release();
+  await assert.rejects(client.lock("another"), { code: "passive" });
+
+  const { instance: restarted } = use(await open(data, { instance: "standby" }));
+  await restarted.register();
+  assert(!restarted.active);
+  await cache.get(1);
+  await admin.activateInstance("default", "standby");
+  await eventually(() => events.length === 3);
+  assert.deepEqual([events, cache.peek(1)], [["activating", "active", "second"], undefined]);
+});
+
+await test("an unnamed instance stays passive in its next session", async (use) => {
+  const client = use(await open(data, { application: "unnamed" }));
+  const states = statesOf(client);
+  await client.instance.register();
+  await admin.passivateInstance("unnamed", client.instance.name);
+  await eventually(() => states.length === 2);
+  const [{ session }] = await cluster.instances("unnamed");
+  await admin.endSession(session);
+  const next = await eventually(async () =>
+    (await cluster.instances("unnamed")).find((one) => one.session !== session));
+  assert.deepEqual([next.instance, next.state], [client.instance.name, "passive"]);
+  await client.instance.activate();
+  assert.deepEqual(states, ["passivating", "passive", "activating", "active"]);
+});
+
+await test("clients pause while their node is passive", async (use) => {
+  const client = use(await open(data));
+  const held = await client.lock("paused");
+  await admin.updateNode({ active: false, drainMs: 0 });
+  assert.equal((await aborted(held.lost)).cause.code, "passive");
+  const follower = use(await open(data, { followNode: true }));
+  assert(!client.instance.active && !follower.instance.active);
+  await admin.updateNode({ active: true });
+  await eventually(() => client.instance.active && follower.instance.active);
+  await (await follower.lock("paused")).release();
+});
+
+await cluster.close();
+await finish();

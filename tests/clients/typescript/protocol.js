@@ -1,0 +1,269 @@
+// The races of the session protocol, against a scripted node.
+import assert from "node:assert/strict";
+import { performance } from "node:perf_hooks";
+
+import { aborted, eventually, finish, gate, open, take, test } from "./harness.js";
+import { mockNode, state, TTL_MS } from "./session-mock.js";
+
+// A test advances the clock to simulate a frozen process.
+let skippedMs = 0;
+const realNow = performance.now.bind(performance);
+Object.defineProperty(performance, "now", { value: () => realNow() + skippedMs });
+
+const [ACQUIRE, RELEASE] = ["POST session/locks", "DELETE session/locks"];
+const [RENEW, RESULTS, CLOSE] = ["renew", "entries", "close"].map((to) => `POST session/${to}`);
+const committed = (value, index = 10) => (call) => call.reply(value, index);
+const LOCKS = { [ACQUIRE]: committed({ fence: "7" }), [RELEASE]: committed({ released: true }) };
+const QUEUES = { "PUT session/queues": committed({}), [RESULTS]: committed({}) };
+const entry = (id) => ({ ticket: `t${id}`, entry: { id, queue: "q" } });
+/** Under load, the client may repeat any attempt. */
+const distinct = (calls, field) => [...new Set(calls.map((call) => call[field]))];
+const outcomes = (node) => Object.fromEntries(
+  node.seen(RESULTS).flatMap(({ body }) => body.results.map((one) => [one.ticket, one.what])));
+
+await test("an ambiguous write is retried with its number until it has an outcome", async (use) => {
+  const script = [(call) => call.cut(), (call) => call.refuse(503, "no_quorum", "safe")];
+  const outcome = (call) => call.refuse(412, "other_revision", "no", 10);
+  const node = await mockNode(use, { "PUT values": (call) => (script.shift() ?? outcome)(call) });
+  const { values } = await node.connect();
+  await assert.rejects(values.put("k", ""), { code: "other_revision" });
+  node.routes["PUT values"] = (call) => {
+    node.routes["PUT values"] = (retry) => retry.refuse(403, "not_allowed", "no");
+    call.cut();
+  };
+  await assert.rejects(values.put("k", ""), { code: "indeterminate" });
+  await assert.rejects(values.put("k", ""), { code: "not_allowed" });
+  assert.deepEqual(distinct(node.seen("PUT values"), "sequence"), ["1 0 0", "2 1 0", "3 2 2"]);
+});
+
+await test("only unsent writes continue in the next session", async (use) => {
+  const node = await mockNode(use, {
+    "PUT values": (call) => call.handle === "h1"
+      ? call.refuse(410, "session_ended", "no")
+      : call.reply({ revision: 5 }, 10),
+  }, { window: 1 });
+  const { values } = await node.connect();
+  const [sent, unsent] = await Promise.allSettled([values.put("a", ""), values.put("b", "")]);
+  assert.deepEqual([sent.reason.code, unsent.value], ["indeterminate", 5]);
+  const writes = node.seen("PUT values").map(({ handle, query }) => handle + query.name);
+  assert.deepEqual([...new Set(writes)], ["h1a", "h2b"]);
+  assert.match((await eventually(() => node.seen(CLOSE)[0])).sequence, /^0 \d 1$/);
+});
+
+await test("reads and writes leave a silent node, and return to it", async (use) => {
+  const first = await mockNode(use);
+  const second = await mockNode(use, {
+    "PUT values": committed({ revision: 2 }),
+    "GET members": committed({ items: ["second"] }),
+  });
+  const connect = async () => use(await open([first.path, second.path]));
+  const [writer, reader] = [await connect(), await connect()];
+  const results = await Promise.all([writer.values.put("k", ""), reader.members()]);
+  assert.deepEqual(results, [2, ["second"]]);
+  first.routes["GET members"] = committed({ items: ["first"] });
+  skippedMs += 5_000;
+  await eventually(async () => (await reader.members())[0] === "first");
+});
+
+await test("a late renewal does not revive a session", async (use) => {
+  const node = await mockNode(use, LOCKS, { ttl_ms: 30 });
+  const held = await (await node.connect()).lock("l");
+  node.routes[RENEW] = (call) => {
+    skippedMs += TTL_MS;
+    call.reply({ ...state(9), valid_ms: 10 * TTL_MS });
+  };
+  assert.match((await aborted(held.lost)).message, /not renewed/);
+  await assert.rejects(held.release(), { code: "lock_lost" });
+  assert.deepEqual((await eventually(() => node.seen(CLOSE)[0])).body, { started: [] });
+  assert.deepEqual(node.seen(RELEASE), []);
+});
+
+await test("validity counts from the send, and `valid` reads the clock", async (use) => {
+  const node = await mockNode(use, LOCKS, { ttl_ms: 30 });
+  const held = await (await node.connect()).lock("l");
+  const renewed = gate();
+  node.routes[RENEW] = (call) => {
+    node.routes[RENEW] = renewed.open;
+    skippedMs += TTL_MS / 2;
+    call.reply({ ...state(9), valid_ms: TTL_MS });
+  };
+  await renewed;
+  assert(held.valid, "a state from before the grant says nothing about it");
+  skippedMs += TTL_MS / 2;
+  assert(!held.valid && held.lost.aborted);
+});
+
+await test("a state that arrives before the response overrides it", async (use) => {
+  const node = await mockNode(use, { [RELEASE]: LOCKS[RELEASE] });
+  const cluster = await node.connect();
+  cluster.instance.onState(() => {});
+  const acquired = cluster.lock("l");
+  await node.pending(ACQUIRE);
+  await node.publish(20, { locks: [{ request: 2, fence: "8" }] });
+  // Request 1 was granted and then broken. Request 2 waited and was then granted.
+  node.routes[ACQUIRE] = (call) => call.reply({ fence: call.sequence[0] === "1" ? "7" : null }, 10);
+  node.seen(ACQUIRE).at(-1).cut();
+  const held = await acquired;
+  assert.equal(held.fence, "8");
+  node.routes[RESULTS] = QUEUES[RESULTS];
+  assert.equal((await node.publish(15, { work: [entry(1)] })).body.after, 20);
+  assert(held.valid, "an older state is ignored");
+  await node.publish(21);
+  assert.match(held.lost.reason.message, /broken/);
+});
+
+await test("an abandoned acquire is voided", async (use) => {
+  const stop = new AbortController();
+  const node = await mockNode(use, {
+    [ACQUIRE]: () => stop.abort(new Error("enough")),
+    [RELEASE]: (call, count) => (count === 1 ? call.cut() : call.reply({ released: false }, 10)),
+  });
+  await assert.rejects((await node.connect()).lock("l", stop), /enough/);
+  const retry = await eventually(() => node.seen(RELEASE)[1]);
+  assert.deepEqual([retry.query.request, retry.sequence], ["1", "2 1 1"]);
+});
+
+await test("a wait continues in the next session, and a release does not", async (use) => {
+  const waits = (call) => call.handle === "h1" && call.query.name === "busy";
+  const node = await mockNode(use, {
+    [ACQUIRE]: (call) => call.reply({ fence: waits(call) ? null : "7" }, 10),
+    [RELEASE]: (call) => call.refuse(410, "session_ended", "no"),
+  });
+  const cluster = await node.connect();
+  const waiting = cluster.lock("busy");
+  await assert.rejects((await cluster.lock("free")).release(), { code: "indeterminate" });
+  assert((await waiting).valid);
+  assert.deepEqual(distinct(node.seen(RELEASE), "handle"), ["h1"]);
+});
+
+await test("results are batched, and stopped or surplus work does not start", async (use) => {
+  const node = await mockNode(use, QUEUES);
+  const [started, mayEnd] = [[], gate()];
+  const handler = ({ id }) => (started.push(id), mayEnd);
+  await (await node.connect()).queue("q").work(handler, { concurrency: 3 });
+  await node.publish(20, { stop: ["t1"] });
+  await node.publish(15, { work: [entry(1)] });
+  await node.publish(21, { work: [2, 3, 4, 5].map(entry) });
+  await eventually(() => outcomes(node).t5);
+  mayEnd.open();
+  await eventually(() => outcomes(node).t4);
+  assert.deepEqual(started, [2, 3, 4]);
+  assert.deepEqual([outcomes(node).t1, outcomes(node).t5], ["requeue", "requeue"]);
+  const done = ["t2", "t3", "t4"].map((ticket) => ({ ticket, what: "done" }));
+  assert.deepEqual(node.seen(RESULTS).at(-1).body.results, done);
+});
+
+await test("a delivery that arrives after its worker has stopped is requeued", async (use) => {
+  const node = await mockNode(use, QUEUES);
+  const closed = (await (await node.connect()).queue("q").work(assert.fail)).close();
+  await node.publish(9, { work: [entry(1)] });
+  assert.equal(await eventually(() => outcomes(node).t1), "requeue");
+  await closed;
+});
+
+await test("a lapse stops handlers, counts their work, and registers again", async (use) => {
+  const node = await mockNode(use, QUEUES);
+  const [started, errors] = [[], []];
+  await (await node.connect()).queue("q").work(async ({ id }, { signal }) => {
+    started.push(id);
+    skippedMs += TTL_MS;
+    throw await aborted(signal);
+  }, { concurrency: 2, onError: (error) => errors.push(error.code) });
+  const work = { ...state(11), work: [entry(1), entry(2)], tickets: ["t1", "t2"] };
+  node.routes["POST session/poll"] = (call) => call.handle === "h1" && call.reply(work);
+  assert.deepEqual((await eventually(() => node.seen(CLOSE)[0])).body, { started: ["t1"] });
+  await eventually(() => node.seen("PUT session/queues").at(-1).handle === "h2");
+  assert.deepEqual([started, errors, outcomes(node)], [[1], ["lock_lost"], {}]);
+});
+
+await test("a cursor's gap is reported before the cursor moves", async (use) => {
+  let position = 2;
+  const cursor = (call) => {
+    position = Number(call.query.position ?? position);
+    call.reply({ position, trimmed: 5 }, 10);
+  };
+  const node = await mockNode(use, {
+    ...Object.fromEntries(["GET", "POST", "PUT"].map((how) => [`${how} session/cursors`, cursor])),
+    "GET journals": (call) => call.query.watch || call.reply({ items: [{ id: 6 }], next: null }),
+  });
+  const journal = (await node.connect({ instance: "i" })).journal("j");
+  const careless = await journal.process("c", assert.fail, { onError() {} });
+  await assert.rejects(careless.done, { code: "retention_gap" });
+  const events = [];
+  await journal.process("c", (batch) => events.push(batch), { onGap: (gap) => events.push(gap) });
+  await eventually(() => position === 6);
+  assert.deepEqual(events, [{ first: 3, last: 5 }, [{ id: 6 }]]);
+});
+
+await test("only generated keys are automatic, and an empty key is no key", async (use) => {
+  const node = await mockNode(use, { "POST queues": committed({ ids: [1] }) });
+  const queue = (await node.connect()).queue("q");
+  const last = () => node.seen("POST queues").at(-1);
+  await queue.addAll([{ message: "m", key: "" }], { key: "" });
+  assert.deepEqual([last().body.entries, last().sequence], [[{ message: "m" }], "1 0 0 automatic"]);
+  assert.equal(last().key.length, 36);
+  await queue.addAll(["m", { message: "m", key: "own" }]);
+  assert.equal(last().sequence, "2 1 0");
+  await queue.addAll(["m"], { key: "own" });
+  assert.deepEqual([last().key, last().sequence], ["own", "3 2 0"]);
+  node.routes["POST queues"] = (call) => call.refuse(410, "session_ended", "no");
+  await assert.rejects(queue.add("m"), ({ key }) => key === `${last().key}/0`);
+});
+
+await test("the client falls back for a node without sessions, and asks again", async (use) => {
+  const node = await mockNode(use, {
+    "PUT values": committed({ revision: 1 }),
+    "POST messages": (call) =>
+      call.query.client ? call.refuse(400, "bad_argument", "no") : call.reply({}),
+  });
+  const upgraded = node.routes["POST sessions"];
+  node.routes["POST sessions"] = (call) => call.refuse(404, "not_found", "no");
+  const cluster = await node.connect();
+  await cluster.channel("c").publish("");
+  assert.deepEqual(node.seen("POST sessions"), []);
+  await assert.rejects(cluster.values.put("k", "", { ephemeral: true }), /requires sessions/);
+  node.routes["POST sessions"] = upgraded;
+  await cluster.values.put("k", "");
+  skippedMs += 30_000;
+  await cluster.values.put("k", "");
+  assert.deepEqual(distinct(node.seen("PUT values"), "sequence"), [undefined, "1 0 0"]);
+});
+
+await test("an omitted own message is not a gap", async (use) => {
+  const lines = [["message", 1], ["omitted", 2], ["message", 3], ["omitted", 5]];
+  const node = await mockNode(use, {
+    "GET messages": (call) =>
+      lines.forEach(([type, seq]) => call.line({ type, seq, sender: "a", boot: "1" })),
+  });
+  const events = await take((await node.connect()).channel("c").listen({ remote: true }), 3);
+  assert.deepEqual(events.map((one) => one.seq ?? one.type), [1, 3, "gap"]);
+});
+
+await test("a loading cache is bounded, and discards what may be stale", async (use) => {
+  const node = await mockNode(use, { "GET caches": (call) => call.line({ type: "reset" }) });
+  const send = (line) => node.seen("GET caches").at(-1).line(line);
+  const slow = gate();
+  const limits = { maxEntries: 2, expireAfterWriteMs: 3 * TTL_MS, expireAfterAccessMs: 2 * TTL_MS };
+  const load = (key) => (key === 0 ? slow : key);
+  const cache = await (await node.connect()).loadingCache("c", load, limits);
+  for (const key of [1, 2, 1, 3]) await cache.get(key);
+  assert.deepEqual([1, 2, 3].map((key) => cache.peek(key)), [1, undefined, 3]);
+  for (const [key, value] of [[1, 1], [3, undefined], [1, undefined]]) {
+    skippedMs += TTL_MS;
+    assert.equal(cache.peek(key), value);
+    cache.peek(1);
+  }
+  await cache.get(4);
+  const loads = Promise.all([cache.get(0), cache.get(0)]);
+  for (const key of ["0", "4"]) send({ type: "invalidated", key });
+  await eventually(() => !cache.peek(4));
+  slow.open("old");
+  assert.deepEqual(await loads, ["old", "old"]);
+  assert.deepEqual(cache.stats(), { size: 0, hits: 1, misses: 6, loads: 5, loadFailures: 0 });
+  await cache.get(5);
+  send({ type: "verified", is: false });
+  await eventually(() => !cache.peek(5));
+  assert.deepEqual([await cache.get(5), cache.peek(5)], [5, undefined]);
+});
+
+await finish();
