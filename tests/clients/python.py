@@ -78,13 +78,18 @@ def examples_in(folder):
 
 
 def run_cases(module, word, *given):
+    from python_cases.support import Skipped
+
+    mode = ", without sessions" if "COTERIE_SESSIONS" in os.environ else ""
     for name, case in vars(module).items():
-        if name.startswith("case_") and word in name:
-            what, began = name[5:].replace("_", " "), time.monotonic()
+        if name.startswith("case_") and word in f"{module.__name__}.{name}":
+            what, began = name[5:].replace("_", " ") + mode, time.monotonic()
             faulthandler.dump_traceback_later(200)  # shows where it hangs
             try:
                 case(*given)
                 check(f"{what} ({time.monotonic() - began:.1f} s)", True)
+            except Skipped as remedy:
+                print(f"skipped: {what}: {remedy}")
             except Exception:
                 check(what, False, traceback.format_exc(limit=-4))
             faulthandler.cancel_dump_traceback_later()
@@ -92,22 +97,34 @@ def run_cases(module, word, *given):
 
 def use(folder, site, examples, word):
     sys.path.insert(0, str(site))
-    from python_cases import failures, processes, scripted, services, support
+    from python_cases import caches, failures, instances, processes, scripted, servers, services
+    from python_cases import session_races, support
 
     with support.live_cluster(folder) as nodes:
-        run_cases(scripted, word, folder)
+        with support.without_sessions():
+            run_cases(scripted, word, folder)
+        for module in (session_races, caches):
+            run_cases(module, word, folder)
         if not check("three nodes are ready", nodes.is_ready(), nodes.logs()):
             return
         for path, prints in examples if word in "readme" else []:
             program = start(sys.executable, "-X", "dev", path, env=nodes.for_programs("ab"))
             ends_well(f"the README's {path.stem} prints what it says", program, prints)
-        for module in (services, processes, failures):
+        for module in (services, processes, servers, instances):
             run_cases(module, word, nodes)
+
+    # The service cases expect an empty cluster.
+    (folder / "2").mkdir()
+    with support.without_sessions(), support.live_cluster(folder / "2") as nodes:
+        if check("three new nodes are ready", nodes.is_ready(), nodes.logs()):
+            for module in (services, failures):
+                run_cases(module, word, nodes)
 
 
 def main():
     python, word = builder(), "".join(sys.argv[1:])
-    for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA"):
+    for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "COTERIE_APP", "COTERIE_INSTANCE",
+                 "COTERIE_SESSIONS"):
         os.environ.pop(name, None)
     with tempfile.TemporaryDirectory(prefix="coterie-py-") as name:
         folder = pathlib.Path(name)

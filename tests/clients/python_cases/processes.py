@@ -12,7 +12,7 @@ import coterie
 from coterie._core import nodes as places
 from nodes import COTERIE
 
-from .support import PATIENCE, equal, raises, until
+from .support import PATIENCE, equal, raises, until, without_sessions
 
 
 @contextlib.contextmanager
@@ -20,7 +20,7 @@ def program(nodes, text):
     """It has `cluster`, and writes to the pipe that this gives."""
     begin = ("import os, signal, sys, threading, time, coterie\n"
              "signal.signal(signal.SIGINT, signal.default_int_handler)\n"
-             "cluster = coterie.connect(timeout=90)\n")
+             "cluster = coterie.connect(timeout=90, session_ttl=600)\n")
     with subprocess.Popen([sys.executable, "-u", "-X", "dev", "-W", "ignore::DeprecationWarning",
                            "-c", begin + text], text=True, stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
@@ -58,12 +58,10 @@ def case_nodes_of_this_machine_are_found(nodes):
 def case_a_child_keeps_no_lock_and_ends_none(nodes):
     with nodes.connect("b") as other, program(nodes, """
 with cluster, cluster.lock("forked") as held:
+    name = cluster.instance.name
     if os.fork() == 0:
-        try:
-            cluster.status()
-        except coterie.Closed:
-            with coterie.connect(timeout=90) as own:
-                print(held.lost.is_set(), own.status().node)
+        with cluster.lock("child"):
+            print(held.lost.is_set() and cluster.instance.name != name, cluster.status().node)
         sys.exit()  # leaves the with
     os.wait()
     cluster.values.put("forked", "", guard=held.guard)
@@ -125,3 +123,53 @@ print(held.lost.is_set(), threading.active_count(), os.listdir("/proc/self/fd") 
 """) as user:
         equal(user.communicate(timeout=PATIENCE)[0], "True 1 True\n")
         other.lock("left", wait=0).release()
+
+
+@without_sessions()
+def case_fork_ctrl_c_and_closing_without_sessions(nodes):
+    case_a_child_keeps_no_lock_and_ends_none(nodes)
+    case_ctrl_c_ends_a_wait_and_leaves_nothing_held(nodes)
+    case_closing_leaves_no_thread_no_socket_and_no_lock(nodes)
+
+
+def case_a_dropped_client_closes_unless_something_still_uses_it(nodes):
+    with nodes.connect("b") as other, program(nodes, """
+import gc
+cluster.close()
+before = os.listdir("/proc/self/fd")
+for _ in range(10):
+    values = coterie.connect(timeout=90, session_ttl=600, application="dropped").values
+    gc.collect()
+    values.put("dropped", "")
+del values
+coterie.connect(timeout=90).cached_reference("dropped", int).get()
+while threading.active_count() > 1:
+    gc.collect()
+    time.sleep(0.02)
+print(os.listdir("/proc/self/fd") == before)
+lost = coterie.connect(timeout=90, session_ttl=600).lock("singleton").lost
+gc.collect()
+print(lost.is_set())
+sys.stdin.read()
+""") as user:
+        equal([user.stdout.readline() for _ in range(2)], ["True\n", "False\n"])
+        equal(other.instances("dropped"), [])
+        raises(coterie.Busy, other.lock, "singleton", wait=0)
+
+
+def case_a_normal_exit_closes_the_session(nodes):
+    with nodes.connect("b") as other, program(nodes, """
+import asyncio, warnings
+warnings.simplefilter("ignore", ResourceWarning)
+coterie._core.process.identity = lambda: None  # The node must not detect the exit by itself.
+options = dict(timeout=90, session_ttl=600, application="exiting")
+async def main():
+    await (await coterie.aio.connect(**options)).lock("exiting.aio")
+    await (await coterie.aio.connect(**options)).values.put("exiting", "")
+asyncio.run(main())
+cluster = coterie.connect(**options)
+cluster.lock("exiting", delay=60)
+cluster.queue("exiting").work()
+""") as user:
+        equal((user.communicate(timeout=PATIENCE)[0], user.returncode), ("", 0))
+        equal((other.instances("exiting"), other.lock_info("exiting").delayed), ([], True))

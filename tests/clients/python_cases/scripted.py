@@ -39,7 +39,8 @@ def limit(status, repeat):
 class script:
     """Answers each request with the next step: bytes, and then it closes; or a function."""
 
-    def __init__(self, folder, *steps):
+    def __init__(self, folder, *steps, **options):
+        self.options = options
         self.path = pathlib.Path(tempfile.mkdtemp(dir=folder)) / "s"
         self.steps, self.requests, self.closed = list(steps), [], 0
         self.door = socket.socket(socket.AF_UNIX)
@@ -48,7 +49,7 @@ class script:
 
     def __enter__(self):
         self.served = beside(self.serve)
-        self.cluster = coterie.connect(self.path, timeout=PATIENCE)
+        self.cluster = coterie.connect(self.path, timeout=PATIENCE, **self.options)
         return self
 
     def __exit__(self, *error):

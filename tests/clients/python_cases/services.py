@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import logging
 import threading
-from datetime import datetime, timedelta, timezone
+from datetime import date, datetime, timedelta, timezone
 from unittest import mock
 
 import coterie
@@ -234,6 +234,75 @@ def case_journals(nodes):
             equal(journal.append("3"), take(news).id)
 
 
+def case_journal_cursors(nodes):
+    for instance in (None, "named"):
+        with nodes.connect(instance=instance) as cluster:
+            journal = cluster.journal(f"cursors.{instance}".lower())
+            journal.set_retention(3600)
+            journal.set_max_message_length(5000)
+            ids = journal.append_all(["0", "1", "2" * 5000])
+            with journal.process("index") as worker:
+                batch = take(worker)
+                raises(coterie.BadArgument, batch.failed_at, ids[2] + 1)
+                batch.failed_at(ids[1], backoff=3600)
+            until(lambda: journal.count("index") == 2)
+            equal([entry.id for entry in journal.peek("index", limit=1)], [ids[1]])
+            if not instance:
+                equal(journal.consumers(), [coterie.Consumer("index", ids[0], 2)])
+                journal.remove_consumer("index")
+                equal(journal.consumers(), [])
+            journal.reset("index")
+            equal((journal.count("index"), journal.peek("index")), (0, []))
+
+
+def case_bytes_as_keys(nodes):
+    with nodes.connect() as cluster:
+        revision = cluster.values.put(b"bytes", "v")
+        equal([cluster.values.get(key) for key in ("bytes", b"bytes")],
+              [coterie.Value("bytes", b"v", revision)] * 2)
+
+
+def case_another_client_invalidates_a_loading_cache(nodes):
+    with nodes.connect("a") as one, nodes.connect("b") as other:
+        cache, remote = (cluster.loading_cache("users", hex) for cluster in (one, other))
+        for invalidate in (lambda: remote.invalidate(17), remote.invalidate_all):
+            until(lambda: cache.get(17) == cache.peek(17) == "0x11")
+            invalidate()
+            until(lambda: cache.peek(17) is None)
+
+
+def case_job_output_excluded_dates_and_events(nodes):
+    with nodes.connect() as cluster, cluster.jobs.runner("output") as runner:
+        cluster.jobs.put("output", runner="output", cron="0 0 0 1 1 ? 2099",
+                         except_dates=[date(2098, 12, 24), "12-31"])
+        equal(sorted(cluster.jobs.get("output").except_dates), ["12-31", "2098-12-24"])
+        cluster.jobs.run("output")
+        take(runner).done("note")
+        until(lambda: cluster.jobs.history("output", stale=True)[0].outcome)
+        equal(cluster.jobs.output("output").run.message, "note")
+        with cluster.watch_events() as events:
+            cluster.jobs.remove("output")
+            removed = next(event for event in events if event.kind == "job.removed")
+        assert removed.fields["job"] == "output" and removed in cluster.events()
+
+
+def case_administration(nodes):
+    with nodes.connect("b") as cluster, nodes.connect("a") as other:
+        admin, held = cluster.admin, other.lock("administered")
+        admin.break_lock(held.name, held.fence)
+        assert held.lost.wait(PATIENCE)
+        assert admin.add_token("ops", "read", prefixes=["ops."]).startswith("cot_ops_")
+        equal(list(admin.tokens()), [coterie.Token("ops", "read", ["ops."], None)])
+        admin.remove_token("ops")
+        for rack in ("7", None):
+            admin.set_node_tags({"rack": rack})
+            until(lambda: {m.name: m.tags.get("rack") for m in cluster.members()}["b"] == rack)
+        equal(admin.hold_level(False).node, "b")
+        admin.transfer_leadership("a")
+        until(lambda: cluster.status().leader == "a")
+        raises(coterie.NotFound, admin.remove_member, "nobody")
+
+
 def case_jobs(nodes):
     with nodes.connect("ab") as cluster:
         jobs, at = cluster.jobs, datetime.now(timezone.utc).replace(microsecond=0) + timedelta(1)
@@ -249,8 +318,9 @@ def case_jobs(nodes):
                 seen = run.params, jobs.cancel("j/1"), run.stop.wait(PATIENCE)
             equal(seen, ({"n": [1, "x"]}, 1, True))
             until(lambda: [run.outcome for run in jobs.history("j/1")] == ["aborted"])
-            with jobs.runner("r"):  # at b
-                raises(coterie.Exists, jobs.runner, "r")
+        with nodes.connect("ab", sessions=False) as bound, bound.jobs.runner("bound"):
+            with bound.jobs.runner("bound"):  # at b
+                raises(coterie.Exists, bound.jobs.runner, "bound")
         jobs.remove("j/1")
         equal(jobs.get("j/1"), None)
 

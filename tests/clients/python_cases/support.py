@@ -7,6 +7,7 @@ import pathlib
 import subprocess
 import threading
 from concurrent.futures import Future
+from unittest import mock
 
 import coterie
 from coterie._core import nodes as places
@@ -18,6 +19,10 @@ PATIENCE = 90  # no case waits so long unless it fails
 logging.getLogger("coterie").addHandler(logging.NullHandler())
 # Other clusters may run on this machine: the cases look into their own directories alone.
 places.other_directories = list
+
+
+class Skipped(Exception):
+    """A case needs a package that is not installed."""
 
 
 class live(cluster):
@@ -56,8 +61,8 @@ class live(cluster):
     def paths(self, names):
         return [self.folder / name for name in names]
 
-    def connect(self, names="a", timeout=PATIENCE):
-        return coterie.connect(self.paths(names), timeout=timeout)
+    def connect(self, names="a", timeout=PATIENCE, **options):
+        return coterie.connect(self.paths(names), timeout=timeout, session_ttl=PATIENCE, **options)
 
     def for_programs(self, names):
         return {**os.environ, "PYTHONPATH": str(pathlib.Path(coterie.__file__).parents[1]),
@@ -74,6 +79,11 @@ def live_cluster(folder):
         nodes.end()
         if nodes.dev:
             nodes.dev.wait()
+
+
+def without_sessions():
+    """Returns a context manager and decorator in which clients use request-bound holds."""
+    return mock.patch.dict(os.environ, COTERIE_SESSIONS="false")
 
 
 def raises(kind, function, *args, **options):

@@ -12,3 +12,5 @@ def wrong(cluster: coterie.Cluster) -> None:
         task.params  # type: ignore[attr-defined]
     for entry in cluster.journal("name").follow():
         entry.message  # type: ignore[union-attr]
+    cluster.loading_cache("name", chr).get("key")  # type: ignore[arg-type]
+    cluster.cached_reference("name", lambda: 1).get().upper()  # type: ignore[attr-defined]

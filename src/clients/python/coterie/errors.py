@@ -100,13 +100,14 @@ class Indeterminate(Error):
 
 
 class Closed(Error):
-    """The client, watch or worker has been closed, or was created before this process forked."""
+    """The client, watch or worker has been closed, or the watch or worker is a parent process's."""
 
     code = "client_closed"
 
 
 _BY_CODE: dict[str, type[Error]] = {
-    "held": Busy, "exists": Exists, "lock_lost": LockLost, "indeterminate": Indeterminate}
+    "held": Busy, "exists": Exists, "lock_lost": LockLost, "indeterminate": Indeterminate,
+    "session_ended": Unavailable}
 _BY_STATUS: dict[int, type[Error]] = {
     400: BadArgument, 401: NotAllowed, 403: NotAllowed, 404: NotFound, 412: OtherRevision,
     413: Limit, 429: Limit, 431: Limit}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Optional, Union
+from typing import Any, Literal, Optional, Union
 
 # ---- locks and elections
 
@@ -306,6 +306,15 @@ class Entries:
     entries: list[Entry]
 
 
+@dataclass(frozen=True)
+class Consumer:
+    """A journal consumer. `cursor` is its last processed id, and `count` entries follow that."""
+
+    name: str
+    cursor: int
+    count: int
+
+
 # ---- messages, questions, caches
 
 
@@ -396,6 +405,18 @@ class Verified:
     verified: bool
 
 
+@dataclass(frozen=True)
+class CacheStats:
+    """The number of entries in a self-loading cache, and its counters since it was created."""
+
+    size: int
+    hits: int = 0
+    misses: int = 0
+    loads: int = 0
+    load_failures: int = 0
+    evictions: int = 0
+
+
 Invalidation = Union[Invalidated, Reset, Verified]
 
 # ---- jobs
@@ -407,7 +428,7 @@ class Job:
 
     `next` and `last` are the times of its next and last runs. `runnable` is True if a handler for
     the job is registered on a node that is not in passive mode. `waiting` is True if a due run is
-    waiting to start. Only `Jobs.get` fills in `params`.
+    waiting to start. Only `Jobs.get` fills in `params` and `except_dates`.
     """
 
     id: str
@@ -428,6 +449,7 @@ class Job:
     on_failure: Optional[str]
     version: int
     params: Optional[dict[str, Any]]
+    except_dates: Optional[list[str]] = None
 
 
 @dataclass(frozen=True)
@@ -473,6 +495,44 @@ class PastRun:
     node: Optional[str]
     message: str
     by_hand: bool
+
+
+@dataclass(frozen=True)
+class RunOutput:
+    """A finished run and the output that it wrote."""
+
+    run: PastRun
+    output: bytes
+
+
+# ---- instances
+
+InstanceState = Literal["passivating", "passive", "activating", "active"]
+
+
+@dataclass(frozen=True)
+class InstanceInfo:
+    """One session of an application instance.
+
+    `state` is "active", "passive" or "revoked". `address` is the client's `advertise` option.
+    `locks`, `queues` and `runners` name what it holds or has registered, and `entries` and `runs`
+    count its work in progress.
+    """
+
+    session: int
+    application: str
+    instance: str
+    address: Optional[str]
+    tags: dict[str, str]
+    state: str
+    node: Optional[str]
+    ttl: float
+    opened: datetime
+    locks: list[str]
+    queues: list[str]
+    runners: list[str]
+    entries: int
+    runs: int
 
 
 # ---- the cluster
@@ -525,3 +585,23 @@ class Member:
     version: str
     leader: bool
     passive: bool
+
+
+@dataclass(frozen=True)
+class Event:
+    """A change that a node observed. docs/reference/events.md lists the kinds and their fields."""
+
+    index: int
+    time: datetime
+    kind: str
+    fields: dict[str, str]
+
+
+@dataclass(frozen=True)
+class Token:
+    """An API token. `names` lists the prefixes that it is limited to, and `ends` is its expiry."""
+
+    id: str
+    role: str
+    names: list[str]
+    ends: Optional[datetime]

@@ -2,17 +2,27 @@
 
 from __future__ import annotations
 
+from typing import Callable, Iterable, Mapping
+
 from .. import aio
+from .._core.cache_store import Bounds, encode_key
 from .._core.finding import Addresses, Trust
+from ..aio._caches import MAX_ENTRIES, K, V
+from . import lifetime
+from .caches import CachedReference, LoadingCache
 from .facade import Facade, call, listing
 from .holds import holding
+from .instance import Instance
 from .streams import watching, working
 from .thread import LoopThread
 from .work import Question, Run, Task, batch_or_gap
 
 
 def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = None,
-            timeout: float = 30) -> Cluster:
+            timeout: float = 30, application: str | None = None, instance: str | None = None,
+            tags: Mapping[str, str] | None = None, advertise: str | None = None,
+            session_ttl: float = 15, sessions: bool | None = None,
+            job_concurrency: int | None = None, follow_node: bool = False) -> Cluster:
     """Creates a blocking, thread-safe client. Close it with `with` or `close()`.
 
     `nodes` lists nodes of one cluster, each as http://HOST:PORT, https://HOST:PORT, or the path of
@@ -23,17 +33,29 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
     or an SSLContext (default: COTERIE_CA if set, otherwise the system's CAs). `timeout` limits each
     call, including retries, in seconds.
 
+    Locks, work and ephemeral keys belong to the client's session, which survives the failure of any
+    node. They are lost if the client cannot renew the session for `session_ttl` seconds (2 to 600).
+    `sessions=False` (default: COTERIE_SESSIONS) ties locks and work to their connections instead.
+
+    `application` (default: COTERIE_APP) and `instance` (default: COTERIE_INSTANCE, or a unique
+    name) identify this program. `Cluster.instances` lists them with `tags` and the address
+    `advertise`. `job_concurrency` limits the client's concurrent job runs. With `follow_node`, the
+    client is inactive while its first node is passive.
+
     Raises BadArgument for an invalid setting or if the nodes discovered on this machine belong to
     different clusters, and Unavailable if no local node is found. Nodes that you list are not
     contacted until the first call.
     """
     thread = LoopThread()
     try:
-        inner = thread.run(lambda: aio.connect(nodes, token=token, ca=ca, timeout=timeout))
+        inner = thread.run(lambda: aio.connect(
+            nodes, token=token, ca=ca, timeout=timeout, application=application, instance=instance,
+            tags=tags, advertise=advertise, session_ttl=session_ttl, sessions=sessions,
+            job_concurrency=job_concurrency, follow_node=follow_node))
     except BaseException:
         thread.stop()
         raise
-    return Cluster(thread, inner)
+    return Cluster(lifetime.manage(thread, inner._owner), inner)
 
 
 class Values(Facade[aio.Values]):
@@ -70,6 +92,13 @@ class Journal(Facade[aio.Journal]):
     read = call(aio.Journal.read)
     follow = watching(aio.Journal.follow)
     process = working(aio.Journal.process, batch_or_gap)
+    peek = call(aio.Journal.peek)
+    count = call(aio.Journal.count)
+    reset = call(aio.Journal.reset)
+    consumers = call(aio.Journal.consumers)
+    remove_consumer = call(aio.Journal.remove_consumer)
+    set_retention = call(aio.Journal.set_retention)
+    set_max_message_length = call(aio.Journal.set_max_message_length)
 
 
 class Channel(Facade[aio.Channel]):
@@ -98,7 +127,25 @@ class Jobs(Facade[aio.Jobs]):
     cancel = call(aio.Jobs.cancel)
     remove = call(aio.Jobs.remove)
     history = call(aio.Jobs.history)
+    output = call(aio.Jobs.output)
     runner = working(aio.Jobs.runner, Run)
+
+
+class Admin(Facade[aio.Admin]):
+    __doc__ = aio.Admin.__doc__
+    break_lock = call(aio.Admin.break_lock)
+    passivate_instance = call(aio.Admin.passivate_instance)
+    activate_instance = call(aio.Admin.activate_instance)
+    revoke_session = call(aio.Admin.revoke_session)
+    activate_node = call(aio.Admin.activate_node)
+    passivate_node = call(aio.Admin.passivate_node)
+    set_node_tags = call(aio.Admin.set_node_tags)
+    hold_level = call(aio.Admin.hold_level)
+    transfer_leadership = call(aio.Admin.transfer_leadership)
+    remove_member = call(aio.Admin.remove_member)
+    tokens = listing(aio.Admin.tokens)
+    add_token = call(aio.Admin.add_token)
+    remove_token = call(aio.Admin.remove_token)
 
 
 class Cluster(Facade[aio.Cluster]):
@@ -108,10 +155,12 @@ class Cluster(Facade[aio.Cluster]):
     or Closed. A write can also raise Indeterminate (its outcome is unknown).
     """
 
-    def __init__(self, thread: LoopThread, inner: aio.Cluster) -> None:
-        super().__init__(thread, inner)
-        self.values = Values(thread, inner.values)
-        self.jobs = Jobs(thread, inner.jobs)
+    def __init__(self, get_thread: Callable[[], LoopThread], inner: aio.Cluster) -> None:
+        super().__init__(get_thread, inner)
+        self.values = Values(get_thread, inner.values)
+        self.jobs = Jobs(get_thread, inner.jobs)
+        self.instance = Instance(get_thread, inner.instance)
+        self.admin = Admin(get_thread, inner.admin)
 
     lock = holding(aio.Cluster.lock)
     lock_info = call(aio.Cluster.lock_info)
@@ -121,24 +170,52 @@ class Cluster(Facade[aio.Cluster]):
     leader = call(aio.Cluster.leader)
     watch_leader = watching(aio.Cluster.watch_leader)
     queues = listing(aio.Cluster.queues)
+    instances = call(aio.Cluster.instances)
+    watch_instances = watching(aio.Cluster.watch_instances)
+    events = call(aio.Cluster.events)
+    watch_events = watching(aio.Cluster.watch_events)
     status = call(aio.Cluster.status)
     members = call(aio.Cluster.members)
 
     def queue(self, name: str) -> Queue:
         """Returns a handle for the named work queue, without contacting a node."""
-        return Queue(self._thread, self._inner.queue(name))
+        return Queue(self._get_thread, self._inner.queue(name))
 
     def journal(self, name: str) -> Journal:
         """Returns a handle for the named journal, without contacting a node."""
-        return Journal(self._thread, self._inner.journal(name))
+        return Journal(self._get_thread, self._inner.journal(name))
 
     def channel(self, name: str) -> Channel:
         """Returns a handle for the named publish/subscribe channel, without contacting a node."""
-        return Channel(self._thread, self._inner.channel(name))
+        return Channel(self._get_thread, self._inner.channel(name))
 
     def cache(self, name: str) -> Cache:
         """Returns a handle for invalidating the named cache, without contacting a node."""
-        return Cache(self._thread, self._inner.cache(name))
+        return Cache(self._get_thread, self._inner.cache(name))
+
+    def loading_cache(
+        self, name: str, loader: Callable[[K], V], *, max_entries: int = MAX_ENTRIES,
+        expire_after_write: float | None = None, expire_after_access: float | None = None,
+        encode_key: Callable[[K], str] = encode_key,
+        tags: Callable[[K, V], Iterable[str]] | None = None,
+    ) -> LoadingCache[K, V]:
+        """Creates a cache that calls `loader` for missing keys. Create it once and keep it.
+
+        Above `max_entries`, the least recently used entry is evicted. An entry expires the given
+        number of seconds after its load or its last use. `tags` returns an entry's cache tags.
+
+        Keys may be strings, bytes, integers, UUIDs or enums. For other types, `encode_key` must
+        return a string that identifies the key in every process.
+        """
+        bounds = Bounds(max_entries, expire_after_write, expire_after_access)
+        return LoadingCache(self, name, loader, bounds, encode_key, tags)
+
+    def cached_reference(self, name: str, loader: Callable[[], V], *,
+                         expire_after_write: float | None = None,
+                         expire_after_access: float | None = None) -> CachedReference[V]:
+        """Creates a cache of the one value that `loader` returns. Create it once and keep it."""
+        bounds = Bounds(1, expire_after_write, expire_after_access)
+        return CachedReference(LoadingCache(self, name, lambda _: loader(), bounds, str))
 
     def close(self) -> None:
         """Closes all workers and watches, releases all locks, and disconnects.

@@ -17,9 +17,13 @@ if TYPE_CHECKING:
 
 
 class Facade(Generic[A]):
-    def __init__(self, thread: LoopThread, inner: A) -> None:
-        self._thread = thread
+    def __init__(self, get_thread: Callable[[], LoopThread], inner: A) -> None:
+        self._get_thread = get_thread
         self._inner = inner
+
+    @property
+    def _thread(self) -> LoopThread:
+        return self._get_thread()
 
 
 def call(method: Callable[Concatenate[A, P], Awaitable[T]]

@@ -23,8 +23,8 @@ class Hold(HoldFacts):
     `fence` is the fencing token, which increases with each new holder. Pass `guard=hold.guard` to
     make a write fail if the lock is no longer held.
 
-    The `ending` event asks you to finish your work and release the lock. It is set when the node
-    that granted the lock is shutting down or being drained for maintenance. The `lost` event is
+    The `ending` event asks you to finish your work and release the lock. It is set when the
+    instance is becoming passive or, without a session, its node is stopping. The `lost` event is
     set, along with `ending`, when the lock is lost. In that case, stop working immediately. The
     `with` block then raises LockLost when it exits.
 
@@ -41,8 +41,8 @@ class Hold(HoldFacts):
     def release(self) -> None:
         """Releases the lock, or raises LockLost if it had already been lost.
 
-        If the node that granted the lock is reachable, the lock is free when this method returns.
-        Otherwise it is freed when the connection closes or the node's lease expires.
+        If the cluster is reachable, the lock is free when this method returns. Otherwise it is
+        freed as soon as the cluster is reachable again or the lock's lease expires.
         """
         try:
             self._thread.run(self._held.release)

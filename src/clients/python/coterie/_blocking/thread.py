@@ -6,27 +6,30 @@ import asyncio
 import contextlib
 import os
 import sys
-import threading
 from typing import Any, Awaitable, Callable, TypeVar
 
+from .._core import native
+from .._core.process import INHERITED
 from ..errors import Closed
+from .loop import Loop
 
 T = TypeVar("T")
 
 
 class LoopThread:
-    """A daemon: a program that ends without closing frees what it holds by ending."""
+    """A daemon thread, so that an open client does not keep its process alive."""
 
     def __init__(self) -> None:
         self._process = os.getpid()
-        self._loop = asyncio.new_event_loop()
-        self._gate = threading.RLock()  # a signal's handler may enter it again
-        self._is_stopped = False
+        self._loop = Loop()
+        self._gate = native.new_reentrant_lock()  # a signal's handler may enter it again
+        self.is_stopped = False
         self._tasks: set[asyncio.Future[Any]] = set()  # the loop does not keep them alive
-        self._thread = threading.Thread(target=self._serve, name="coterie", daemon=True)
-        self._thread.start()
+        self._id: int | None = None
+        self._join = native.start_thread(self._serve)
 
     def _serve(self) -> None:
+        self._id = native.thread_id()
         try:
             self._loop.run_forever()
             self._loop.run_until_complete(self._end_tasks())
@@ -42,16 +45,15 @@ class LoopThread:
                 task.cancel()
             await asyncio.wait(others)
         await self._loop.shutdown_asyncgens()
-        await self._loop.shutdown_default_executor()
 
     def is_inherited(self) -> bool:
         return os.getpid() != self._process
 
     def soon(self, what: Callable[[], object]) -> None:
         if self.is_inherited():
-            raise Closed("cannot use a client created before fork(): call connect() in the child")
+            raise Closed("the client is closed" if self.is_stopped else INHERITED)
         with self._gate:
-            if self._is_stopped:
+            if self.is_stopped:
                 raise Closed("the client is closed")
             self._loop.call_soon_threadsafe(what)
 
@@ -61,9 +63,7 @@ class LoopThread:
         results: list[T] = []
         errors: list[Exception] = []
         tasks: list[asyncio.Future[None]] = []
-        # A plain lock: Ctrl-C can leave a Future's locked, and the loop would then stand still.
-        is_running = threading.Lock()
-        is_running.acquire()
+        finished = native.Latch()
 
         async def work() -> None:
             try:
@@ -73,7 +73,7 @@ class LoopThread:
 
         def start() -> None:
             tasks.append(self._start(work()))
-            tasks[0].add_done_callback(lambda _: is_running.release())
+            tasks[0].add_done_callback(lambda _: finished.set())
 
         async def clean_up(result: T) -> None:
             with contextlib.suppress(Exception):
@@ -88,7 +88,7 @@ class LoopThread:
 
         try:
             self.soon(start)
-            is_running.acquire()
+            finished.wait()
             if results:
                 return results[0]
         except BaseException:
@@ -106,24 +106,27 @@ class LoopThread:
     def end(self, make: Callable[[], Awaitable[object]]) -> None:
         """Runs what closes something, unless all is closed. The collector may call it anywhere."""
         with contextlib.suppress(Closed):
-            if threading.current_thread() is self._thread:
+            if native.thread_id() == self._id:
                 self.soon(lambda: self._start(make()))
             elif not sys.is_finalizing():
                 self.run(make)
 
     def stop(self, last: Callable[[], Awaitable[object]] | None = None) -> None:
         """Ends the thread after `last`, also when the caller is interrupted meanwhile."""
+        if not self.is_inherited() and not sys.is_finalizing():
+            self.begin_stopping(last)
+            self._join()
+
+    def begin_stopping(self, last: Callable[[], Awaitable[object]] | None) -> None:
         async def end() -> None:
             try:
                 if last:
                     await last()
             finally:
                 with self._gate:
-                    if not self._is_stopped:
-                        self._is_stopped = True
+                    if not self.is_stopped:
+                        self.is_stopped = True
                         self._loop.call_soon(self._loop.stop)
 
-        if not self.is_inherited() and not sys.is_finalizing():
-            with contextlib.suppress(Closed):
-                self.soon(lambda: self._start(end()))
-            self._thread.join()
+        with contextlib.suppress(Closed):
+            self.soon(lambda: self._start(end()))

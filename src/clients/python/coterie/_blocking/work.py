@@ -38,7 +38,7 @@ class Work(Facade[aio.Work]):
     """
 
     def __init__(self, thread: LoopThread, piece: Piece) -> None:
-        Facade.__init__(self, thread, aio.Work(piece))
+        Facade.__init__(self, lambda: thread, aio.Work(piece))
         vars(self).update(vars(piece.record))
         self._piece = piece
 
@@ -100,6 +100,10 @@ class Batch(Work, Entries):
     def done_upto(self, id: int) -> None:
         """Marks the entries up to and including `id` as processed. The rest are redelivered."""
         self._thread.run(lambda: aio.Batch(self._piece).done_upto(id))
+
+    def failed_at(self, id: int, *, backoff: float | None = None) -> None:
+        """Marks the entries before `id` as processed. The rest are redelivered after `backoff`."""
+        self._thread.run(lambda: aio.Batch(self._piece).failed_at(id, backoff=backoff))
 
 
 def batch_or_gap(thread: LoopThread, item: Piece | Gap) -> Batch | Gap:

@@ -5,21 +5,27 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
-import logging
 import math
 import os
-import random
+import secrets
 import ssl
 import time
-from dataclasses import dataclass
-from typing import Any, AsyncIterator, Awaitable, Callable, Coroutine, TypeVar
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, TypeVar
 
-from ..errors import Closed, Error, Indeterminate, Limit, Unavailable, error_of
+from ..errors import BadArgument, Closed, Error, Indeterminate, Limit, Unavailable, error_of
 from . import handlers, sockets
-from .http import Connection, Request
+from .http import Connection, Reply, Request
 from .nodes import Node
+from .options import SessionOptions
+from .process import INHERITED
+from .retries import NODE_SHARE, Tries, log, passes
+from .sessions import RECHECK_SUPPORT, Sessions
 from .shapes import Json, ms, parse
 from .waiting import Bell, within
+
+if TYPE_CHECKING:
+    from .watches import CacheSubscription
 
 T = TypeVar("T")
 
@@ -27,62 +33,26 @@ SILENCE = 15.0  # a stream without a line for so long is dead
 LATENESS = 1.0  # a node has so long to say that its own time was over
 MOST_IDLE = 16  # connections to each node
 LONGEST_IDLE = 60.0  # half of the time after which a node closes one
-
-log = logging.getLogger("coterie")
-_random = random.SystemRandom()  # differs after a fork, and leaves the program's seed alone
-
-
-@dataclass
-class Reply:
-    headers: dict[str, str]
-    body: bytes
-    json: Json
-
-
-def passes(error: Error) -> bool:
-    """Whether nothing was done, and it may go better later or elsewhere."""
-    return isinstance(error, Unavailable) or (
-        isinstance(error, Limit) and "retry_after" in error.problem and not is_too_large(error))
-
-
-def is_too_large(error: Error) -> bool:
-    """Whether the request can never succeed because of its size."""
-    return error.problem.get("status") in (413, 431)
-
-
-class Tries:
-    """Between the attempts at one thing: the next node, a growing pause, and the deadline."""
-
-    def __init__(self, client: Client, timeout: float) -> None:
-        self._client = client
-        self._end = time.monotonic() + timeout
-        self._longest = 0.02
-        self._untrusted: set[Node] = set()
-
-    def left(self) -> float:
-        return self._end - time.monotonic()
-
-    async def after(self, node: Node, error: Error) -> None:
-        """Raises the error when there is to be no further attempt."""
-        self._client.check_open()
-        self._client.avoid(node)
-        if isinstance(error.__cause__, ssl.SSLCertVerificationError):
-            self._untrusted.add(node)
-        hopeless = self._end < math.inf and len(self._untrusted) == len(self._client.nodes)
-        pause = error.problem.get("retry_after", 0) + self._longest * _random.uniform(0.5, 1)
-        self._longest = min(self._longest * 2, 2.0)
-        if hopeless or pause >= self.left():
-            raise error
-        await self._client.pause(pause)
+ATTEMPT_TIME = 2.0  # With sessions, a node that is silent for this long is skipped.
+UPLOAD_RATE = 1 << 20  # An attempt gets one more second for this many bytes of its body.
+FIRST_NODE_CHECK = 5.0  # After a failover, the first node is checked at most this often.
+EXIT_DRAIN = 2.0  # At exit, handlers in daemon threads have this long to finish.
 
 
 class Client:
     def __init__(self, nodes: list[Node], token: str | None, tls: ssl.SSLContext | None,
-                 timeout: float) -> None:
+                 timeout: float, options: SessionOptions) -> None:
         self.nodes = nodes
         self.node = nodes[0]  # is asked until it fails
         self.timeout = timeout
         self.patience = timeout / 3  # with one node
+        self.options = options
+        self.attempt_time = min(ATTEMPT_TIME, options.ttl / 4, self.patience + LATENESS)
+        self.attempts_per_round = max(len(nodes), 3)  # One address may be a load balancer.
+        self.sessions = Sessions(self)
+        self.owner: Callable[[], object] = lambda: None  # A weak reference to the Owner.
+        self.caches: set[CacheSubscription[Any]] = set()
+        self.cursor_node: Node | None = None  # The node of the latest request-bound consumer.
         # They need the client in order to end. Workers go first, for handlers may hold locks.
         self.workers: set[Callable[[], Awaitable[None]]] = set()
         self.streams: set[Callable[[], Awaitable[None]]] = set()
@@ -96,20 +66,32 @@ class Client:
         self._tasks: set[asyncio.Task[Any]] = set()
         self._busy: set[Connection] = set()
         self._idle: dict[Node, list[tuple[Connection, float]]] = {node: [] for node in nodes}
+        self._id = secrets.token_hex(16)
+        self._omits_id_until = dict.fromkeys(nodes, -math.inf)
+        self._responded = dict.fromkeys(nodes, -math.inf)
+        self._first_node_checked = -math.inf
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._kept_owner: object = None
 
     # ---- calls
 
-    async def call(self, request: Request, lasts: float = 0) -> Reply:
+    async def call(self, request: Request, lasts: float = 0, *, tries: Tries | None = None,
+                   only_at: Node | None = None) -> Reply:
         """At whatever node. `lasts` is what the request takes by its nature."""
-        tries = Tries(self, self.timeout)
+        tries = tries or Tries(self, self.timeout, urgent=self.options.enabled)
+        fails_over_early = self.options.enabled and not only_at
         doubt: Indeterminate | None = None
         try:
             while True:
-                node = self.node
+                node = only_at or self.node
                 patience = max(min(self.patience, tries.left()), min(self.patience, LATENESS))
                 # What can't be repeated has no better use for its time than to wait.
                 waits = patience if request.may_repeat else max(tries.left(), patience)
                 try:
+                    if fails_over_early and request.may_repeat:
+                        return await self.attempt(node, request, tries.begin_attempt(), lasts)
+                    if fails_over_early:
+                        await self._check_responsive(node, tries)
                     return await self.call_at(node, request, patience, waits + lasts)
                 except Indeterminate as error:
                     if not request.may_repeat:
@@ -138,6 +120,13 @@ class Client:
                     raise
                 await tries.after(node, error)
 
+    async def attempt(self, node: Node, request: Request, limit: float, lasts: float = 0) -> Reply:
+        """Makes one attempt, which fails if the node is `limit` seconds late."""
+        self._check_first_node()
+        lasts += len(request.body) / UPLOAD_RATE
+        return await self.call_at(node, request, limit * NODE_SHARE + lasts,
+                                  limit + lasts - LATENESS)
+
     async def call_at(self, node: Node, request: Request, patience: float, waits: float) -> Reply:
         """One attempt."""
         connection = await self._ask(node, request, ms(patience), waits + LATENESS)
@@ -151,21 +140,54 @@ class Client:
     async def json(self, request: Request) -> Json:
         return (await self.call(request)).json
 
-    async def items(self, kind: type[T], request: Request) -> AsyncIterator[T]:
+    async def write(self, request: Request) -> Json:
+        """Sends a write to a route that a session can execute exactly once."""
+        return (await self.sessions.write(request)).json
+
+    def items(self, kind: type[T], request: Request) -> AsyncIterator[T]:
         """Of all pages."""
-        while True:
-            page = await self.json(request)
-            for item in page["items"]:
-                yield parse(kind, item)
-            if page["next"] is None:
-                return
-            request.query["after"] = page["next"]
+        async def pages(owner: object) -> AsyncIterator[T]:  # The argument keeps the client open.
+            while True:
+                page = await self.json(request)
+                for item in page["items"]:
+                    yield parse(kind, item)
+                if page["next"] is None:
+                    return
+                request.query["after"] = page["next"]
+        return pages(self.owner())
+
+    # ---- the health of nodes
+
+    async def status_of(self, node: Node) -> Json:
+        return (await self.attempt(node, Request("GET", "status"), self.attempt_time)).json
+
+    async def _check_responsive(self, node: Node, tries: Tries) -> None:
+        """Keeps a request that cannot be retried away from a node that is already frozen."""
+        if len(self.nodes) > 1 and time.monotonic() > self._responded[node] + self.attempt_time:
+            try:
+                await self.attempt(node, Request("GET", "status"), tries.begin_attempt())
+            except Indeterminate as error:
+                raise Unavailable(str(error)) from error
+
+    def _check_first_node(self) -> None:
+        async def return_if_healthy() -> None:
+            status = await self.status_of(self.nodes[0])
+            if status["ready"] and status["quorum"] and status["state"] == "active":
+                self.node = self.nodes[0]
+
+        now = time.monotonic()
+        if self.node == self.nodes[0]:
+            self._first_node_checked = now
+        elif now > self._first_node_checked + FIRST_NODE_CHECK and not self._closing:
+            self._first_node_checked = now
+            self.spawn(return_if_healthy())
 
     # ---- streams
 
-    async def open(self, node: Node, request: Request) -> Connection:
+    async def open(self, node: Node, request: Request, limit: float | None = None) -> Connection:
         """The caller gives the connection back."""
-        connection = await self._ask(node, request, None, min(self.patience + LATENESS, SILENCE))
+        waits = min(limit or self.patience + LATENESS, SILENCE)
+        connection = await self._ask(node, request, None, waits)
         connection.patience = SILENCE
         return connection
 
@@ -184,10 +206,23 @@ class Client:
 
     async def _ask(self, node: Node, request: Request, timeout_ms: int | None,
                    waits: float) -> Connection:
+        if not (request.names_client and self.options.enabled
+                and time.monotonic() > self._omits_id_until[node]):
+            return await self._send(node, request, timeout_ms, waits)
+        with contextlib.suppress(BadArgument):  # Nodes before 0.4.0 refuse the parameter.
+            named = replace(request, query={**request.query, "client": self._id})
+            return await self._send(node, named, timeout_ms, waits)
+        connection = await self._send(node, request, timeout_ms, waits)
+        self._omits_id_until[node] = time.monotonic() + RECHECK_SUPPORT
+        return connection
+
+    async def _send(self, node: Node, request: Request, timeout_ms: int | None,
+                    waits: float) -> Connection:
         data = request.encoded(node, self._token, timeout_ms)
-        connection = await self._take(node)
+        connection = await self._take(node, min(self.patience, waits))
         try:
             await connection.ask(data, waits)
+            self._responded[node] = time.monotonic()
             if connection.status >= 300:
                 raise error_of(_problem_in(connection, await connection.body()))
         except BaseException:
@@ -195,7 +230,7 @@ class Client:
             raise
         return connection
 
-    async def _take(self, node: Node) -> Connection:
+    async def _take(self, node: Node, timeout: float) -> Connection:
         self.check_open()
         while self._idle[node]:
             connection, since = self._idle[node].pop()
@@ -204,7 +239,7 @@ class Client:
                 return connection
             connection.close()
         try:
-            connection = await self._connect(node)
+            connection = await self._connect(node, timeout)
         except OSError as error:
             raise Unavailable(f"cannot reach {node}: {str(error) or 'disconnected'}") from error
         if self._is_closed:
@@ -213,11 +248,12 @@ class Client:
         self._busy.add(connection)
         return connection
 
-    async def _connect(self, node: Node) -> Connection:
-        sock = await sockets.connected(node, self.patience)
+    async def _connect(self, node: Node, timeout: float) -> Connection:
+        self._loop = asyncio.get_running_loop()
+        sock = await sockets.connected(node, timeout)
         connection = Connection(node, sock, self._on_lost)
         try:
-            await within(self.patience, asyncio.get_running_loop().create_connection(
+            await within(timeout, self._loop.create_connection(
                 lambda: connection, sock=sock, ssl=self._tls if node.tls else None,
                 server_hostname=node.host if node.tls else None))
         except BaseException:
@@ -237,13 +273,19 @@ class Client:
         else:
             connection.close()
 
+    def close_idle_connections(self, node: Node) -> None:
+        while self._idle[node]:
+            self._idle[node].pop()[0].close()
+
     def avoid(self, node: Node) -> None:
+        if self.options.enabled:  # A load balancer chooses another node only for a new connection.
+            self.close_idle_connections(node)
         if self.node == node:
             self.node = self.nodes[(self.nodes.index(node) + 1) % len(self.nodes)]
 
     # ---- life
 
-    def spawn(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def spawn(self, coroutine: Awaitable[T]) -> asyncio.Task[T]:
         """A task that ends with the client. Its error is for who awaits it, if anybody does."""
         task = asyncio.ensure_future(coroutine)
         self._tasks.add(task)
@@ -260,12 +302,29 @@ class Client:
         await self._bell.until(lambda: self._is_closed, seconds)
         self.check_open()
 
+    def schedule(self, action: Callable[[], object]) -> None:
+        """Runs `action` on the client's event loop, if it has one. This method is thread-safe."""
+        if self._loop and not self._closing and not self.is_inherited():
+            with contextlib.suppress(RuntimeError):  # The loop has been closed.
+                self._loop.call_soon_threadsafe(action)
+
+    def keep_until_closed(self) -> None:
+        """Keeps the client open even if the application drops all references to it."""
+        self._kept_owner = self.owner()
+
+    def for_child(self) -> Client:
+        """Returns a client with the same settings and a new identity, for use after a fork."""
+        child = Client(self.nodes, self._token, self._tls, self.timeout, self.options)
+        child.owner = self.owner
+        child._is_closed = self._is_closed
+        return child
+
     def is_inherited(self) -> bool:
         return os.getpid() != self._process
 
     def check_open(self) -> None:
         if self.is_inherited():
-            raise Closed("cannot use a client created before fork(): call connect() in the child")
+            raise Closed(INHERITED)
         if self._is_closed:
             raise Closed("the client is closed")
 
@@ -276,12 +335,37 @@ class Client:
             self._closing = self._closing or asyncio.ensure_future(self._close())
             await asyncio.shield(self._closing)
 
+    async def close_session_at_exit(self) -> None:
+        """Frees what the session holds. Unlike `close`, it applies lock delays and never hangs."""
+        if self.sessions.latest and self.workers:
+            await asyncio.wait([self.spawn(drain()) for drain in self.workers],
+                               timeout=EXIT_DRAIN)
+        self.sessions.is_exiting = True
+        await self.sessions.close()
+
+    def close_when_dropped(self) -> None:
+        """Closes the client without a task that the end of asyncio.run() could leave pending."""
+        def disconnect(_: object = None) -> None:
+            self._is_closed = True
+            for node in self.nodes:
+                self.close_idle_connections(node)
+            for task in self._tasks:
+                task.cancel()
+
+        if session := self.sessions.latest:
+            session.end("the client was garbage collected")
+            session.closed.add_done_callback(disconnect)
+        else:
+            disconnect()
+
     async def _close(self) -> None:
         while some := self.workers or self.streams:
             closers = list(some)
             some.clear()
             await asyncio.gather(*(close() for close in closers), return_exceptions=True)
+        await self.sessions.close()
         self._is_closed = True
+        self._kept_owner = None
         self._bell.ring()
         connections = [*self._busy, *(c for idle in self._idle.values() for c, _ in idle)]
         self._busy.clear()
@@ -304,4 +388,6 @@ def _problem_in(connection: Connection, body: bytes) -> Json:
         problem["status"] = 0  # a proxy's, which says nothing of a key
     if (after := connection.headers.get("retry-after", "")).isdecimal():
         problem["retry_after"] = int(after)
+    if (index := connection.headers.get("coterie-index", "")).isdecimal():
+        problem["log_index"] = int(index)
     return problem

@@ -10,9 +10,10 @@ from typing import Any, Generic, TypeVar
 
 from ..errors import BadArgument, Closed, Error, Exists, Indeterminate, NotAllowed, NotFound
 from ..errors import Unavailable
-from .client import Client, Tries, is_too_large, log, passes
+from .client import Client
 from .http import Connection, Request
 from .nodes import Node
+from .retries import Tries, is_too_large, log, passes
 from .shapes import Json
 from .waiting import Bell
 
@@ -28,11 +29,13 @@ class Feed(Generic[T]):
 
     def __init__(self, client: Client, request: Request) -> None:
         self.client = client
+        self._owner = client.owner()
         self._request = request
         self._items: deque[T] = deque()
         self._bell = Bell()
         self._pump: asyncio.Task[None] | None = None
         self._only_at: Node | None = None
+        self._stays_at_node = False
         self._has_begun = False
         self._is_closed = False
         self._failure: Exception | None = None
@@ -48,11 +51,19 @@ class Feed(Generic[T]):
 
     # ---- for the reader
 
-    async def open(self) -> None:
+    def start_in_background(self) -> None:
+        """Starts a stream that nobody reads. It retries indefinitely from its first attempt."""
+        self._has_begun = True
+        self._start()
+
+    def _start(self) -> None:
         if not self._pump and not self._is_closed:
             self.client.check_open()
             self._pump = self.client.spawn(self._run())
             self.client.streams.add(self.close)
+
+    async def open(self) -> None:
+        self._start()
         try:
             await self._bell.until(lambda: self._has_begun or self._is_over())
         except BaseException:
@@ -87,6 +98,7 @@ class Feed(Generic[T]):
 
     def _abort(self) -> None:
         self._is_closed = True
+        self._owner = None
         self._items.clear()
         self._bell.ring()
         self.client.streams.discard(self.close)
@@ -109,12 +121,12 @@ class Feed(Generic[T]):
             self.client.streams.discard(self.close)
 
     async def _keep_reading(self) -> None:
-        tries = Tries(self.client, self.client.timeout)
+        tries = Tries(self.client, math.inf if self._has_begun else self.client.timeout)
         taken: set[Node] = set()  # there another has this runner, or answers on this channel
         while True:
             node = self._only_at or self.client.node
             had_begun, began = self._has_begun, time.monotonic()
-            heard, error = await self._read_at(node)
+            heard, error = await self._read_at(node, tries)
             if self._is_closed:
                 return
             if self._has_begun:
@@ -136,11 +148,16 @@ class Feed(Generic[T]):
                 raise error
             await tries.after(node, error)
 
-    async def _read_at(self, node: Node) -> tuple[bool, Error]:
+    async def _read_at(self, node: Node, tries: Tries) -> tuple[bool, Error]:
         """Whether a line has come, and why no more do."""
+        fails_over_early = self.client.options.enabled and not self._stays_at_node
+        limit = tries.begin_attempt() if fails_over_early else None
+        return await self._read(node, self._request, limit)
+
+    async def _read(self, node: Node, request: Request, limit: float | None) -> tuple[bool, Error]:
         heard = False
         try:
-            connection = await self.client.open(node, self._request)
+            connection = await self.client.open(node, request, limit)
             try:
                 while (line := await self.client.line(connection)) is not None:
                     heard = self._has_begun = True

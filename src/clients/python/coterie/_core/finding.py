@@ -14,6 +14,7 @@ from . import nodes
 from .client import Client
 from .http import Request
 from .nodes import Node
+from .options import SessionOptions
 from .shapes import Json
 
 Path = Union[str, "os.PathLike[str]"]
@@ -21,7 +22,8 @@ Addresses = Union[Path, Sequence[Path], None]
 Trust = Union[Path, ssl.SSLContext, None]
 
 
-async def client_for(addresses: Addresses, token: str | None, ca: Trust, timeout: float) -> Client:
+async def client_for(addresses: Addresses, token: str | None, ca: Trust, timeout: float,
+                     options: SessionOptions) -> Client:
     if not 0 < timeout < math.inf:
         raise BadArgument(f"invalid timeout {timeout}: use a finite number of seconds above 0")
     token = (os.environ.get("COTERIE_TOKEN", "") if token is None else token).strip()
@@ -31,7 +33,7 @@ async def client_for(addresses: Addresses, token: str | None, ca: Trust, timeout
         addresses = os.environ.get("COTERIE_API", "").strip() or None
     found = await _of_this_machine(timeout) if addresses is None else _named(addresses)
     tls = _context(ca) if any(node.tls for node in found) else None
-    return Client(found, token, tls, timeout)
+    return Client(found, token, tls, timeout, options)
 
 
 def _named(addresses: Path | Sequence[Path]) -> list[Node]:
@@ -75,7 +77,7 @@ async def _answering(found: list[Node], timeout: float) -> dict[Node, Json]:
     """The status of each that gives one."""
     if not found:
         return {}
-    client = Client(found, None, None, timeout)
+    client = Client(found, None, None, timeout, SessionOptions())
 
     async def status_of(node: Node) -> Json:
         try:
@@ -84,8 +86,14 @@ async def _answering(found: list[Node], timeout: float) -> dict[Node, Json]:
         except Error:
             return {}
 
+    asking = [client.spawn(status_of(node)) for node in found]
     try:
-        answers = await asyncio.gather(*map(status_of, found))
+        # Once one node has responded, a frozen one must not delay the application's start.
+        pending = set(asking)
+        while pending and not any(task.done() and task.result() for task in asking):
+            _, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait(asking, timeout=client.patience / 5)
+        answers = [task.result() if task.done() else {} for task in asking]
     finally:
         await client.close()
     return {node: status for node, status in zip(found, answers) if status}

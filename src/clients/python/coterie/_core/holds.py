@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import threading
 import time
 
 from ..errors import Error, Indeterminate, LockLost, Unavailable
-from .client import Client, Tries, log, passes
+from . import native
+from .client import Client
 from .http import Connection, Request
+from .retries import Tries, log, passes
 from .shapes import Json, ms
 from .validity import Timeline, Validity
 from .waiting import Signal
@@ -18,31 +19,55 @@ ELECTION_TIME = 2.0  # a limited wait may last this much longer while the cluste
 
 
 class Held:
-    """The end of the connection frees the lock, so it stays open until `release`, lost or not."""
+    """One acquisition of a lock, which belongs either to a request or to a session."""
 
-    def __init__(self, client: Client, connection: Connection, timeline: Timeline,
-                 line: Json) -> None:
-        self.name: str = line["name"]
-        self.fence = int(line["fence"])
+    def __init__(self, client: Client, name: str, fence: int) -> None:
+        self.name = name
+        self.fence = fence
         self.lost = Signal(self._has_run_out)
         self.ending = Signal(self._has_run_out)
-        self.validity = Validity(timeline.sure_until(line, time.monotonic()), self._lose)
         self._client = client
-        self._connection = connection
-        self._timeline = timeline
-        self._why = "the node did not renew its lease in time"
+        self._owner = client.owner()
         self._is_let_go = False
-        self._entered = threading.Lock()  # acquired by the first `with`, and never released
+        self._entered = native.new_lock()  # acquired by the first `with`, and never released
         self._releasing: asyncio.Task[None] | None = None
-        self._reader = client.spawn(self._read())
         client.streams.add(self._close)
 
     def enter(self) -> None:
         """Raises unless this is the first `with` of a hold that has not been released."""
         self._client.check_open()
-        if self._releasing or not self._entered.acquire(blocking=False):
+        if self._releasing or self._is_let_go or not self._entered.acquire(blocking=False):
             raise RuntimeError(f"this hold of {self.name} has already been used: "
                                "call lock() or campaign() again for each `with`")
+
+    def valid_for(self) -> float:
+        raise NotImplementedError
+
+    async def release(self) -> None:
+        """Raises LockLost when the hold has not lasted until now."""
+        raise NotImplementedError
+
+    def _has_run_out(self) -> bool:
+        raise NotImplementedError
+
+    async def _close(self) -> None:
+        raise NotImplementedError
+
+
+class StreamHeld(Held):
+    """The end of the connection frees the lock, so it stays open until `release`, lost or not."""
+
+    def __init__(self, client: Client, connection: Connection, timeline: Timeline,
+                 line: Json) -> None:
+        super().__init__(client, line["name"], int(line["fence"]))
+        self.validity = Validity(timeline.sure_until(line, time.monotonic()), self._lose)
+        self._connection = connection
+        self._timeline = timeline
+        self._why = "the node did not renew its lease in time"
+        self._reader = client.spawn(self._read())
+
+    def valid_for(self) -> float:
+        return self.validity.left()
 
     def _has_run_out(self) -> bool:
         return self.validity.is_over() and not self._is_let_go
@@ -71,7 +96,6 @@ class Held:
             self._lose()
 
     async def release(self) -> None:
-        """Raises LockLost when the hold has not lasted until now."""
         if self._client.is_inherited():
             return
         if not self._releasing:
@@ -82,6 +106,7 @@ class Held:
                 self.validity.cancel()
             self._releasing = self._client.spawn(self._release(frees=self._is_let_go))
         await asyncio.shield(self._releasing)
+        self._owner = None
         if self.lost.is_set():
             raise LockLost(f"lock {self.name} was lost: {self._why}")
 
@@ -115,7 +140,6 @@ class Held:
 
 async def acquire(client: Client, request: Request, wait: float | None) -> Held:
     """Goes on at another node after any cut, for a request that has ended holds nothing."""
-    ms(wait)  # refuses what is no duration
     end = None if wait is None else time.monotonic() + wait
     tries = Tries(client, client.timeout)
     while True:
@@ -130,7 +154,7 @@ async def acquire(client: Client, request: Request, wait: float | None) -> Held:
                 while (line := await client.line(connection)) is not None:
                     if line.get("type") in ("held", "leading"):
                         if timeline.sure_until(line, now := time.monotonic()) > now:
-                            return Held(client, connection, timeline, line)
+                            return StreamHeld(client, connection, timeline, line)
                         break
                     has_waited = True
                 raise Unavailable(f"{node} did not grant lock {request.name} in time")

@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import json
 import re
-import select
 import socket
 import time
 import uuid
@@ -16,7 +15,7 @@ from urllib.parse import quote
 
 from ..errors import BadArgument, Indeterminate
 from .nodes import Node
-from .shapes import Json
+from .shapes import Json, as_text
 from .waiting import Bell
 
 MOST_HEAD = 64 << 10
@@ -24,8 +23,24 @@ MOST_AHEAD = 256 << 10  # is read from the socket before somebody asks for it
 MOST_BODY = 160 << 20  # of an answer or a line: JSON makes up to six bytes of each of 24 MiB
 
 
+def _quoted(value: object) -> str:
+    return quote(as_text(value), errors="surrogateescape")
+
+
 def key_or_new(key: str | None) -> str:
     return uuid.uuid4().hex if key is None else key
+
+
+@dataclass
+class Reply:
+    headers: dict[str, str]
+    body: bytes
+    json: Json
+
+    @property
+    def index(self) -> int:
+        """The log index at which a session's write was committed."""
+        return int(self.headers["coterie-index"])
 
 
 @dataclass
@@ -40,6 +55,8 @@ class Request:
     headers: dict[str, str] = field(default_factory=dict)
     key: str | None = None
     is_idempotent: bool = False
+    is_key_automatic: bool = False
+    names_client: bool = False  # The client's id is added for nodes that accept it.
 
     @property
     def may_repeat(self) -> bool:
@@ -50,7 +67,7 @@ class Request:
         # A name in the path would not pass every proxy as it is.
         options = {"name": self.name, "timeout_ms": timeout_ms, **self.query}
         query = "&".join(
-            f"{name}={'true' if value is True else quote(str(value), errors='surrogateescape')}"
+            f"{name}={'true' if value is True else _quoted(value)}"
             for name, value in options.items() if value is not None and value is not False)
         headers = {"Host": node.authority, **self.headers}
         if self.method != "GET":
@@ -118,9 +135,11 @@ class Connection(asyncio.Protocol):
                 or self._socket.fileno() < 0
                 or "close" in self.headers.get("connection", "").lower()):
             return False
-        poll = select.poll()
-        poll.register(self._socket, select.POLLIN)
-        return not poll.poll(0)
+        try:
+            self._socket.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
+        except OSError as error:
+            return isinstance(error, BlockingIOError)
+        return False
 
     async def ask(self, request: bytes, patience: float) -> None:
         """Sends it, and reads the head of the answer."""

@@ -37,6 +37,10 @@ def as_bytes(data: bytes | str) -> bytes:
     return data.encode() if isinstance(data, str) else bytes(memoryview(data))
 
 
+def as_text(name: object) -> str:
+    return name.decode(errors="surrogateescape") if isinstance(name, bytes) else str(name)
+
+
 def bytes_member(name: str, data: bytes | str) -> Json:
     return {name: data} if isinstance(data, str) else {name + "_hex": as_bytes(data).hex()}
 

@@ -6,15 +6,15 @@ import asyncio
 import contextlib
 import os
 import socket
-import threading
 import weakref
 from typing import Any
 
+from . import native
 from .nodes import Node
 from .waiting import within
 
 _all: weakref.WeakSet[socket.socket] = weakref.WeakSet()
-_no_fork = threading.Lock()  # from making a socket until it is in _all
+_no_fork = native.new_lock()  # from making a socket until it is in _all
 
 
 def _leave_to_parent() -> None:
@@ -36,8 +36,8 @@ async def connected(node: Node, timeout: float) -> socket.socket:
     if node.path:
         return await _connected(socket.AF_UNIX, node.socket_path(), timeout)
     try:
-        found = socket.getaddrinfo(node.host, node.port, type=socket.SOCK_STREAM,
-                                   flags=socket.AI_NUMERICHOST)
+        found = native.original("socket", "getaddrinfo")(
+            node.host, node.port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
     except socket.gaierror:
         loop = asyncio.get_running_loop()
         found = await within(timeout, loop.getaddrinfo(node.host, node.port,
@@ -49,8 +49,9 @@ async def connected(node: Node, timeout: float) -> socket.socket:
 
 
 async def _connected(family: int, address: Any, timeout: float) -> socket.socket:
+    new_socket = native.original("socket", "socket")
     with _no_fork:
-        made = socket.socket(family, socket.SOCK_STREAM)
+        made: socket.socket = new_socket(family, socket.SOCK_STREAM)
         _all.add(made)
     try:
         made.setblocking(False)

@@ -11,6 +11,13 @@ from .shapes import Json
 
 DRIFT = 0.001  # by so much the node's clock may be slower
 
+_LEASE_CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
+
+
+def lease_clock() -> float:
+    """Reads a monotonic clock that keeps running while the machine is suspended."""
+    return time.clock_gettime(_LEASE_CLOCK)
+
 
 class Timeline:
     """Estimates when the node read the request, so that a late line does not count from now."""
@@ -29,7 +36,9 @@ class Timeline:
 class Validity:
     """Once it is over it stays so. Any thread may ask; the child of a fork holds nothing."""
 
-    def __init__(self, until: float, on_end: Callable[[], None]) -> None:
+    def __init__(self, until: float, on_end: Callable[[], None],
+                 clock: Callable[[], float] = time.monotonic) -> None:
+        self._clock = clock
         self._until = until
         self._on_end = on_end
         self._is_over = False
@@ -37,12 +46,12 @@ class Validity:
         self._timer = self._set_timer()
 
     def is_over(self) -> bool:
-        if time.monotonic() >= self._until or os.getpid() != self._process:
+        if self._clock() >= self._until or os.getpid() != self._process:
             self._is_over = True
         return self._is_over
 
     def left(self) -> float:
-        return 0.0 if self.is_over() else max(self._until - time.monotonic(), 0.0)
+        return 0.0 if self.is_over() else max(self._until - self._clock(), 0.0)
 
     def renew(self, until: float) -> None:
         if not self.is_over():

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import threading
 import time
 from typing import Awaitable, Callable, TypeVar
+
+from .native import Latch
 
 T = TypeVar("T")
 
@@ -23,7 +26,7 @@ class Bell:
     async def until(self, condition: Callable[[], object], timeout: float | None = None) -> bool:
         """False: the time was over first."""
         loop = asyncio.get_running_loop()
-        end = None if timeout is None else time.monotonic() + timeout
+        end = None if timeout is None or timeout == math.inf else time.monotonic() + timeout
         while not condition():
             left = None if end is None else end - time.monotonic()
             if left is not None and left <= 0:
@@ -64,12 +67,19 @@ class _Event(threading.Event):
     def __init__(self, is_due: Callable[[], bool]) -> None:
         super().__init__()
         self._is_due = is_due
+        self._latch = Latch()  # Unlike the base class, it can wake a greenlet of another thread.
+
+    def set(self) -> None:
+        self._latch.set()
+
+    def clear(self) -> None:
+        self._latch.is_set = False
 
     def is_set(self) -> bool:
-        return super().is_set() or self._is_due()
+        return self._latch.is_set or self._is_due()
 
     def wait(self, timeout: float | None = None) -> bool:
-        return self.is_set() or super().wait(timeout)
+        return self.is_set() or self._latch.wait(timeout)
 
 
 class Signal:

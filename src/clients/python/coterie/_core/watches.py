@@ -6,7 +6,7 @@ from typing import TypeVar, Union
 
 from ..errors import Indeterminate
 from ..records import Change, Entry, Gap, Invalidated, Invalidation, Leader, Listed, Message
-from ..records import Missed, Removed, Reset, Value, Verified
+from ..records import Event, InstanceInfo, Missed, Removed, Reset, Value, Verified
 from .client import Client
 from .feed import Feed
 from .http import Connection, Request
@@ -107,8 +107,53 @@ class MessageWatch(_Watch[Union[Message, Missed]]):
         self._last.clear()
 
 
-class CacheWatch(_Watch[Invalidation]):
+class InstanceWatch(_Watch[list[InstanceInfo]]):
+    def _meaning(self, line: Json) -> list[list[InstanceInfo]]:
+        if line.get("type") != "instances":
+            return []
+        return [[parse(InstanceInfo, item) for item in line["items"]]]
+
+
+def event_of(members: Json) -> Event:
+    fields = {name: text for name, text in members.items() if name not in ("index", "time", "kind")}
+    return parse(Event, {**members, "fields": fields})
+
+
+class EventWatch(_Watch[Union[Event, Missed]]):
+    """Event indexes are only valid on one node until it restarts, so a stream cannot resume."""
+
+    def _meaning(self, line: Json) -> list[Event | Missed]:
+        return [event_of(line["event"])] if line.get("type") == "event" else []
+
+    def _on_down(self) -> None:
+        self._items.append(Missed())
+
+
+class CacheSubscription(Feed[T]):
+    """A stream of invalidations that the client also notifies of its own actions."""
+
+    def clear(self) -> None:
+        """Discards all cached values because the instance has been activated."""
+        raise NotImplementedError
+
+    def on_own_invalidation(self, name: str, key: str | None, tag: str | None) -> None:
+        """Is called before this client sends an invalidation of any cache."""
+
+    async def _run(self) -> None:
+        self.client.caches.add(self)
+        try:
+            await super()._run()
+        finally:
+            self.client.caches.discard(self)
+
+
+class CacheWatch(_Watch[Invalidation], CacheSubscription[Invalidation]):
     _was_down = False
+
+    def clear(self) -> None:
+        if not self._items or self._items[-1] != Reset():
+            self._items.append(Reset())
+            self._bell.ring()
 
     def _meaning(self, line: Json) -> list[Invalidation]:
         kind = line.get("type")

@@ -5,15 +5,16 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from dataclasses import dataclass, field
-from typing import Any, Union
+from dataclasses import dataclass
+from typing import Any, Awaitable, Union
 
 from ..errors import Error, LockLost
 from ..records import Asked, DueRun, Entries, Gap, QueueEntry
 from . import handlers
-from .client import Client, log
+from .client import Client
 from .feed import Feed
 from .http import Connection, Request
+from .retries import log
 from .shapes import Json, bytes_member, encoded, ms, parse
 from .validity import Timeline, Validity
 from .waiting import Signal
@@ -22,27 +23,88 @@ MOST_WAITING = 2_000  # pieces that nobody has taken; a queue has at most half a
 MOST_REASON = 1_000  # characters of an exception's text
 
 
-@dataclass
+@dataclass(frozen=True)
+class Outcome:
+    what: str
+    message: bytes | str = ""
+    pause_ms: int | None = None
+    upto: int | None = None
+
+
 class Shift:
+    """The time during which one connection or session delivers work to a worker."""
+
+    counts_exits = False  # A queue entry whose handler raises SystemExit is reported as lost.
+    has_epilogue = False  # The shift ends by itself after its last result, and closing waits.
+
+    def __init__(self) -> None:
+        self.out: dict[str, Piece] = {}
+        self.is_over = False
+
+    def report(self, piece: Piece, outcome: Outcome) -> Awaitable[None]:
+        """Validates an outcome, and returns the operation that sends it."""
+        raise NotImplementedError
+
+    async def stop_deliveries(self) -> None:
+        raise NotImplementedError
+
+    def forget(self, ticket: str) -> None:
+        self.out.pop(ticket, None)
+
+
+class StreamShift(Shift):
     """One connection of a worker. Tickets count only at its node, and while it is open."""
 
-    connection: Connection
-    timeline: Timeline
-    ticket: str
-    out: dict[str, Piece] = field(default_factory=dict)
-    validity: Validity | None = None
-    is_over: bool = False
-    is_spoiled: bool = False  # a result may not have arrived, and only closing frees its place
+    has_epilogue = True
+
+    def __init__(self, client: Client, connection: Connection, ticket: str) -> None:
+        super().__init__()
+        self.timeline = Timeline(connection.sent)
+        self.validity: Validity | None = None
+        self.is_spoiled = False  # a result may not have arrived, and only closing frees its place
+        self._client = client
+        self._connection = connection
+        self._ticket = ticket
+
+    def report(self, piece: Piece, outcome: Outcome) -> Awaitable[None]:
+        return self._send(encoded({
+            "ticket": piece.ticket, "what": outcome.what, "pause_ms": outcome.pause_ms,
+            "upto": outcome.upto, **bytes_member("message", outcome.message)}))
+
+    async def stop_deliveries(self) -> None:
+        with contextlib.suppress(Error):
+            await self._send(encoded({"ticket": self._ticket, "what": "done"}))
+        self.forget(self._ticket)
+
+    async def _send(self, body: bytes) -> None:
+        """Is not retried after a lost answer: the node forgets a ticket with its first result."""
+        try:
+            if self.is_over:
+                raise LockLost("the connection that delivered this work item has closed")
+            await self._client.call_only(self._connection.node,
+                                         Request("POST", "results", body=body))
+        except Error as error:
+            if not isinstance(error, LockLost):
+                self.is_spoiled = True
+            raise
+
+    def forget(self, ticket: str) -> None:
+        super().forget(ticket)
+        if self.is_spoiled and not self.is_over and not self.out:
+            self._connection.close()
 
 
 class Piece:
     """Something to do. It begins with the user's `with`, and has one result."""
 
-    def __init__(self, worker: WorkFeed, shift: Shift, line: Json) -> None:
+    def __init__(self, worker: WorkFeed, shift: Shift, line: Json,
+                 validity: Validity | None) -> None:
         self.record = _record_in(line)
         self.ticket: str = line["ticket"]
-        self.validity = shift.validity if "valid_ms" in line else None
+        self.validity = validity
         self.stop = Signal(self._has_run_out)
+        self.since = time.monotonic()
+        self.is_taken = False  # The application has received it.
         self.has_begun = False
         self.is_settled = False
         self.is_recalled = False  # by closing, before it began
@@ -52,6 +114,8 @@ class Piece:
         self.timer: asyncio.TimerHandle | None = None
         self._worker = worker
         self._shift = shift
+        self._is_requeued = False
+        shift.out[self.ticket] = self
 
     def _has_run_out(self) -> bool:
         return not self.is_settled and self.validity is not None and self.validity.is_over()
@@ -60,6 +124,13 @@ class Piece:
         if self.is_recalled:
             raise LockLost("cannot start this work item: it was requeued when its worker closed")
         self.has_begun = True
+
+    def may_have_started(self) -> bool:
+        """An application may process an item without `with`, so receiving it counts."""
+        return self.is_taken and not self.is_recalled and not self._is_requeued
+
+    def halt(self) -> None:
+        self._worker._halt(self)
 
     def on_closing(self, client: Client) -> None:
         """Notes that this piece's handler is about to wait for `client` to close."""
@@ -84,6 +155,9 @@ class Piece:
         try:
             if self.is_settled:
                 pass
+            elif (isinstance(error, SystemExit) and self._shift.counts_exits
+                  and not self.stop.is_set()):
+                await self.settle("lost")
             elif (self.stop.is_set() and (error or self.may_see_stop)) or (
                     error and not is_failure):
                 await self.settle(self._result_of_interruption())
@@ -103,19 +177,24 @@ class Piece:
             raise LockLost("an outcome has already been reported for this work item")
         if what == "back" and self.stop.is_set():
             what = self._result_of_interruption()
-        await asyncio.shield(self.send({"what": what, "pause_ms": ms(pause), "upto": upto,
-                                        **bytes_member("message", message)}))
+        await asyncio.shield(self.send(Outcome(what, message, ms(pause), upto)))
 
-    def send(self, result: Json) -> asyncio.Task[None]:
+    def send(self, outcome: Outcome) -> asyncio.Task[None]:
         """It goes on when the caller is cancelled."""
         self._worker.client.check_open()
-        body = encoded({"ticket": self.ticket, **result})
+        sending = self._worker.client.spawn(self._shift.report(self, outcome))
+        sending.add_done_callback(self._on_sent)
+        self._is_requeued = outcome.what == "back" and not self._has_run_out()
         if self.stop.is_set():
             self.stop._set()  # for good
         self.is_settled = True
         if self.timer:
             self.timer.cancel()
-        return self._worker.client.spawn(self._worker.report(self._shift, self.ticket, body))
+        return sending
+
+    def _on_sent(self, _: object) -> None:
+        self._shift.forget(self.ticket)
+        self._worker._bell.ring()
 
 
 def _record_in(line: Json) -> Any:
@@ -131,20 +210,44 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         super().__init__(client, request)
         self.name = request.name
         self._stays_at_node = stays_at_node
-        self._shift: Shift | None = None
+        self.last_gap: Gap | None = None  # The latest gap that the application has received.
+        self._stream: StreamShift | None = None
+        self._shifts: list[Shift] = []  # A runner in a session also has a stream for local jobs.
         self._closing: asyncio.Task[None] | None = None
+
+    async def take(self, timeout: float | None) -> Piece | Gap | None:
+        while isinstance(item := await super().take(timeout), Piece):
+            if not item.stop.is_set():
+                item.is_taken, item.since = True, time.monotonic()
+                return item
+            item.send(Outcome("back"))  # Its lease ran out while the process was paused.
+        self.last_gap = item or self.last_gap
+        return item
+
+    def put_back(self, item: Piece | Gap) -> None:
+        if isinstance(item, Piece):
+            item.is_taken = False
+        super().put_back(item)
+
+    def offer(self, piece: Piece) -> None:
+        self._items.append(piece)
+        self._bell.ring()
+        if self._is_closed:
+            self._halt(piece)
 
     async def _on_line(self, line: Json, connection: Connection) -> None:
         kind = line.get("type")
         if kind == "ready":
-            self._shift = Shift(connection, Timeline(connection.sent), line["ticket"])
-            self._only_at = connection.node if self._stays_at_node else None
+            self._stream = StreamShift(self.client, connection, line["ticket"])
+            self._shifts.append(self._stream)
+            if self._stays_at_node:
+                self._only_at = self.client.cursor_node = connection.node
             self.client.workers.add(self._drain)
         elif kind == "gap":
             self._items.append(parse(Gap, line))
             self._bell.ring()
             await self._bell.until(lambda: len(self._items) < MOST_WAITING)
-        shift = self._shift
+        shift = self._stream
         if not shift:
             return
         if "valid_ms" in line:
@@ -153,17 +256,17 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
             shift.out[line["ticket"]].is_stopped_by_node = True
             self._halt(shift.out[line["ticket"]])
         elif kind == "work":
-            piece = shift.out[line["ticket"]] = Piece(self, shift, line)
+            piece = Piece(self, shift, line, shift.validity if "valid_ms" in line else None)
             if (self._is_closed or shift.is_spoiled or piece.stop.is_set()
                     or len(self._items) >= MOST_WAITING):
-                await asyncio.wait([piece.send({"what": "back"})])
+                await asyncio.wait([piece.send(Outcome("back"))])
                 return
             self._items.append(piece)
             if isinstance(piece.record, Asked):
                 piece.timer = asyncio.get_running_loop().call_later(
                     piece.record.patience, self._halt, piece)
 
-    def _renew(self, shift: Shift, until: float) -> None:
+    def _renew(self, shift: StreamShift, until: float) -> None:
         """A validity that has run out stays so for its pieces. Later ones get a new one."""
         if shift.validity and not shift.validity.is_over():
             shift.validity.renew(until)
@@ -181,39 +284,27 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         piece.stop._set()
         if piece in self._items:
             self._items.remove(piece)
-            piece.send({"what": "back"})
+            piece.send(Outcome("back"))
 
     def _on_down(self) -> None:
-        shift, self._shift = self._shift, None
+        shift, self._stream = self._stream, None
         if shift:
-            shift.is_over = True
-            self._drop_waiting()
-            for piece in list(shift.out.values()):
-                self._halt(piece)
+            self._retire(shift)
             if shift.validity:
                 shift.validity.cancel()
 
-    def _drop_waiting(self) -> None:
-        gaps = [item for item in self._items if isinstance(item, Gap)]
-        self._items.clear()
-        self._items.extend(gaps)
+    def _retire(self, shift: Shift) -> None:
+        shift.is_over = True
+        self._shifts.remove(shift)
+        self._drop_waiting(shift)
+        for piece in list(shift.out.values()):
+            self._halt(piece)
+        self._bell.ring()
 
-    async def report(self, shift: Shift, ticket: str, body: bytes) -> None:
-        """Is not retried after a lost answer: the node forgets a ticket with its first result."""
-        try:
-            if shift.is_over:
-                raise LockLost("the connection that delivered this work item has closed")
-            await self.client.call_only(shift.connection.node,
-                                        Request("POST", "results", body=body))
-        except Error as error:
-            if not isinstance(error, LockLost):
-                shift.is_spoiled = True
-            raise
-        finally:
-            shift.out.pop(ticket, None)
-            if shift.is_spoiled and not shift.is_over and not shift.out:
-                shift.connection.close()
-            self._bell.ring()
+    def _drop_waiting(self, shift: Shift) -> None:
+        others = [item for item in self._items if isinstance(item, Gap) or item._shift is not shift]
+        self._items.clear()
+        self._items.extend(others)
 
     def finish(self) -> None:
         """Begins to close."""
@@ -237,8 +328,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         try:
             for gap in (item for item in self._items if isinstance(item, Gap)):
                 log.error("the consumer of journal %s closed without handling %s", self.name, gap)
-            if shift := self._shift:
-                await self._end_shift(shift)
+            await asyncio.gather(*map(self._end_shift, self._shifts))
         finally:
             self.client.workers.discard(self._drain)
             await super().close()
@@ -252,17 +342,16 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
             return all(piece.is_settled or not piece.has_begun or piece.closes_client
                        for piece in shift.out.values())
 
-        self._items.clear()
+        self._drop_waiting(shift)
         recalled = [p for p in shift.out.values() if not p.has_begun and not p.is_settled]
         for piece in recalled:
             piece.is_recalled = True
             piece.stop._set()
         # First this, else the node would give again what is handed back.
-        with contextlib.suppress(Error):
-            await self.report(shift, "", encoded({"ticket": shift.ticket, "what": "done"}))
+        await shift.stop_deliveries()
         for piece in recalled:
             if not piece.is_settled:
-                piece.send({"what": "back"})
+                piece.send(Outcome("back"))
         if not await self._bell.until(is_through, self.client.timeout):
             for piece in list(shift.out.values()):
                 self._halt(piece)
@@ -272,5 +361,5 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
                 await self._bell.until(handlers_have_ended)
             await self._bell.until(is_through, self.client.patience)
         # Work that was on its way is handed back meanwhile.
-        if not shift.out:
+        if shift.has_epilogue and not shift.out:
             await self._bell.until(lambda: shift.is_over, self.client.patience)

@@ -5,8 +5,11 @@ data classes and exceptions from `coterie`. All durations are in seconds.
 """
 
 from .._core.waiting import Signal
+from ._admin import Admin
+from ._caches import CachedReference, LoadingCache
 from ._cluster import Cluster, connect
 from ._holds import Hold, Opening
+from ._instance import Instance, Subscription
 from ._jobs import Jobs
 from ._journals import Journal
 from ._messages import Cache, Channel
@@ -15,5 +18,7 @@ from ._streams import Watch, Worker
 from ._values import Values
 from ._work import Batch, Question, Run, Task, Work
 
-__all__ = ["Batch", "Cache", "Channel", "Cluster", "Hold", "Jobs", "Journal", "Opening", "Question",
-           "Queue", "Run", "Signal", "Task", "Values", "Watch", "Work", "Worker", "connect"]
+__all__ = [
+    "Admin", "Batch", "Cache", "CachedReference", "Channel", "Cluster", "Hold", "Instance", "Jobs",
+    "Journal", "LoadingCache", "Opening", "Question", "Queue", "Run", "Signal", "Subscription",
+    "Task", "Values", "Watch", "Work", "Worker", "connect"]

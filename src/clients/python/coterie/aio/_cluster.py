@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
-from typing import AsyncIterator
+from typing import AsyncIterator, Awaitable, Callable, Iterable, Mapping
 
-from .._core.client import Client
+from .._core.cache_store import Bounds, encode_key
 from .._core.finding import Addresses, Trust, client_for
-from .._core.holds import acquire
 from .._core.http import Request
-from .._core.shapes import as_bytes, ms, parse
-from .._core.watches import LeaderWatch
-from ..records import Leader, LockInfo, Member, QueueInfo, Status
+from .._core.options import session_options
+from .._core.owner import Owner, Service
+from .._core.session_locks import acquire
+from .._core.shapes import Json, as_bytes, ms, parse
+from .._core.watches import EventWatch, InstanceWatch, LeaderWatch, event_of
+from ..records import Event, InstanceInfo, Leader, LockInfo, Member, Missed, QueueInfo, Status
+from ._admin import Admin
+from ._caches import MAX_ENTRIES, CachedReference, K, LoadingCache, V
 from ._holds import Hold, Opening
+from ._instance import Instance
 from ._jobs import Jobs
 from ._journals import Journal
 from ._messages import Cache, Channel
@@ -21,7 +26,10 @@ from ._values import Values
 
 
 def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = None,
-            timeout: float = 30) -> Opening[Cluster]:
+            timeout: float = 30, application: str | None = None, instance: str | None = None,
+            tags: Mapping[str, str] | None = None, advertise: str | None = None,
+            session_ttl: float = 15, sessions: bool | None = None,
+            job_concurrency: int | None = None, follow_node: bool = False) -> Opening[Cluster]:
     """Creates a client on the running event loop. Use it with `async with` or `await`.
 
     `nodes` lists nodes of one cluster, each as http://HOST:PORT, https://HOST:PORT, or the path of
@@ -32,26 +40,41 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
     or an SSLContext (default: COTERIE_CA if set, otherwise the system's CAs). `timeout` limits each
     call, including retries, in seconds.
 
+    Locks, work and ephemeral keys belong to the client's session, which survives the failure of any
+    node. They are lost if the client cannot renew the session for `session_ttl` seconds (2 to 600).
+    `sessions=False` (default: COTERIE_SESSIONS) ties locks and work to their connections instead.
+
+    `application` (default: COTERIE_APP) and `instance` (default: COTERIE_INSTANCE, or a unique
+    name) identify this program. `Cluster.instances` lists them with `tags` and the address
+    `advertise`. `job_concurrency` limits the client's concurrent job runs. With `follow_node`, the
+    client is inactive while its first node is passive.
+
     Raises BadArgument for an invalid setting or if the nodes discovered on this machine belong to
     different clusters, and Unavailable if no local node is found. Nodes that you list are not
     contacted until the first call.
     """
     async def make() -> Cluster:
-        return Cluster(await client_for(nodes, token, ca, timeout))
+        options = session_options(
+            enabled=sessions, application=application, instance=instance, tags=tags,
+            advertise=advertise, job_concurrency=job_concurrency, follow_node=follow_node,
+            ttl=session_ttl)
+        return Cluster(Owner(await client_for(nodes, token, ca, timeout, options)))
     return Opening(make)
 
 
-class Cluster:
+class Cluster(Service):
     """An asyncio client of one cluster. Tasks on one event loop may share it; threads may not.
 
     Any call can raise Unavailable (it timed out and had no effect), NotAllowed, BadArgument, Limit
     or Closed. A write can also raise Indeterminate (its outcome is unknown).
     """
 
-    def __init__(self, client: Client) -> None:
-        self._client = client
-        self.values = Values(client)
-        self.jobs = Jobs(client)
+    def __init__(self, owner: Owner) -> None:
+        super().__init__(owner)
+        self.values = Values(owner)
+        self.jobs = Jobs(owner)
+        self.instance = Instance(owner)
+        self.admin = Admin(owner)
 
     def lock(self, name: str, *, wait: float | None = None, shared: bool = False,
              permits: int | None = None, label: str | None = None,
@@ -59,14 +82,14 @@ class Cluster:
         """Acquires a distributed lock and returns its Hold. The lock is not reentrant.
 
         Raises Busy if the lock is not acquired within `wait` seconds. None waits indefinitely, and
-        0 does not wait.
+        0 does not wait. Raises Unavailable with the code "passive" if the instance is passive.
 
         `shared` acquires a shared (read) lock. `permits` treats the lock as a semaphore with that
         many permits, and acquires one of them. `label` identifies the holder in listings. If the
         holder disappears without releasing the lock, nobody can acquire it for `delay` seconds.
         """
         query = {"shared": shared, "permits": permits, "label": label, "delay_ms": ms(delay)}
-        return self._hold(Request("POST", "locks", name, query), wait)
+        return self._hold(Request("POST", "locks", name, query), query, wait)
 
     def campaign(self, election: str, *, label: str = "",
                  wait: float | None = None) -> Opening[Hold]:
@@ -75,26 +98,31 @@ class Cluster:
         Release the Hold to resign. `label` is visible to all observers, e.g. the leader's address.
         Raises Busy if not elected within `wait` seconds; None waits indefinitely.
         """
-        return self._hold(Request("POST", "elections", election, body=as_bytes(label)), wait)
+        fallback = Request("POST", "elections", election, body=as_bytes(label))
+        return self._hold(fallback, {"permits": 1, "label": label}, wait)
 
     lead = campaign
 
-    def _hold(self, request: Request, wait: float | None) -> Opening[Hold]:
+    def _hold(self, fallback: Request, query: Json, wait: float | None) -> Opening[Hold]:
+        request = Request("POST", "session/locks", fallback.name, {**query, "try": wait == 0})
+
         async def make() -> Hold:
-            return Hold(await acquire(self._client, request, wait))
+            return Hold(await acquire(self._client, request, fallback, wait))
         return Opening(make)
 
-    async def lock_info(self, name: str) -> LockInfo:
-        """Returns the lock's current holders and the number of callers waiting for it."""
-        return parse(LockInfo, await self._client.json(Request("GET", "locks", name)))
+    async def lock_info(self, name: str, *, stale: bool = False) -> LockInfo:
+        """Returns the lock's holders and its number of waiters. See `Values.get` for `stale`."""
+        request = Request("GET", "locks", name, {"stale": stale})
+        return parse(LockInfo, await self._client.json(request))
 
-    def locks(self) -> AsyncIterator[LockInfo]:
+    def locks(self, *, stale: bool = False) -> AsyncIterator[LockInfo]:
         """Iterates over the locks that are currently held in the cluster."""
-        return self._client.items(LockInfo, Request("GET", "locks"))
+        return self._client.items(LockInfo, Request("GET", "locks", query={"stale": stale}))
 
-    async def leader(self, election: str) -> Leader:
+    async def leader(self, election: str, *, stale: bool = False) -> Leader:
         """Returns the election's current leader. Its `node` is None if there is no leader."""
-        return parse(Leader, await self._client.json(Request("GET", "elections", election)))
+        request = Request("GET", "elections", election, {"stale": stale})
+        return parse(Leader, await self._client.json(request))
 
     def watch_leader(self, election: str) -> Watch[Leader]:
         """Returns a watch that yields the current leader and then each change of leader."""
@@ -103,7 +131,7 @@ class Cluster:
 
     def queue(self, name: str) -> Queue:
         """Returns a handle for the named work queue, without contacting a node."""
-        return Queue(self._client, name)
+        return Queue(self._owner, name)
 
     def queues(self) -> AsyncIterator[QueueInfo]:
         """Iterates over the statistics and options of all queues."""
@@ -111,15 +139,58 @@ class Cluster:
 
     def journal(self, name: str) -> Journal:
         """Returns a handle for the named journal, without contacting a node."""
-        return Journal(self._client, name)
+        return Journal(self._owner, name)
 
     def channel(self, name: str) -> Channel:
         """Returns a handle for the named publish/subscribe channel, without contacting a node."""
-        return Channel(self._client, name)
+        return Channel(self._owner, name)
 
     def cache(self, name: str) -> Cache:
         """Returns a handle for invalidating the named cache, without contacting a node."""
-        return Cache(self._client, name)
+        return Cache(self._owner, name)
+
+    def loading_cache(
+        self, name: str, loader: Callable[[K], Awaitable[V]], *, max_entries: int = MAX_ENTRIES,
+        expire_after_write: float | None = None, expire_after_access: float | None = None,
+        encode_key: Callable[[K], str] = encode_key,
+        tags: Callable[[K, V], Iterable[str]] | None = None,
+    ) -> LoadingCache[K, V]:
+        """Creates a cache that calls `loader` for missing keys. Create it once and keep it.
+
+        Above `max_entries`, the least recently used entry is evicted. An entry expires the given
+        number of seconds after its load or its last use. `tags` returns an entry's cache tags.
+
+        Keys may be strings, bytes, integers, UUIDs or enums. For other types, `encode_key` must
+        return a string that identifies the key in every process.
+        """
+        bounds = Bounds(max_entries, expire_after_write, expire_after_access)
+        return LoadingCache(self._owner, name, loader, bounds, encode_key, tags)
+
+    def cached_reference(self, name: str, loader: Callable[[], Awaitable[V]], *,
+                         expire_after_write: float | None = None,
+                         expire_after_access: float | None = None) -> CachedReference[V]:
+        """Creates a cache of the one value that `loader` returns. Create it once and keep it."""
+        bounds = Bounds(1, expire_after_write, expire_after_access)
+        return CachedReference(LoadingCache(self._owner, name, lambda _: loader(), bounds, str))
+
+    async def instances(self, application: str | None = None) -> list[InstanceInfo]:
+        """Returns the live instances of one or all applications, with one item per session."""
+        request = Request("GET", "instances", query={"application": application})
+        return [one async for one in self._client.items(InstanceInfo, request)]
+
+    def watch_instances(self, application: str | None = None) -> Watch[list[InstanceInfo]]:
+        """Returns a watch that yields the whole list of instances, first and after each change."""
+        query = {"application": application, "watch": True}
+        return Watch(InstanceWatch(self._client, Request("GET", "instances", query=query)))
+
+    async def events(self) -> list[Event]:
+        """Returns the recent events of the node that the client is currently using."""
+        page = await self._client.json(Request("GET", "events", query={"after": 0}))
+        return [event_of(item) for item in page["items"]]
+
+    def watch_events(self) -> Watch[Event | Missed]:
+        """Returns a watch that yields a node's new events, and Missed if it has to reconnect."""
+        return Watch(EventWatch(self._client, Request("GET", "events", query={"watch": True})))
 
     async def status(self) -> Status:
         """Returns the status of the node that the client is currently using."""

@@ -2,28 +2,26 @@
 
 from __future__ import annotations
 
-from datetime import datetime
-from typing import Any, AsyncIterator, Literal, Mapping
+from datetime import date, datetime
+from typing import Any, AsyncIterator, Iterable, Literal, Mapping
 
-from .._core.client import Client
+from .._core.deliveries import Source
 from .._core.http import Request
-from .._core.shapes import encoded, ms, parse, rfc3339
-from .._core.work import WorkFeed
+from .._core.owner import Service
+from .._core.session_work import DeliveryFeed
+from .._core.shapes import as_text, encoded, ms, parse, rfc3339
 from ..errors import NotFound
-from ..records import Job, PastRun, Scheduled
+from ..records import Job, PastRun, RunOutput, Scheduled
 from ._streams import Worker
 from ._work import Run
 
 
-class Jobs:
+class Jobs(Service):
     """The cluster's job scheduler.
 
     Jobs are stored in the cluster. Your application executes them by registering a named handler,
     called a runner, with `Jobs.runner`.
     """
-
-    def __init__(self, client: Client) -> None:
-        self._client = client
 
     async def put(
         self, id: str, *, runner: str, cron: str | None = None, every: float | None = None,
@@ -37,18 +35,20 @@ class Jobs:
         catch_up: float | None = None, jitter: float | None = None, retries: int | None = None,
         retry_pause: float | None = None, keep: float | None = None, rerun_if_lost: bool = False,
         on_failure: str | None = None, replace: bool = True,
+        except_dates: Iterable[date | str] = (),
     ) -> Scheduled:
         """Creates or replaces a job, and returns its version and next run time.
 
         `runner` is the name of the handler that executes the job, as registered with `Jobs.runner`.
-        The handler receives `params`. Only nodes with the given `tags` run it. With
+        The handler receives `params`. Only instances or nodes with the given `tags` run it. With
         `replace=False`, an existing job is left unchanged.
 
-        Specify at most one schedule: `cron` (Quartz syntax, seconds first, in `zone` or UTC),
+        Specify at most one schedule: `cron` (five fields or Quartz syntax, in `zone` or UTC),
         `every` (an interval) or `at` (a single time). `after` runs the job after each success of
         another job, and needs no schedule. `begin` and `end` bound the schedule, and `jitter` is
         the maximum start delay used to spread jobs out. `dst_gap` and `dst_overlap` handle local
-        times that daylight saving time skips or repeats.
+        times that daylight saving time skips or repeats. `except_dates` lists days to skip, such as
+        "2026-12-24", or "12-24" for every year.
 
         `on_misfire` is the policy for runs that were missed within the last `catch_up` seconds.
         `on_overlap` is the policy for a run that is due while the previous run is still in
@@ -65,59 +65,70 @@ class Jobs:
             "dst_overlap": dst_overlap, "on_misfire": on_misfire, "on_overlap": on_overlap,
             "catch_up_ms": ms(catch_up), "jitter_ms": ms(jitter), "retries": retries,
             "retry_pause_ms": ms(retry_pause), "keep_ms": ms(keep), "rerun_if_lost": rerun_if_lost,
-            "on_failure": on_failure})
+            "on_failure": on_failure, "except": [str(day) for day in except_dates] or None})
         headers = {} if replace else {"If-None-Match": "*"}
         request = Request("PUT", "jobs", id, body=body, headers=headers)
-        return parse(Scheduled, await self._client.json(request))
+        return parse(Scheduled, await self._client.write(request))
 
-    async def get(self, id: str) -> Job | None:
-        """Returns the job with its parameters, or None if it does not exist."""
+    async def get(self, id: str, *, stale: bool = False) -> Job | None:
+        """Returns the job with its parameters, or None. See `Values.get` for `stale`."""
         try:
-            return parse(Job, await self._client.json(Request("GET", "jobs", id)))
+            job = await self._client.json(Request("GET", "jobs", id, {"stale": stale}))
         except NotFound:
             return None
+        return parse(Job, {**job, "except_dates": job.get("except", [])})
 
-    def all(self, *, runner: str | None = None) -> AsyncIterator[Job]:
+    def all(self, *, runner: str | None = None, stale: bool = False) -> AsyncIterator[Job]:
         """Iterates over all jobs, or only those with the given `runner` name."""
-        return self._client.items(Job, Request("GET", "jobs", query={"runner": runner}))
+        query = {"runner": runner, "stale": stale}
+        return self._client.items(Job, Request("GET", "jobs", query=query))
 
     async def pause(self, id: str) -> None:
         """Pauses the job, so that its scheduled runs are skipped until you call `resume`.
 
         Raises NotFound for an unknown job.
         """
-        await self._client.call(Request("PATCH", "jobs", id, body=encoded({"paused": True})))
+        await self._client.write(Request("PATCH", "jobs", id, body=encoded({"paused": True})))
 
     async def resume(self, id: str) -> None:
         """Resumes a paused job. Raises NotFound for an unknown job."""
-        await self._client.call(Request("PATCH", "jobs", id, body=encoded({"paused": False})))
+        await self._client.write(Request("PATCH", "jobs", id, body=encoded({"paused": False})))
 
     async def run(self, id: str) -> None:
         """Triggers one extra run of the job, without waiting for the run to finish.
 
         Raises NotFound for an unknown job.
         """
-        await self._client.call(Request("POST", "runs", id))
+        await self._client.write(Request("POST", "runs", id))
 
     async def cancel(self, id: str) -> int:
         """Asks the job's current runs to stop, and returns how many runs were affected."""
-        return int((await self._client.json(Request("DELETE", "runs", id)))["count"])
+        return int((await self._client.write(Request("DELETE", "runs", id)))["count"])
 
     async def remove(self, id: str) -> None:
         """Removes the job and its run history. Raises NotFound for an unknown job."""
-        await self._client.call(Request("DELETE", "jobs", id))
+        await self._client.write(Request("DELETE", "jobs", id))
 
-    async def history(self, id: str, *, limit: int = 100) -> list[PastRun]:
+    async def history(self, id: str, *, limit: int = 100, stale: bool = False) -> list[PastRun]:
         """Returns up to `limit` of the job's runs, newest first."""
-        page = await self._client.json(Request("GET", "runs", id, {"limit": limit}))
+        page = await self._client.json(Request("GET", "runs", id, {"limit": limit, "stale": stale}))
         return [parse(PastRun, run) for run in page["items"]]
+
+    async def output(self, id: str, *, fence: int | None = None) -> RunOutput:
+        """Returns the output of the latest finished run, or of the run with this fencing token.
+
+        Raises NotFound if there is no such run.
+        """
+        request = Request("GET", "output", id, {"fence": fence})
+        return parse(RunOutput, await self._client.json(request))
 
     def runner(self, name: str) -> Worker[Run]:
         """Registers this client to execute the jobs that have the given runner name.
 
         Returns a worker that yields a Run each time that this client should execute such a job.
 
-        Each node accepts one runner per name. Raises Exists if every node known to the client
-        already has a runner with this name.
+        Any number of clients may register a name. Without sessions, however, each node accepts one
+        runner per name, and this raises Exists if every node known to the client already has one.
         """
-        return Worker(WorkFeed(self._client, Request("POST", "work/jobs", name)), Run)
+        request, source = Request("POST", "work/jobs", name), Source("runners", as_text(name))
+        return Worker(DeliveryFeed(self._client, request, source, 1), Run)

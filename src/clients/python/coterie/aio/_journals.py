@@ -4,21 +4,22 @@ from __future__ import annotations
 
 from typing import Iterable, Literal
 
-from .._core.client import Client
+from .._core.cursors import CursorFeed, cursor_of
 from .._core.http import Request, key_or_new
-from .._core.shapes import as_bytes, encoded, guarded, json_of, parse
+from .._core.owner import Owner, Service
+from .._core.shapes import Json, as_bytes, encoded, guarded, json_of, ms, parse
 from .._core.watches import JournalWatch
 from .._core.work import WorkFeed
-from ..records import Entry, Gap, Guard, NewEntry, Page
+from ..records import Consumer, Entry, Gap, Guard, NewEntry, Page
 from ._streams import Watch, Worker
 from ._work import Batch
 
 
-class Journal:
+class Journal(Service):
     """A durable, append-only log. Every reader receives every entry in the same order."""
 
-    def __init__(self, client: Client, name: str) -> None:
-        self._client = client
+    def __init__(self, owner: Owner, name: str) -> None:
+        super().__init__(owner)
         self.name = name
 
     async def append(self, message: str, *, type: str | None = None, key: str | None = None,
@@ -32,7 +33,7 @@ class Journal:
         """
         request = Request("POST", "journals", self.name, {"type": type, **guarded(guard)},
                           as_bytes(message), key=key_or_new(key))
-        return int((await self._client.json(request))["ids"][0])
+        return int((await self._client.write(request))["ids"][0])
 
     async def append_all(self, entries: Iterable[NewEntry | str], *, key: str | None = None,
                          guard: Guard | None = None) -> list[int]:
@@ -41,7 +42,7 @@ class Journal:
                                     for one in entries]})
         request = Request("POST", "journals", self.name, {"batch": True, **guarded(guard)}, body,
                           key=key_or_new(key))
-        return list((await self._client.json(request))["ids"])
+        return list((await self._client.write(request))["ids"])
 
     async def read(self, after: int = 0, *, limit: int = 100) -> Page:
         """Returns up to `limit` entries with ids greater than `after`.
@@ -67,10 +68,65 @@ class Journal:
         When a batch is reported as done, the read position is saved under the consumer's name. The
         worker yields a Gap if entries were deleted before they were processed.
 
-        The position is stored only on the node to which the worker first connected. If that node
-        goes down, the worker waits for it instead of failing over.
+        A named instance has its own replicated position, so every instance processes every entry,
+        through any node. If it has several workers for one consumer, all but one stand by.
+
+        Otherwise, the position is stored only on the node to which the worker first connected, and
+        that node's clients share it. If the node goes down, the worker waits for it.
         """
         query = {"consumer": consumer, "limit": limit}
-        request = Request("POST", "work/journals", self.name, query)
-        return Worker(WorkFeed(self._client, request, stays_at_node=True),
+        request = Request("POST", "work/journals", self.name, query, names_client=True)
+        feed = CursorFeed if self._client.options.instance else WorkFeed
+        return Worker(feed(self._client, request, stays_at_node=True),
                       lambda item: item if isinstance(item, Gap) else Batch(item))
+
+    async def peek(self, consumer: str, *, limit: int = 100) -> list[Entry]:
+        """Returns up to `limit` entries that the consumer has not processed yet."""
+        if cursor := await cursor_of(self._client, self.name, consumer):
+            await cursor.refresh()
+            page = await cursor.page(limit)
+        else:
+            page = await self._at_node("GET", "pending", consumer=consumer, limit=limit)
+        return [parse(Entry, item) for item in page["items"]]
+
+    async def count(self, consumer: str) -> int:
+        """Returns the number of entries that the consumer has not processed."""
+        if cursor := await cursor_of(self._client, self.name, consumer):
+            await cursor.refresh()
+            page = await cursor.page(1)
+            return len(page["items"]) + int(page["behind"])
+        return int((await self._at_node("GET", "cursors", consumer=consumer))["count"])
+
+    async def reset(self, consumer: str) -> None:
+        """Makes the consumer skip all existing entries.
+
+        For a named instance, raises Busy while a worker of this consumer is open.
+        """
+        if cursor := await cursor_of(self._client, self.name, consumer):
+            await cursor.skip_all()
+        else:
+            await self._at_node("POST", "cursors", consumer=consumer)
+
+    async def consumers(self) -> list[Consumer]:
+        """Returns the consumers that the node stores, which excludes those of named instances."""
+        return [parse(Consumer, one) for one in (await self._at_node("GET", "consumers"))["items"]]
+
+    async def remove_consumer(self, consumer: str) -> None:
+        """Deletes a position that the node stores. The consumer must not be running."""
+        await self._at_node("DELETE", "consumers", consumer=consumer)
+
+    async def set_retention(self, seconds: float) -> None:
+        """Sets how long the journal keeps its entries. The minimum is one second."""
+        await self._patch({"retention_ms": ms(seconds)})
+
+    async def set_max_message_length(self, characters: int) -> None:
+        """Sets the maximum length of a message, from 2,047 to 1,048,576 characters."""
+        await self._patch({"max_message_length": characters})
+
+    async def _patch(self, change: Json) -> None:
+        await self._client.write(Request("PATCH", "journals", self.name, body=encoded(change)))
+
+    async def _at_node(self, method: str, route: str, **query: object) -> Json:
+        """Calls the node that stores the cursors. Another node would have different positions."""
+        client, request = self._client, Request(method, route, self.name, query)
+        return (await client.call(request, only_at=client.cursor_node or client.node)).json

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from .._core.client import Client
 from .._core.http import Request
+from .._core.owner import Owner, Service
 from .._core.shapes import as_bytes, ms, parse
 from .._core.watches import CacheWatch, MessageWatch
 from .._core.work import WorkFeed
@@ -12,24 +12,26 @@ from ._streams import Watch, Worker
 from ._work import Question
 
 
-class Channel:
+class Channel(Service):
     """A named channel for publish/subscribe and request/reply. Messages are not stored."""
 
-    def __init__(self, client: Client, name: str) -> None:
-        self._client = client
+    def __init__(self, owner: Owner, name: str) -> None:
+        super().__init__(owner)
         self.name = name
 
     async def publish(self, body: bytes | str) -> None:
         """Sends a message to the channel's current subscribers, with at-most-once delivery."""
-        await self._client.call(Request("POST", "messages", self.name, body=as_bytes(body)))
+        await self._client.call(
+            Request("POST", "messages", self.name, body=as_bytes(body), names_client=True))
 
     def listen(self, *, remote: bool = False) -> Watch[Message | Missed]:
         """Subscribes to the channel and returns a watch that yields its messages.
 
         The watch yields a Missed event whenever messages may have been lost. `remote=True` excludes
+        this client's own messages. With `sessions=False` or a node before 0.4.0, it excludes all
         messages published on the node that the watch is connected to.
         """
-        request = Request("GET", "messages", self.name, {"remote": remote})
+        request = Request("GET", "messages", self.name, {"remote": remote}, names_client=remote)
         return Watch(MessageWatch(self._client, request))
 
     async def ask(self, body: bytes | str = b"", *, node: str | None = None,
@@ -56,11 +58,11 @@ class Channel:
         return Worker(WorkFeed(self._client, request), Question)
 
 
-class Cache:
+class Cache(Service):
     """Cluster-wide invalidation for a cache. Your application stores the cached values itself."""
 
-    def __init__(self, client: Client, name: str) -> None:
-        self._client = client
+    def __init__(self, owner: Owner, name: str) -> None:
+        super().__init__(owner)
         self.name = name
 
     async def invalidate(self, key: str | None = None, *, tag: str | None = None,
@@ -70,8 +72,12 @@ class Cache:
         With `wait`, returns only after all live nodes have received the invalidation. `mark` is an
         alias of `tag`.
         """
-        query = {"key": key, "mark": mark if tag is None else tag, "wait": wait}
-        await self._client.call(Request("DELETE", "caches", self.name, query, is_idempotent=True))
+        tag = mark if tag is None else tag
+        for cache in self._client.caches:
+            cache.on_own_invalidation(self.name, key, tag)
+        query = {"key": key, "mark": tag, "wait": wait}
+        await self._client.call(Request("DELETE", "caches", self.name, query, is_idempotent=True),
+                                lasts=self._client.patience if wait else 0)
 
     def watch(self) -> Watch[Invalidation]:
         """Returns a watch that yields the invalidations of this cache.

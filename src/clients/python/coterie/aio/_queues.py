@@ -5,20 +5,22 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import AsyncIterator, Iterable
 
-from .._core.client import Client
+from .._core.deliveries import Source
 from .._core.http import Request, key_or_new
-from .._core.shapes import as_bytes, encoded, json_of, ms, parse
-from .._core.work import WorkFeed
+from .._core.owner import Owner, Service
+from .._core.session_work import DeliveryFeed
+from .._core.shapes import as_bytes, as_text, encoded, json_of, ms, parse
+from ..errors import BadArgument
 from ..records import NewTask, QueueEntry, QueueInfo, QueueOptions
 from ._streams import Worker
 from ._work import Task
 
 
-class Queue:
+class Queue(Service):
     """A durable work queue. Each entry is delivered at least once, to one worker at a time."""
 
-    def __init__(self, client: Client, name: str) -> None:
-        self._client = client
+    def __init__(self, owner: Owner, name: str) -> None:
+        super().__init__(owner)
         self.name = name
 
     async def add(self, message: str, *, type: str | None = None, key: str | None = None,
@@ -37,8 +39,8 @@ class Queue:
         query = {"type": type, "group": group, "priority": priority, "delay_ms": ms(delay),
                  "expires_ms": ms(expires)}
         request = Request("POST", "queues", self.name, query, as_bytes(message),
-                          key=key_or_new(key))
-        return int((await self._client.json(request))["ids"][0])
+                          key=key_or_new(key), is_key_automatic=key is None)
+        return int((await self._client.write(request))["ids"][0])
 
     async def add_all(self, entries: Iterable[NewTask | str], *,
                       key: str | None = None) -> list[int]:
@@ -52,8 +54,9 @@ class Queue:
         tasks = [NewTask(one) if isinstance(one, str) else one for one in entries]
         # An empty key of its own would keep an entry from getting that, and be added twice.
         body = encoded({"entries": [json_of(replace(one, key=one.key or None)) for one in tasks]})
-        request = Request("POST", "queues", self.name, {"batch": True}, body, key=key_or_new(key))
-        return list((await self._client.json(request))["ids"])
+        request = Request("POST", "queues", self.name, {"batch": True}, body, key=key_or_new(key),
+                          is_key_automatic=key is None and not any(one.key for one in tasks))
+        return list((await self._client.write(request))["ids"])
 
     def work(self, concurrency: int = 1, *, at_a_time: int | None = None) -> Worker[Task]:
         """Returns a worker that yields the queue's entries as Task objects.
@@ -61,9 +64,12 @@ class Queue:
         The worker receives up to `concurrency` entries at once. To process them in parallel,
         iterate over it from that many threads or tasks. `at_a_time` is an alias of `concurrency`.
         """
-        query = {"at_a_time": concurrency if at_a_time is None else at_a_time}
-        request = Request("POST", "work/queues", self.name, query)
-        return Worker(WorkFeed(self._client, request), Task)
+        slots = concurrency if at_a_time is None else at_a_time
+        if not str(slots).isdecimal() or int(slots) < 1:
+            raise BadArgument(f"invalid concurrency {slots}: use a whole number above 0")
+        request = Request("POST", "work/queues", self.name, {"at_a_time": slots})
+        source = Source("queues", as_text(self.name))
+        return Worker(DeliveryFeed(self._client, request, source, int(slots)), Task)
 
     async def info(self) -> QueueInfo:
         """Returns the queue's statistics and options. Raises NotFound if it does not exist."""
@@ -72,7 +78,7 @@ class Queue:
     async def configure(self, options: QueueOptions) -> QueueOptions:
         """Replaces the queue's options cluster-wide, and returns them with defaults filled in."""
         request = Request("PUT", "queues", self.name, body=encoded(json_of(options)))
-        return parse(QueueOptions, await self._client.json(request))
+        return parse(QueueOptions, await self._client.write(request))
 
     def dead_letters(self) -> AsyncIterator[QueueEntry]:
         """Iterates over the dead letters: entries that were rejected or failed too many times."""
@@ -98,4 +104,4 @@ class Queue:
 
     async def drop(self) -> None:
         """Deletes the queue and all its entries. Fails if the queue still has workers."""
-        await self._client.call(Request("DELETE", "queues", self.name))
+        await self._client.write(Request("DELETE", "queues", self.name))

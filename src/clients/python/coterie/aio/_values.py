@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import AsyncIterator, Literal, Mapping
 
-from .._core.client import Client
 from .._core.http import Request
-from .._core.shapes import as_bytes, encoded, guarded, json_of, ms, parse
+from .._core.owner import Service
+from .._core.shapes import as_bytes, as_text, encoded, guarded, json_of, ms, parse
 from .._core.watches import ValueWatch
 from ..errors import NotFound
 from ..records import Add, Change, Committed, Guard, Put, Remove, RemovePrefix, Step, Touch, Value
@@ -15,13 +15,10 @@ from ._streams import Watch
 _OPS = {Put: "put", Remove: "remove", RemovePrefix: "remove_prefix", Add: "add", Touch: "touch"}
 
 
-class Values:
+class Values(Service):
     """The cluster's replicated key-value store. Reads are linearizable by default."""
 
-    def __init__(self, client: Client) -> None:
-        self._client = client
-
-    async def get(self, key: str, *, stale: bool = False,
+    async def get(self, key: str | bytes, *, stale: bool = False,
                   max_age: float | None = None) -> Value | None:
         """Returns the key's value and revision, or None if the key does not exist.
 
@@ -29,6 +26,7 @@ class Values:
         quorum, but may return outdated data. Setting `max_age` also allows a stale read, but the
         read fails unless the replica is known to be at most that many seconds out of date.
         """
+        key = as_text(key)
         request = Request("GET", "values", key, {"stale": stale, "max_age_ms": ms(max_age)})
         try:
             reply = await self._client.call(request)
@@ -36,21 +34,27 @@ class Values:
             return None
         return Value(key, reply.body, int(reply.headers["etag"].removeprefix("W/").strip('"')))
 
-    async def put(self, key: str, value: bytes | str, *, ttl: float | None = None,
-                  if_revision: int | None = None, guard: Guard | None = None) -> int:
+    async def put(self, key: str | bytes, value: bytes | str, *, ttl: float | None = None,
+                  if_revision: int | None = None, guard: Guard | None = None,
+                  ephemeral: bool = False) -> int:
         """Sets the key and returns its new revision.
 
-        If `ttl` is given, the key expires after that many seconds.
+        If `ttl` is given, the key expires after that many seconds. An `ephemeral` key is deleted
+        when the client's session ends, and the client does not write it again.
 
         With `if_revision` (compare-and-set), raises OtherRevision unless the key has that revision;
         0 means that the key must not exist. If you pass a lock's `guard`, the call raises LockLost
         if you no longer hold that lock.
         """
-        request = Request("PUT", "values", key, {"ttl_ms": ms(ttl), **guarded(guard)},
-                          as_bytes(value), _condition(if_revision))
-        return int((await self._client.json(request))["revision"])
+        query = {"ttl_ms": ms(ttl), "ephemeral": ephemeral, **guarded(guard)}
+        request = Request("PUT", "values", as_text(key), query, as_bytes(value),
+                          _condition(if_revision))
+        if ephemeral:
+            self._client.keep_until_closed()
+        reply = await self._client.sessions.write(request, "ephemeral=True" if ephemeral else None)
+        return int(reply.json["revision"])
 
-    async def remove(self, key: str, *, if_revision: int | None = None,
+    async def remove(self, key: str | bytes, *, if_revision: int | None = None,
                      guard: Guard | None = None) -> bool:
         """Removes the key and returns whether it existed.
 
@@ -58,8 +62,8 @@ class Values:
         lock's `guard`, the call raises LockLost if you no longer hold that lock.
         """
         try:
-            await self._client.call(
-                Request("DELETE", "values", key, guarded(guard), headers=_condition(if_revision)))
+            await self._client.write(Request("DELETE", "values", as_text(key), guarded(guard),
+                                             headers=_condition(if_revision)))
         except NotFound:
             return False
         return True
@@ -93,7 +97,7 @@ class Values:
             "if": [{"key": key, "revision": n} for key, n in (if_revisions or {}).items()],
             "then": [{"op": _OPS[type(step)], **json_of(step)} for step in steps]})
         request = Request("POST", "transactions", query=guarded(guard), body=body)
-        return parse(Committed, await self._client.json(request))
+        return parse(Committed, await self._client.write(request))
 
     def watch(self, prefix: str = "", *,
               after: int | Literal["now"] | None = None) -> Watch[Change]:

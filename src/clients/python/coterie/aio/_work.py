@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 from .._core import handlers
 from .._core.waiting import Interruption
 from .._core.work import Piece
+from ..errors import BadArgument
 from ..records import Asked, DueRun, Entries, QueueEntry
 
 S = TypeVar("S", bound="Work")
@@ -111,3 +112,11 @@ class Batch(Work, Entries):
     async def done_upto(self, id: int) -> None:
         """Marks the entries up to and including `id` as processed. The rest are redelivered."""
         await self._piece.settle("done", upto=id)
+
+    async def failed_at(self, id: int, *, backoff: float | None = None) -> None:
+        """Marks the entries before `id` as processed. The rest are redelivered after `backoff`."""
+        ids = [entry.id for entry in self.entries]
+        if id not in ids:
+            raise BadArgument(f"entry {id} is not in this batch: pass the id of one of `entries`")
+        processed = max((one for one in ids if one < id), default=None)
+        await self._piece.settle("again", pause=backoff, upto=processed)

@@ -1,0 +1,74 @@
+"""Self-loading caches for threads. Hits and loads run in the calling thread."""
+
+from __future__ import annotations
+
+from typing import Callable, Generic, Iterable
+
+from .. import aio
+from .._core.cache_store import Bounds, Cached
+from ..aio._caches import K, LocalCache, V
+from .facade import Facade
+
+
+class LoadingCache(LocalCache[K, V]):
+    __doc__ = aio.LoadingCache.__doc__
+
+    def __init__(self, cluster: Facade[aio.Cluster], name: str, loader: Callable[[K], V],
+                 bounds: Bounds, encode_key: Callable[[K], str],
+                 tags: Callable[[K, V], Iterable[str]] | None = None) -> None:
+        super().__init__(cluster._inner._owner, name, bounds, encode_key, tags)
+        self._cluster = cluster
+        self._loader = loader
+
+    def get(self, key: K) -> V:
+        """Returns the key's value, and calls the loader in this thread if it is not cached.
+
+        Concurrent callers share one load, including its exception. A value is not cached if its key
+        was invalidated during the load.
+        """
+        feed, text = self._feeds.get(), self._encode_key(key)
+        if not feed.is_ready():
+            self._cluster._thread.run(feed.prepare)
+        while True:
+            found, must_load = feed.store.find(text)
+            if isinstance(found, Cached):
+                return found.value
+            if must_load:
+                with found:
+                    value = self._loader(key)
+                    return found.succeed(value, self._tags(key, value))
+            found.finished.wait()
+            if entry := found.result():
+                return entry.value
+
+    def invalidate(self, key: K, *, wait: bool = False) -> None:
+        """Removes the key from this cache immediately, and then from the other caches of its name.
+
+        With `wait`, returns only after all live nodes have received the invalidation.
+        """
+        text = self._encode_key(key)
+        self._cluster._thread.run(lambda: self._invalidations.invalidate(text, wait=wait))
+
+    def invalidate_all(self, *, tag: str | None = None, wait: bool = False) -> None:
+        """Removes all entries, or those with `tag`, in the same way as `invalidate`."""
+        self._cluster._thread.run(lambda: self._invalidations.invalidate(tag=tag, wait=wait))
+
+
+class CachedReference(Generic[V]):
+    __doc__ = aio.CachedReference.__doc__
+
+    def __init__(self, cache: LoadingCache[str, V]) -> None:
+        self.name = cache.name
+        self._cache = cache
+
+    def get(self) -> V:
+        """Returns the value, and calls the loader in this thread if it is not cached."""
+        return self._cache.get("")
+
+    def peek(self) -> V | None:
+        """Returns the cached value, or None. It never calls the loader."""
+        return self._cache.peek("")
+
+    def reset(self, *, wait: bool = False) -> None:
+        """Discards the value everywhere. With `wait`, waits until all live nodes know of that."""
+        self._cache.invalidate_all(wait=wait)

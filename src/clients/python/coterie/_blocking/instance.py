@@ -1,0 +1,60 @@
+"""The application instance and its listeners, for threads."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from typing import Callable
+
+from .. import aio
+from .._core.lifecycle import StateEvents
+from .._core.retries import log
+from ..aio._instance import InstanceFacts
+from ..errors import Closed
+from ..records import InstanceState
+from .facade import Facade, call
+from .thread import LoopThread
+
+
+class Subscription:
+    __doc__ = aio.Subscription.__doc__
+
+    def __init__(self, thread: LoopThread, events: StateEvents) -> None:
+        self._thread = thread
+        self._events = events
+
+    def close(self) -> None:
+        """Unregisters the listener, without waiting for a call of it that is in progress."""
+        self._thread.end(self._events.close)
+
+
+class Instance(Facade[aio.Instance], InstanceFacts):
+    __doc__ = aio.Instance.__doc__
+
+    def __init__(self, get_thread: Callable[[], LoopThread], inner: aio.Instance) -> None:
+        Facade.__init__(self, get_thread, inner)
+        InstanceFacts.__init__(self, inner._owner)
+
+    register = call(aio.Instance.register)
+    activate = call(aio.Instance.activate)
+    passivate = call(aio.Instance.passivate)
+
+    def on_state(self, listener: Callable[[InstanceState], object]) -> Subscription:
+        """Calls `listener` with "passivating", "passive", "activating" and "active", in order.
+
+        The listener runs in its own thread and may use the client. Each step waits up to five
+        seconds for it, and its exceptions are logged.
+        """
+        def notify() -> None:
+            with contextlib.suppress(Closed), contextlib.closing(subscription):
+                while state := thread.run(events.next):
+                    try:
+                        listener(state)
+                    except Exception:
+                        log.exception("a state listener raised an exception")
+
+        thread, events = self._thread, StateEvents(self._client)
+        thread.run(events.open, undo=lambda _: events.close())
+        subscription = Subscription(thread, events)
+        threading.Thread(target=notify, name="coterie-listener", daemon=True).start()
+        return subscription

@@ -1,0 +1,290 @@
+"""One client session: its lease, its state, and its exactly-once writes.
+
+docs/reference/session-protocol.md specifies the protocol.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, TypeVar
+
+from ..errors import BadArgument, Error, Indeterminate, NotAllowed, Unavailable
+from .deliveries import Deliveries
+from .http import Reply, Request
+from .nodes import Node
+from .retries import Tries, is_committed, log, passes
+from .shapes import Json, encoded, ms
+from .validity import Validity, lease_clock
+from .waiting import Bell
+
+if TYPE_CHECKING:
+    from .client import Client
+    from .session_locks import SessionHeld
+
+T = TypeVar("T")
+
+LAPSE_GRACE = 1.0  # Handlers have this long to stop before a lapsed session is closed.
+
+
+class Session:
+    """A session is never resumed after it has ended. `bell` rings when its state changes."""
+
+    def __init__(self, client: Client, opened: Json, sent: float, is_paused: bool) -> None:
+        self.client = client
+        self.bell = Bell()
+        self.validity = Validity(sent + opened["valid_ms"] / 1000, self._expire, lease_clock)
+        self.poll_time: float = min(1, opened["ttl_ms"] / 8000)
+        self.index = 0  # The following four members reflect this log index.
+        self.locks: dict[int, str | None] = {}
+        self.stopped_tickets: set[str] = set()
+        self.is_active: bool = opened["active"]
+        self.is_node_active = True
+        self.is_paused = is_paused
+        self.lock_waiters = 0
+        self.holds: set[SessionHeld] = set()
+        self.cursors: set[tuple[str, str]] = set()  # The journals and consumers that are in use.
+        self.deliveries = Deliveries(self)
+        self.end_reason = "the client could not renew its session in time"
+        self._id = opened["id"]
+        self._handle: str = opened["handle"]
+        self._renewal_period: float = opened["ttl_ms"] / 3000
+        self._renewed = sent
+        self._window: int = opened["window"]
+        self._window_bell = Bell()
+        self._last_number = 0
+        self._unresolved: dict[int, None] = {}  # Sequence numbers, in ascending order.
+        self._abandoned = 0
+        self._has_ended = False
+        self._grace = 0.0
+        self._tasks: list[asyncio.Task[None]] = []
+        self.closed = client.spawn(self._close_after_end())
+        self.maintain(self._keep_renewing())
+        self.maintain(self._keep_polling())
+
+    # ---- the lease
+
+    def is_valid(self) -> bool:
+        return not self.validity.is_over()
+
+    def check_valid(self) -> None:
+        if not self.is_valid():
+            raise Unavailable(self.end_reason, {"code": "session_ended"})
+
+    async def until(self, condition: Callable[[], object], timeout: float | None = None) -> bool:
+        """Waits for a condition of the state. Raises Unavailable if the session ends first."""
+        is_met = await self.bell.until(lambda: self._has_ended or condition(), timeout)
+        self.check_valid()
+        return is_met
+
+    def maintain(self, duty: Coroutine[Any, Any, None]) -> None:
+        """Runs a task until the session ends. The session lapses if the task fails."""
+        def on_done(task: asyncio.Task[None]) -> None:
+            if task.cancelled():
+                self.end("the client's background tasks were cancelled", LAPSE_GRACE)
+            else:
+                self._lapse(str(task.exception()))
+
+        self._tasks.append(self.client.spawn(duty))
+        self._tasks[-1].add_done_callback(on_done)
+
+    def end(self, reason: str, grace: float = 0) -> None:
+        """Reports all locks and work as lost, and closes the session after `grace` seconds."""
+        if self._has_ended:
+            return
+        self._has_ended, self.end_reason = True, reason
+        self._grace = grace if self.holds or self.cursors or self.deliveries.started() else 0
+        self.validity.cancel()
+        for held in list(self.holds):
+            held.lose(reason)
+        self.deliveries.on_session_end()
+        for task in self._tasks:
+            task.cancel()
+        self.bell.ring()
+        self._window_bell.ring()
+
+    def _expire(self) -> None:
+        self._lapse(self.end_reason)
+
+    def _lapse(self, reason: str) -> None:
+        if not self._has_ended:
+            log.warning("session %s has ended, and any locks, work items and ephemeral keys that "
+                        "it held are lost: %s", self._id, reason)
+            self.end(reason, LAPSE_GRACE)
+
+    async def _close_after_end(self) -> None:
+        try:
+            await self.bell.until(lambda: self._has_ended)
+            await self._close()
+        except asyncio.CancelledError:
+            # asyncio.run() cancels the remaining tasks and waits for them before it returns.
+            self.end("the client's background tasks were cancelled", LAPSE_GRACE)
+            await self._close()
+
+    async def _close(self) -> None:
+        await asyncio.sleep(self._grace)
+        request = Request("POST", "session/close", headers=self._sequence_header(0),
+                          body=encoded({"started": self.deliveries.started()}))
+        tries = Tries(self.client, self.client.timeout, urgent=True)
+        for _ in range(self.client.attempts_per_round):
+            node = self.client.node
+            try:
+                await self._attempt(node, request, tries.begin_attempt())
+                return
+            except Error as error:
+                if error.code == "session_ended" or isinstance(error, NotAllowed):
+                    return
+                await tries.after(node, error)
+
+    async def renew_at(self, node: Node) -> bool:
+        """Makes one attempt to renew the session, and returns whether the node is active."""
+        sent = lease_clock()
+        request = Request("POST", "session/renew",
+                          body=encoded({"process": self.client.sessions.process}))
+        state = (await self._attempt(node, request, self.client.attempt_time)).json
+        self._on_state(state)
+        if sent > self._renewed:
+            self._renewed = sent
+            self.validity.renew(sent + state["valid_ms"] / 1000)
+        return bool(state["node_active"])
+
+    async def _keep_renewing(self) -> None:
+        while True:
+            await asyncio.sleep(self._renewed + self._renewal_period - lease_clock())
+            await self._insist(self.renew_at)
+
+    async def _insist(self, attempt: Callable[[Node], Awaitable[T]],
+                      tries: Tries | None = None) -> T:
+        """Retries a request that is no write, by default for as long as the session is valid."""
+        tries = tries or Tries(self.client, math.inf, urgent=True)
+        while True:
+            self.check_valid()
+            node = self.client.node
+            try:
+                return await attempt(node)
+            except (BadArgument, NotAllowed):
+                raise
+            except Error as error:
+                await tries.after(node, error if passes(error) else Unavailable(str(error)))
+
+    async def _attempt(self, node: Node, request: Request, limit: float, lasts: float = 0) -> Reply:
+        request = replace(request, headers={**request.headers, "Coterie-Session": self._handle})
+        try:
+            return await self.client.attempt(node, request, limit, lasts)
+        except Error as error:
+            if error.code == "session_ended":
+                self._lapse(str(error))
+            raise
+
+    # ---- the state
+
+    async def read(self, request: Request) -> Reply:
+        tries = Tries(self.client, self.client.timeout, urgent=True)
+        return await self._insist(
+            lambda node: self._attempt(node, request, tries.begin_attempt()), tries)
+
+    def _on_state(self, state: Json) -> None:
+        self.check_valid()
+        if state["index"] < self.index:
+            return
+        self.index = state["index"]
+        self.locks = {lock["request"]: lock["fence"] for lock in state["locks"]}
+        self.stopped_tickets = set(state["stop"])
+        self.is_active, self.is_node_active = state["active"], state["node_active"]
+        for held in list(self.holds):
+            held.on_state()
+        self.deliveries.on_state()
+        self.client.sessions.lifecycle.observe(self)
+        self.bell.ring()
+
+    async def _keep_polling(self) -> None:
+        body: Json = {"known": [], "wait_ms": ms(self.poll_time)}
+
+        async def poll_at(node: Node) -> None:
+            request = Request("POST", "session/poll", body=encoded({**body, "after": self.index}))
+            reply = await self._attempt(node, request, self.client.attempt_time, self.poll_time)
+            self._on_state(reply.json)
+            body["known"] = reply.json["tickets"]
+            self.deliveries.on_poll(reply.json)
+
+        while True:
+            await self.until(lambda: self.holds or self.lock_waiters or self.deliveries.need_polls()
+                             or self.client.sessions.is_registered)
+            await self._insist(poll_at)
+
+    # ---- writes
+
+    async def reserve(self, tries: Tries) -> int:
+        """Returns the next sequence number, which the caller must pass to `send` immediately."""
+        has_room = await self._window_bell.until(
+            lambda: self._has_ended or self._last_number - self._acknowledged() < self._window,
+            tries.left())
+        self.check_valid()
+        if not has_room:
+            raise Unavailable(f"the write timed out behind {self._window} earlier writes")
+        self._last_number += 1
+        self._unresolved[self._last_number] = None
+        return self._last_number
+
+    async def send(self, number: int, request: Request, tries: Tries) -> Reply:
+        """Retries a write until its outcome is known. Raises Indeterminate if it stays unknown."""
+        is_in_doubt = False
+        try:
+            while True:
+                self.check_valid()
+                node = self.client.node
+                sequence = self._sequence_header(number, request.is_key_automatic)
+                numbered = replace(request, headers={**request.headers, **sequence})
+                try:
+                    return await self._attempt(node, numbered, tries.begin_attempt())
+                except Error as error:
+                    # A proxy may have delivered an earlier copy before the session ended.
+                    if isinstance(error, Indeterminate) or error.code == "session_ended":
+                        is_in_doubt = True
+                        self.check_valid()
+                    elif is_committed(error) or not passes(error):
+                        raise
+                    elif error.code == "passive" and not is_in_doubt:
+                        raise  # Nodes can stay passive for hours, which must not block the window.
+                    await tries.after(node, error)
+        except Error as error:
+            if not isinstance(error, Indeterminate) and (is_committed(error) or not is_in_doubt):
+                raise
+            self._abandoned = max(self._abandoned, number)
+            unknown = Indeterminate(f"the outcome of the write is unknown: {error}")
+            unknown.key = request.key or None
+            raise unknown from error
+        except asyncio.CancelledError:
+            self._abandoned = max(self._abandoned, number)
+            raise
+        finally:
+            del self._unresolved[number]
+            self._window_bell.ring()
+
+    async def write(self, request: Request, tries: Tries) -> Reply:
+        return await self.send(await self.reserve(tries), request, tries)
+
+    async def persist(self, request: Request) -> Reply:
+        """Retries a write for as long as the session is valid."""
+        tries = Tries(self.client, math.inf, urgent=True)
+        while True:
+            node = self.client.node
+            try:
+                return await self.write(request, tries)
+            except Error as error:
+                if not passes(error) or not self.is_valid():
+                    raise
+                await tries.after(node, error)
+
+    async def outlast_abandoned_writes(self) -> None:
+        """Waits until no write that has been abandoned can be executed after the next write."""
+        last = self._abandoned
+        await self._window_bell.until(lambda: self._has_ended or self._acknowledged() >= last)
+
+    def _acknowledged(self) -> int:
+        return next(iter(self._unresolved), self._last_number + 1) - 1
+
+    def _sequence_header(self, number: int, is_key_automatic: bool = False) -> dict[str, str]:
+        suffix = " automatic" if is_key_automatic else ""
+        return {"Coterie-Sequence": f"{number} {self._acknowledged()} {self._abandoned}{suffix}"}

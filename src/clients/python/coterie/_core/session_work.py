@@ -1,0 +1,142 @@
+"""Queue workers and job runners whose work belongs to a session."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from dataclasses import replace
+from typing import Awaitable
+
+from ..errors import Error, Unavailable
+from ..records import DueRun
+from .client import Client
+from .deliveries import Source
+from .http import Request
+from .nodes import Node
+from .retries import Tries
+from .session import Session
+from .shapes import Json, as_bytes, ms
+from .work import Outcome, Piece, Shift, WorkFeed
+
+MAX_MESSAGE = 16 << 10  # A result's message is truncated to this many bytes.
+LOCAL_RETRY = 2.0  # The seconds between attempts to receive a node's local jobs.
+
+_RESULTS = {"again": "retry", "failed": "reject", "back": "requeue"}
+
+
+class SessionShift(Shift):
+    """A worker's registration in one session."""
+
+    counts_exits = True
+
+    def __init__(self, feed: WorkFeed, session: Session, source: Source, concurrency: int) -> None:
+        super().__init__()
+        self.source = source
+        self.concurrency = concurrency
+        self.unsettled = 0
+        self._feed = feed
+        self._session = session
+        self._unregistering: asyncio.Task[None] | None = None
+
+    def deliver(self, work: Json) -> Piece:
+        piece = Piece(self._feed, self, work, self._session.validity)
+        self.unsettled += 1
+        self._feed.offer(piece)
+        return piece
+
+    def report(self, piece: Piece, outcome: Outcome) -> Awaitable[None]:
+        message = as_bytes(outcome.message)[:MAX_MESSAGE].decode(errors="replace")
+        result: Json = {"ticket": piece.ticket, "what": _RESULTS.get(outcome.what, outcome.what),
+                        "message": message or None}
+        if isinstance(piece.record, DueRun):
+            result.update(job=piece.record.job, took_ms=ms(time.monotonic() - piece.since),
+                          stopped=piece.is_stopped_by_node)
+        else:
+            result.update(pause_ms=outcome.pause_ms)
+        self.unsettled -= 1
+        return self._session.deliveries.report(self.source, result)
+
+    def unregister(self) -> asyncio.Task[None]:
+        self._unregistering = self._unregistering or self._session.deliveries.remove(self)
+        return self._unregistering
+
+    async def stop_deliveries(self) -> None:
+        await asyncio.wait([self.unregister()], timeout=self._session.client.patience)
+
+
+class SessionFeed(WorkFeed):
+    """Works in a session if it can. Whenever it reconnects, it checks that again."""
+
+    async def _work_in(self, session: Session, tries: Tries) -> None:
+        """Receives work until the session ends."""
+        raise NotImplementedError
+
+    def _on_ready(self) -> None:
+        self._has_begun = True
+        self.client.workers.add(self._drain)
+        self._bell.ring()
+
+    async def _read_at(self, node: Node, tries: Tries) -> tuple[bool, Error]:
+        if not self.client.options.enabled:
+            return await super()._read_at(node, tries)
+        starting = Tries(self.client, min(tries.left(), self.client.timeout), urgent=True)
+        try:
+            session = await self.client.sessions.current(starting)
+            if not session:
+                return await super()._read_at(self._only_at or self.client.node, tries)
+            await self._work_in(session, starting)
+        except Error as error:
+            return error.code == "session_ended", error
+        return False, Unavailable("the worker has stopped")
+
+
+class DeliveryFeed(SessionFeed):
+    """A queue worker or a job runner. `request` is its request-bound form."""
+
+    def __init__(self, client: Client, request: Request, source: Source, concurrency: int) -> None:
+        super().__init__(client, request)
+        self._source = source
+        self._concurrency = concurrency
+
+    async def _work_in(self, session: Session, tries: Tries) -> None:
+        shift = SessionShift(self, session, self._source, self._concurrency)
+        self._shifts.append(shift)
+        try:
+            await session.deliveries.add(shift, tries)
+            self._on_ready()
+            if self._source.kind == "runners":
+                await self._serve_local_jobs(session)
+            await session.until(lambda: False)
+        except Unavailable as error:
+            if error.code == "passive" and session.is_paused:
+                self._on_ready()  # A standby's worker registers once its node is active.
+            raise
+        finally:
+            shift.unregister()
+            for piece in list(shift.out.values()):
+                if not piece.is_taken and not piece.is_settled:
+                    piece.send(Outcome("back"))
+            self._retire(shift)
+
+    async def _serve_local_jobs(self, session: Session) -> None:
+        """Receives the local jobs of the first node at which no other client receives them."""
+        while not self._is_closed:
+            for node in self.client.nodes:
+                await session.until(lambda: session.is_active)
+                if self._is_closed or await self._serve_local_jobs_at(node, session):
+                    break
+            await session.until(lambda: False, LOCAL_RETRY)
+
+    async def _serve_local_jobs_at(self, node: Node, session: Session) -> bool:
+        """Returns whether the node had accepted the runner."""
+        request = replace(self._request, query={"local": True})
+        reading = self.client.spawn(self._read(node, request, None))
+        reading.add_done_callback(lambda _: session.bell.ring())
+        try:
+            await session.until(lambda: reading.done() or not session.is_active)
+            if self._stream:
+                await self._end_shift(self._stream)
+            return not reading.done() or reading.result()[0]
+        finally:
+            if reading.cancel():
+                await asyncio.wait([reading])

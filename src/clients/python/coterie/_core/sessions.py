@@ -1,0 +1,163 @@
+"""Opens a client's sessions on demand, and detects clusters that do not support them."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import os
+import secrets
+import socket
+import time
+from typing import TYPE_CHECKING
+
+from ..errors import BadArgument, Closed, Error, Indeterminate, NotFound, Unavailable
+from . import pausing, process
+from .http import Reply, Request
+from .lifecycle import Lifecycle
+from .nodes import Node
+from .retries import Tries, log, passes
+from .session import Session
+from .shapes import encoded, ms
+from .validity import lease_clock
+from .waiting import Bell
+
+if TYPE_CHECKING:
+    from .client import Client
+
+RECHECK_SUPPORT = 30.0  # A missing feature is requested again after this many seconds.
+
+
+class Sessions:
+    def __init__(self, client: Client) -> None:
+        self.instance = client.options.instance or (
+            f"{socket.gethostname()[:40]}-{os.getpid()}-{secrets.token_hex(4)}")
+        self.process: str | None = process.identity()
+        self.lifecycle: Lifecycle = Lifecycle(client)
+        self.latest: Session | None = None
+        self.is_registered: bool = False
+        self.is_exiting = False  # Exit handlers that run after the client's use no session.
+        self._client = client
+        self._bell = Bell()
+        self._is_opening = False
+        self._is_closed = False
+        self._unsupported_until = 0.0
+        self._unclosed: set[asyncio.Task[None]] = set()
+        # The key of an unanswered request to open a session, its time, and its `paused` field.
+        self._pending: tuple[str, float, bool] | None = None
+
+    async def current(self, tries: Tries) -> Session | None:
+        """Returns a valid session, or None if sessions are disabled or unsupported."""
+        while self._client.options.enabled and not self.is_exiting:
+            self._client.check_open()
+            if self._is_closed:
+                raise Closed("the client is closed")
+            if self.latest and self.latest.is_valid():
+                return self.latest
+            if time.monotonic() < self._unsupported_until:
+                break
+            if self._is_opening:
+                if not await self._bell.until(lambda: not self._is_opening, tries.left()):
+                    raise Unavailable("no node opened a session within the timeout")
+                continue
+            node = self._client.node
+            try:
+                await self._open_at(node, tries)
+            except Indeterminate as error:
+                await tries.after(node, Unavailable(str(error)))
+            except Error as error:
+                if not passes(error):
+                    raise
+                await tries.after(node, error)
+        return None
+
+    async def required(self, feature: str, tries: Tries) -> Session:
+        """Returns a valid session, or raises an error that says why `feature` is unavailable."""
+        if session := await self.current(tries):
+            return session
+        if not self._client.options.enabled:
+            raise BadArgument(f"{feature} requires a session: remove sessions=False or "
+                              "COTERIE_SESSIONS=false")
+        raise Unavailable(f"{feature} requires a session, but the cluster does not support "
+                          "sessions: upgrade all nodes to 0.4.0 or later")
+
+    async def _open_at(self, node: Node, tries: Tries) -> None:
+        client, options = self._client, self._client.options
+        # The cluster forgets the passive state of an unnamed instance along with its session.
+        restores_passive = self.lifecycle.was_passivated and not options.instance
+        self._is_opening = True
+        try:
+            # Validity counts from a key's first use, so an old key would yield a lapsed session.
+            if not self._pending or lease_clock() > self._pending[1] + options.ttl / 2:
+                is_paused = restores_passive or await pausing.starts_paused(client, self.latest)
+                self._pending = secrets.token_hex(16), lease_clock(), is_paused
+            key, sent, is_paused = self._pending
+            request = Request("POST", "sessions", body=encoded({
+                "key": key, "application": options.application, "instance": self.instance,
+                "named": bool(options.instance), "tags": options.tags, "address": options.advertise,
+                "ttl_ms": ms(options.ttl), "job_concurrency": options.job_concurrency,
+                "paused": is_paused, "process": self.process}))
+            opened = (await client.attempt(node, request, tries.begin_attempt())).json
+        except NotFound:
+            self._unsupported_until = time.monotonic() + RECHECK_SUPPORT
+            return
+        except Error as error:
+            if error.code == "session_ended":
+                self._pending = None
+            raise
+        finally:
+            self._is_opening = False
+            self._bell.ring()
+        self._pending = None
+        session = self.latest = Session(client, opened, sent, is_paused)
+        self._unclosed.add(session.closed)
+        session.closed.add_done_callback(self._unclosed.discard)
+        self.lifecycle.is_restoring = restores_passive
+        session.maintain(pausing.follow_nodes(session, self.lifecycle))
+        if self._is_closed:
+            session.end("the client was closed")
+        session.check_valid()
+        self.lifecycle.observe(session)
+
+    async def write(self, request: Request, feature: str | None = None) -> Reply:
+        """Executes a write exactly once. It needs no session unless `feature` names a reason."""
+        tries = Tries(self._client, self._client.timeout, urgent=True)
+        while session := await (self.required(feature, tries) if feature else self.current(tries)):
+            node = self._client.node
+            try:
+                return await session.write(request, tries)
+            except Error as error:
+                if not passes(error):
+                    raise
+                await tries.after(node, error)
+        return await self._client.call(request, tries=tries)
+
+    async def register(self) -> Session:
+        """Opens a session, watches its state, and replaces it whenever it ends."""
+        session = await self.required("registering the instance",
+                                      Tries(self._client, self._client.timeout, urgent=True))
+        if not self.is_registered:
+            self.is_registered = True
+            self._client.keep_until_closed()
+            self._client.spawn(self._stay_registered())
+            session.bell.ring()
+        return session
+
+    async def _stay_registered(self) -> None:
+        while not self._is_closed:
+            pause = self._client.attempt_time / 4
+            try:
+                if session := await self.current(Tries(self._client, math.inf)):
+                    await session.until(lambda: False)
+            except (Closed, Unavailable):
+                pass
+            except Error as error:
+                log.warning("cannot register instance %s again: %s", self.instance, error)
+                pause = RECHECK_SUPPORT
+            await self._client.pause(pause)
+
+    async def close(self) -> None:
+        self._is_closed = True
+        if self.latest:
+            self.latest.end("the client was closed")
+        while self._unclosed:
+            await asyncio.wait(self._unclosed)

@@ -1,0 +1,113 @@
+"""Self-loading caches with cluster-wide invalidation."""
+
+from __future__ import annotations
+
+import weakref
+from typing import Awaitable, Callable, Generic, Iterable, TypeVar
+
+from .._core.cache_feed import CacheFeed
+from .._core.cache_store import Bounds, Cached
+from .._core.owner import Owner, when_collected
+from .._core.process import PerProcess
+from ..records import CacheStats
+from ._messages import Cache
+
+K = TypeVar("K")
+V = TypeVar("V")
+
+MAX_ENTRIES = 10_000
+
+
+class LocalCache(Generic[K, V]):
+    """The part of a self-loading cache that never waits. It is safe to use from any thread."""
+
+    def __init__(self, owner: Owner, name: str, bounds: Bounds, encode_key: Callable[[K], str],
+                 tags: Callable[[K, V], Iterable[str]] | None) -> None:
+        cache = weakref.ref(self)
+
+        def new_feed(inherited: object = None) -> CacheFeed[V]:
+            feed: CacheFeed[V] = CacheFeed(owner.client, name, bounds)
+            when_collected(cache(), lambda: feed.client.schedule(feed._abort))
+            return feed
+
+        self.name = name
+        self._feeds: PerProcess[CacheFeed[V]] = PerProcess(new_feed(), new_feed)
+        self._invalidations = Cache(owner, name)
+        self._encode_key = encode_key
+        self._tags = tags or (lambda key, value: ())
+
+    def peek(self, key: K) -> V | None:
+        """Returns the key's cached value, or None. It never calls the loader."""
+        entry = self._feeds.get().store.peek(self._encode_key(key))
+        return entry.value if entry else None
+
+    def stats(self) -> CacheStats:
+        """Returns the statistics of this cache object in this process."""
+        return self._feeds.get().store.stats()
+
+
+class LoadingCache(LocalCache[K, V]):
+    """An in-process cache that loads missing values, and that any client or node can invalidate.
+
+    Callers share the cached values, so do not modify them. The cache keeps nothing while it may
+    miss invalidations, e.g. while it is disconnected; `get` then calls the loader each time.
+    """
+
+    def __init__(self, owner: Owner, name: str, loader: Callable[[K], Awaitable[V]], bounds: Bounds,
+                 encode_key: Callable[[K], str],
+                 tags: Callable[[K, V], Iterable[str]] | None = None) -> None:
+        super().__init__(owner, name, bounds, encode_key, tags)
+        self._loader = loader
+
+    async def get(self, key: K) -> V:
+        """Returns the key's value, and calls the loader if it is not cached.
+
+        Concurrent callers share one load, including its exception. A value is not cached if its key
+        was invalidated during the load.
+        """
+        feed, text = self._feeds.get(), self._encode_key(key)
+        if not feed.is_ready():
+            await feed.prepare()
+        while True:
+            found, must_load = feed.store.find(text)
+            if isinstance(found, Cached):
+                return found.value
+            if must_load:
+                with found:
+                    value = await self._loader(key)
+                    return found.succeed(value, self._tags(key, value))
+            finished = found.finished
+            await found.bell.until(lambda: finished.is_set)
+            if entry := found.result():
+                return entry.value
+
+    async def invalidate(self, key: K, *, wait: bool = False) -> None:
+        """Removes the key from this cache immediately, and then from the other caches of its name.
+
+        With `wait`, returns only after all live nodes have received the invalidation.
+        """
+        await self._invalidations.invalidate(self._encode_key(key), wait=wait)
+
+    async def invalidate_all(self, *, tag: str | None = None, wait: bool = False) -> None:
+        """Removes all entries, or those with `tag`, in the same way as `invalidate`."""
+        await self._invalidations.invalidate(tag=tag, wait=wait)
+
+
+class CachedReference(Generic[V]):
+    """A single value that is loaded on first use, and that any client or node can reset."""
+
+    def __init__(self, cache: LoadingCache[str, V]) -> None:
+        self.name = cache.name
+        self._cache = cache
+
+    async def get(self) -> V:
+        """Returns the value, and calls the loader if it is not cached."""
+        return await self._cache.get("")
+
+    def peek(self) -> V | None:
+        """Returns the cached value, or None. It never calls the loader."""
+        return self._cache.peek("")
+
+    async def reset(self, *, wait: bool = False) -> None:
+        """Discards the value everywhere. With `wait`, waits until all live nodes know of that."""
+        await self._cache.invalidate_all(wait=wait)

@@ -1,0 +1,260 @@
+"""The races of the session protocol, against a node that responds in a chosen order."""
+
+import asyncio
+import os
+from unittest import mock
+
+import coterie
+from coterie._core import sessions
+
+from .scripted import STREAM, lines
+from .session_mock import VALID, SessionNode, entries
+from .support import PATIENCE, beside, equal, raises, take, until
+
+
+def outcomes(exchange):
+    return [(result["ticket"], result["what"]) for result in exchange.json["results"]]
+
+
+def case_validity_counts_from_sending_and_a_late_renewal_revives_nothing(folder):
+    with SessionNode(folder) as node:
+        held = node.lock()
+        slow = node.next("POST session/renew")
+        node.skipped = VALID / 2
+        slow.state(10, {1: "7"})
+        late = node.next("POST session/renew")
+        assert 0 < held.valid_for <= VALID / 2
+        node.skipped = VALID
+        assert held.lost.is_set()
+        late.state(10, {1: "7"})
+        equal(node.next("POST session/close").respond().json, {"started": []})
+        raises(coterie.LockLost, held.release)
+        equal((held.valid_for, node.count("DELETE session/locks")), (0, 0))
+
+
+def case_validity_counts_from_the_first_attempt_to_open(folder):
+    with SessionNode(folder) as node:
+        locking = beside(node.cluster.lock, "x")
+        first = node.next("POST sessions")
+        node.skipped = VALID / 4
+        equal(first.drop().json, node.open().json)
+        node.next("POST session/locks").respond(committed=10, fence="7")
+        assert 0 < locking.result(PATIENCE).valid_for <= VALID * 3 / 4
+
+
+def case_a_state_overrides_a_response_that_arrives_after_it(folder):
+    with SessionNode(folder) as node:
+        locking = beside(node.cluster.lock, "x")
+        node.open()
+        broken = node.next("POST session/locks")
+        node.next("POST session/renew").state(11)
+        renewal = node.next("POST session/renew")
+        broken.respond(committed=10, fence="7")
+        granted = node.next("POST session/locks")
+        renewal.state(13, {2: "9"})
+        node.next("POST session/renew")
+        granted.respond(committed=12, fence=None)
+        equal(locking.result(PATIENCE).fence, 9)
+
+
+def case_only_a_newer_state_breaks_a_lock(folder):
+    with SessionNode(folder) as node:
+        held = node.lock()
+        for index, locks in ((9, {}), (12, {1: "7"}), (11, {})):
+            node.next("POST session/poll").state(index, locks)
+        equal((node.next("POST session/poll").json["after"], held.lost.is_set()), (12, False))
+        node.next("POST session/renew").state(13)
+        assert held.lost.wait(PATIENCE)
+
+
+def case_an_ambiguous_write_is_retried_until_its_outcome_is_committed(folder):
+    with SessionNode(folder) as node:
+        writing = beside(node.cluster.values.put, "k", "v", if_revision=1)
+        node.open()
+        attempts = [node.next("PUT values").drop(), node.next("PUT values").respond(502),
+                    node.next("PUT values").respond(503, code="no_quorum", repeat="safe"),
+                    node.next("PUT values").respond(412, committed=5, code="other_revision")]
+        raises(coterie.OtherRevision, writing.result, PATIENCE)
+        equal({attempt.sequence for attempt in attempts}, {"1 0 0"})
+
+        adding = beside(node.cluster.queue("q").add, "m")
+        equal(node.next("POST queues").drop().sequence, "2 1 0 automatic")
+        key = node.next("POST queues").respond(403, code="not_allowed").headers["Idempotency-Key"]
+        equal(raises(coterie.Indeterminate, adding.result, PATIENCE).key, key)
+        beside(node.cluster.queue("q").add, "m", key=key)
+        equal(node.next("POST queues").sequence, "3 2 2")
+
+
+def case_only_unsent_writes_continue_in_the_next_session(folder):
+    with SessionNode(folder) as node:
+        sent = beside(node.cluster.values.put, "sent", "")
+        first_key = node.open(window=1).json["key"]
+        attempt = node.next("PUT values")
+        unsent = beside(node.cluster.values.put, "unsent", "")
+        until(lambda: node.cluster._inner._client.sessions.latest._window_bell._waiters)
+        attempt.respond(410, code="session_ended")
+        raises(coterie.Indeterminate, sent.result, PATIENCE)
+        equal(node.next("POST session/close").respond().sequence, "0 1 1")
+        assert node.open().json["key"] != first_key
+        attempt = node.next("PUT values").respond(committed=5, revision=5)
+        equal((attempt.query["name"], attempt.handle, attempt.sequence, unsent.result(PATIENCE)),
+              ("unsent", "h2", "1 0 0", 5))
+
+
+def case_an_abandoned_acquire_is_voided_until_that_is_confirmed(folder):
+    async def main(node):
+        async with coterie.aio.connect(node.path, timeout=PATIENCE, session_ttl=VALID) as cluster:
+            locking = asyncio.ensure_future(cluster.lock("x"))
+            await asyncio.to_thread(lambda: node.open() and node.next("POST session/locks"))
+            locking.cancel()
+            for _ in range(2):
+                voiding = (await asyncio.to_thread(node.next, "DELETE session/locks")).drop()
+                equal((voiding.query["request"], voiding.sequence), ("1", "2 1 1"))
+            node.is_ending = True
+
+    with SessionNode(folder) as node:
+        asyncio.run(main(node))
+
+
+def case_a_waiter_continues_in_the_next_session_and_a_release_does_not(folder):
+    with SessionNode(folder) as node:
+        held = node.lock()
+        waiting = beside(node.cluster.lock, "x")
+        node.next("POST session/locks").respond(committed=11, fence=None)
+        releasing = beside(held.release)
+        release = node.next("DELETE session/locks")
+        equal(held.valid_for, 0)
+        release.respond(410, code="session_ended")
+        releasing.result(PATIENCE)
+        node.open()
+        node.next("POST session/locks").respond(committed=20, fence="8")
+        equal((waiting.result(PATIENCE).fence, node.count("DELETE session/locks")), (8, 1))
+
+
+def case_a_release_reports_a_break_that_it_crossed(folder):
+    with SessionNode(folder) as node:
+        releasing = beside(node.lock().release)
+        node.next("DELETE session/locks").respond(committed=12, released=False)
+        raises(coterie.LockLost, releasing.result, PATIENCE)
+
+
+def case_pending_results_are_batched_and_an_invalid_one_fails_alone(folder):
+    with SessionNode(folder) as node:
+        worker = node.worker(3)
+        node.next("POST session/poll").state(11, work=entries(*"abc"))
+        equal(node.next("POST session/poll").json["known"], list("abc"))
+        beside(take(worker).done)
+        first, reports = node.next("POST session/entries"), []
+        for outcome in ("done", "retry"):
+            task = take(worker)
+            reports.append(beside(getattr(task, outcome)))
+            until(lambda: task._piece.is_settled)
+        first.respond(committed=12)
+        equal([outcomes(node.next("POST session/entries").respond(status, index))
+               for status, index in ((400, None), (200, 13), (400, None), (200, 14))],
+              [[("b", "done"), ("c", "retry")], [("b", "done")], [("c", "retry")], [("c", "lost")]])
+        reports[0].result(PATIENCE)
+        raises(coterie.BadArgument, reports[1].result, PATIENCE)
+
+
+def case_a_lapse_stops_handlers_and_registers_the_worker_again(folder):
+    with SessionNode(folder) as node:
+        worker = node.worker(2)
+        node.next("POST session/poll").state(11, work=entries("started", "waiting"))
+        task = take(worker)
+        node.skipped = VALID
+        equal((task.stop.is_set(), worker.take(0)), (True, None))
+        raises(coterie.LockLost, task.done)
+        node.next("POST session/renew").state(11)
+        equal(node.next("POST session/close").respond().json, {"started": ["started"]})
+        node.open()
+        again = node.next("PUT session/queues").respond(committed=20)
+        equal((again.handle, again.query["concurrency"], node.count("POST session/entries")),
+              ("h2", "2", 0))
+
+
+def case_a_delivery_after_its_stop_request_or_its_worker_is_requeued(folder):
+    with SessionNode(folder) as node:
+        worker = node.worker(2)
+        node.next("POST session/renew").state(12, stop=["stopped"])
+        node.next("POST session/renew")
+        node.next("POST session/poll").state(11, work=entries("stopped"))
+        equal(outcomes(node.next("POST session/entries").respond(committed=13)),
+              [("stopped", "requeue")])
+        closing = beside(worker.close)
+        equal(node.next("PUT session/queues").respond(committed=20).query["concurrency"], "0")
+        closing.result(PATIENCE)
+        node.next("POST session/poll").state(14)
+        node.next("POST session/poll").state(20, work=entries("late"))
+        equal(outcomes(node.next("POST session/entries")), [("late", "requeue")])
+
+
+def case_an_old_node_is_asked_once_for_sessions_and_client_ids(folder):
+    with SessionNode(folder) as node, mock.patch.object(sessions, "RECHECK_SUPPORT", VALID):
+        writing = beside(node.cluster.values.put, "k", "v")
+        node.next("POST sessions").respond(404, code="not_found")
+        equal((node.next("PUT values").respond(revision=1).handle, writing.result(PATIENCE)),
+              (None, 1))
+        raises(coterie.Unavailable, node.cluster.values.put, "k", "v", ephemeral=True)
+        raises(coterie.Unavailable, node.cluster.instance.register)
+        equal(node.count("POST sessions"), 1)
+        beside(lambda: [node.cluster.channel("c").publish(text) for text in "ab"])
+        equal(["client" in node.next("POST messages").respond(status).query
+               for status in (400, 202, 202)], [True, False, False])
+
+
+def case_a_worker_that_fell_back_uses_a_session_when_it_reconnects(folder):
+    with SessionNode(folder) as node, mock.patch.object(sessions, "RECHECK_SUPPORT", VALID):
+        starting = beside(node.cluster.queue("q").work)
+        node.next("POST sessions").respond(404, code="not_found")
+        stream = node.next("POST work/queues")
+        stream.peer.sendall(STREAM + lines({"type": "ready", "ticket": "w"}))
+        worker = starting.result(PATIENCE)
+        worker._feed.client.sessions._unsupported_until = 0
+        stream.drop()
+        node.open()
+        node.next("PUT session/queues").respond(committed=10)
+        node.next("POST session/poll").state(11, work=entries("a"))
+        equal(take(worker).message, "a")
+
+
+def case_an_unnamed_instance_keeps_its_name_and_stays_passive_after_a_lapse(folder):
+    with SessionNode(folder) as node:
+        passivating = beside(node.cluster.instance.passivate)
+        node.open()
+        node.next("PATCH session").respond(committed=10)
+        node.next("POST session/poll").state(10, active=False)
+        passivating.result(PATIENCE)
+        node.next("POST session/poll").respond(410, code="session_ended")
+        opened = node.open(active=False).json
+        equal((opened["instance"], opened["named"], opened["paused"]),
+              (node.cluster.instance.name, False, True))
+        equal(node.next("PATCH session").json, {"passive": True})
+
+
+def case_a_cursor_passes_a_gap_only_after_the_application_has_seen_it(folder):
+    with SessionNode(folder, instance="one") as node:
+        starting = beside(node.cluster.journal("j").process, "index")
+        node.open()
+        node.next("POST session/cursors").respond(committed=10, position=2, trimmed=2)
+        while "watch" in (read := node.next("GET journals")).query:
+            pass
+        read.respond(items=[], gap=True, after=5)
+        node.next("GET session/cursors").respond(position=2, trimmed=5)
+        worker = starting.result(PATIENCE)
+        until(lambda: worker._feed._items)
+        equal((node.count("PUT session/cursors"), take(worker)), (0, coterie.Gap(3, 5)))
+        equal(node.next("PUT session/cursors").query["position"], "5")
+
+
+def case_session_options_are_checked_and_read_from_the_environment(folder):
+    for options in ({"session_ttl": 1}, {"application": "a/b"}, {"tags": {"a": 1}},
+                    {"job_concurrency": 0}, {"sessions": False, "follow_node": True}):
+        raises(coterie.BadArgument, coterie.connect, folder, **options)
+    raises(TypeError, coterie.connect, folder, ttl=5)
+    with mock.patch.dict(os.environ, COTERIE_APP="shop", COTERIE_INSTANCE="web-1",
+                         COTERIE_SESSIONS="false"), coterie.connect(folder) as cluster:
+        equal((cluster.instance.application, cluster.instance.name), ("shop", "web-1"))
+        raises(coterie.BadArgument, cluster.instance.register)
+        os.environ["COTERIE_SESSIONS"] = "perhaps"
+        raises(coterie.BadArgument, coterie.connect, folder)
