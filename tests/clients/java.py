@@ -29,7 +29,7 @@ SOURCE = HERE.parent.parent / "src/clients/java"
 FELIX = pathlib.Path("/usr/share/java/org.apache.felix.framework.jar")
 QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 JAVAC = ["javac", *("-J" + word for word in QUICK), "-encoding", "UTF-8", "-proc:none"]
-PATIENCE = 280
+PATIENCE = 600
 FRAME = """import coterie.*;
 import java.time.*;
 import java.util.*;
@@ -132,7 +132,7 @@ def run_tests(nodes: tested, jar: pathlib.Path, groups: list[str]) -> None:
 def main() -> None:
     need_tools()
     groups = sys.argv[1:]
-    for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA"):
+    for name in ("COTERIE_API", "COTERIE_TOKEN", "COTERIE_CA", "COTERIE_APP", "COTERIE_INSTANCE", "COTERIE_SESSIONS"):
         os.environ.pop(name, None)
     with tempfile.TemporaryDirectory(prefix="coterie-java-") as name, concurrent.futures.ThreadPoolExecutor() as beside:
         folder = pathlib.Path(name)

@@ -1,7 +1,6 @@
 package coterie;
 
 import static coterie.Kit.LONG;
-import static coterie.Kit.at;
 import static coterie.Kit.beside;
 import static coterie.Kit.done;
 import static coterie.Kit.eventually;
@@ -21,7 +20,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** The node a is frozen, killed and stopped under its clients. */
+/** The node a is frozen, killed and stopped under clients without sessions. */
 final class Failures {
   private Failures() { }
 
@@ -33,7 +32,7 @@ final class Failures {
     order("start a");
     awaitA();
     test("stopped: a hold is told while it is valid, and the next comes from elsewhere", () -> {
-      try (var client = at("abc")) {
+      try (var client = Kit.withoutSessions("abc")) {
         var held = client.lock("stopped");
         order("stop a");
         holds(held.ending().await(LONG));
@@ -50,14 +49,14 @@ final class Failures {
   }
 
   private static void awaitA() throws Exception {
-    try (var a = at("a")) {
+    try (var a = Kit.withoutSessions("a")) {
       eventually(() -> a.status().ready());
       a.lock("back again").close();
     }
   }
 
   private static void frozen() throws Exception {
-    try (var a = at("a"); var b = at("bc")) {
+    try (var a = Kit.withoutSessions("a"); var b = Kit.withoutSessions("bc")) {
       var taken = new LinkedBlockingQueue<WorkQueue.Work>();
       b.queue("frozen").add("entry");
       a.queue("frozen").work(1, work -> {
@@ -92,7 +91,7 @@ final class Failures {
   }
 
   private static void killed() throws Exception {
-    try (var client = at("abc"); var b = at("bc")) {
+    try (var client = Kit.withoutSessions("abc"); var b = Kit.withoutSessions("bc")) {
       var mirror = new ConcurrentSkipListMap<String, Integer>();
       client.values().watch("killed/").listen(event -> {
         if (event.kind() == ValueEvent.Kind.RESET) {

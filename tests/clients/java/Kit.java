@@ -99,8 +99,16 @@ final class Kit {
 
   /** A letter for each node. */
   static Coterie at(String nodes) {
-    return Coterie.builder().timeout(LONG).addresses(Arrays.stream(nodes.split(""))
-        .map(node -> FOLDER.resolve(node).toString()).toArray(String[]::new)).connect();
+    return builder(nodes).connect();
+  }
+
+  static Coterie withoutSessions(String nodes) {
+    return builder(nodes).sessions(false).connect();
+  }
+
+  static Coterie.Builder builder(String nodes) {
+    return Coterie.builder().timeout(LONG).sessionTtl(LONG).addresses(Arrays.stream(nodes.split(""))
+        .map(node -> FOLDER.resolve(node).toString()).toArray(String[]::new));
   }
 
   static List<String> threads() {

@@ -13,8 +13,12 @@ public final class Main {
     var last = new ArrayList<Kit.Body>();
     groups.put("unloading", Unloading::run);
     groups.put("silence", () -> last.add(Silence.begin()));
+    groups.put("upgrade", () -> last.add(Protocol.beginUpgrade()));
+    groups.put("protocol", Protocol::run);
     groups.put("mocks", Mocks::run);
     groups.put("services", Services::run);
+    groups.put("management", Management::run);
+    groups.put("instances", Instances::run);
     groups.put("doors", Doors::run);
     groups.put("failures", Failures::run);
     // Java keeps a socket of its own from the first channel on.

@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.Json;
 import java.io.IOException;
 import java.net.StandardProtocolFamily;
 import java.net.UnixDomainSocketAddress;
@@ -55,6 +56,15 @@ final class Mock implements AutoCloseable {
       channel.close();
     }
 
+    String header(String name) {
+      return head.lines().filter(line -> line.startsWith(name + ": "))
+          .map(line -> line.substring(name.length() + 2)).findAny().orElse("");
+    }
+
+    Json json() {
+      return Json.parse(body.getBytes(StandardCharsets.ISO_8859_1));
+    }
+
     String key() {
       return head.lines().filter(line -> line.startsWith("Idempotency-Key")).findAny().get();
     }
@@ -72,7 +82,7 @@ final class Mock implements AutoCloseable {
   }
 
   Coterie connect() {
-    return Coterie.connect(path.toString());
+    return Coterie.builder().addresses(path.toString()).sessions(false).connect();
   }
 
   Asked next() throws InterruptedException {

@@ -22,7 +22,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** What a real node does only now and then. */
+/** What a real node does only now and then, for clients without sessions. */
 final class Mocks {
   private static final String HELD = "'type':'held','name':'x','fence':'9007199254740993',";
   private static final String ENTRY = "{'id':7,'created':'2026-01-01T00:00:00Z','message':'m'}";
@@ -136,13 +136,14 @@ final class Mocks {
     });
     test("what has never left goes to the next node, until the timeout", () -> {
       var nobody = Kit.FOLDER.resolve("nobody").toString();
-      try (var node = new Mock(); var client = Coterie.connect(nobody, node.path.toString())) {
+      try (var node = new Mock(); var client = Coterie.builder().sessions(false)
+          .addresses(nobody, node.path.toString()).connect()) {
         var put = beside(() -> client.values().put("k", "v"));
         node.next().answer("{'revision':1}");
         same(done(put), 1L);
       }
       var hasty = Coterie.builder().addresses(nobody).timeout(Duration.ofMillis(99));
-      try (var alone = hasty.connect()) {
+      try (var alone = hasty.sessions(false).connect()) {
         fails("unreachable", () -> alone.values().put("k", "v"));
       }
     });
@@ -216,7 +217,7 @@ final class Mocks {
   private static void working() {
     test("closing waits for a run that outlasts the drain, and reports it as lost", () -> {
       try (var node = new Mock(); var client = Coterie.builder().addresses(node.path.toString())
-          .drain(Duration.ofMillis(50)).connect()) {
+          .sessions(false).drain(Duration.ofMillis(50)).connect()) {
         var began = new LinkedBlockingQueue<Signal>();
         var mayEnd = new Semaphore(0);
         var started = beside(() -> client.scheduler().registerJobRunner("r", run -> {

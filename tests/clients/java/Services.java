@@ -323,7 +323,7 @@ final class Services {
   }
 
   private static void messages(Coterie a, Coterie b) {
-    test("a registered listener hears other nodes only, and questions are answered", () -> {
+    test("a registered listener hears other clients only, and questions are answered", () -> {
       var heard = new LinkedBlockingQueue<Message>();
       Consumer<Message> listener = heard::add;
       var listening = b.messaging().registerListener("m", listener);
@@ -377,8 +377,12 @@ final class Services {
       };
       var running = b.scheduler().registerJobRunner("r", runner);
       fails("exists", () -> b.scheduler().registerJobRunner("r", runner));
-      try (var other = at("b")) {
-        fails("exists", () -> other.scheduler().registerJobRunner("r", runner));
+      try (var other = at("b");
+          var first = Kit.withoutSessions("b");
+          var second = Kit.withoutSessions("b")) {
+        other.scheduler().registerJobRunner("r", runner);
+        first.scheduler().registerJobRunner("bound", runner);
+        fails("exists", () -> second.scheduler().registerJobRunner("bound", runner));
       }
       eventually(() -> jobs.getJobsByJobRunnerKey("r").allMatch(Scheduler.Job::runnable));
       jobs.runNow(ODD);

@@ -17,7 +17,7 @@ final class Silence {
     var silent = new Mock();
     var other = new Mock();
     var client = Coterie.builder().addresses(silent.path.toString(), other.path.toString())
-        .timeout(LONG).connect();
+        .sessions(false).timeout(LONG).connect();
     var lock = beside(() -> client.lock("x"));
     var stream = silent.next()
         .stream("'type':'held','name':'x','fence':'1','valid_ms':999999,'at_ms':0");

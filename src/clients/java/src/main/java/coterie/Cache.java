@@ -10,6 +10,7 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
 /**
@@ -17,12 +18,15 @@ import java.util.function.Function;
  *
  * <p>A value is not cached if its key is invalidated while it is loading. Whenever the client
  * cannot be sure of receiving invalidations, e.g. during a network partition, nothing is cached and
- * every {@code get} calls the loader.
+ * every {@code get} returns the result of a load that started after the call.
  *
  * @param <V> the type of the cached values
  */
 public final class Cache<V> {
+  private static final long MIN_SWEEP_INTERVAL = TimeUnit.MILLISECONDS.toNanos(100);
+
   private final Caches caches;
+  private final Transport transport;
   private final String name;
   private final Function<String, ? extends V> loader;
   private final int most;
@@ -34,19 +38,23 @@ public final class Cache<V> {
   /** An invalidation takes a load out of here: then it is neither joined nor kept. */
   private final Map<String, Load> loading = new HashMap<>();
   private boolean verified;
+  private boolean sweeping;
   private long heardAt;
 
   private final class Load {
     private final CompletableFuture<Void> done = new CompletableFuture<>();
     private final long began = System.nanoTime();
+    private boolean cacheable;
     private long used;
     private Thread thread = Thread.currentThread();
     private V value;
     private Throwable error;
   }
 
-  Cache(Caches caches, String name, Function<String, ? extends V> loader, CacheSettings settings) {
+  Cache(Caches caches, Transport transport, String name, Function<String, ? extends V> loader,
+      CacheSettings settings) {
     this.caches = caches;
+    this.transport = transport;
     this.name = name;
     this.loader = Objects.requireNonNull(loader, "loader");
     most = settings.most();
@@ -62,32 +70,48 @@ public final class Cache<V> {
    * @throws IllegalStateException if the loader requests the key that it is loading
    */
   public V get(String key) {
-    Objects.requireNonNull(key, "key");
+    return get(key, loader);
+  }
+
+  V get(String key, Function<String, ? extends V> function) {
+    return get(Objects.requireNonNull(key, "key"), function, false);
+  }
+
+  /** `hasWaited` means that any load in progress started after the application's call. */
+  private V get(String key, Function<String, ? extends V> function, boolean hasWaited) {
     Load load;
     boolean isMine;
+    boolean isSure;
     synchronized (lock) {
       long now = System.nanoTime();
       // After a pause of this process the loop may not have looked yet.
-      boolean isSure = verified && now - heardAt < Exchange.SILENCE;
+      isSure = verified && now - heardAt < Exchange.SILENCE;
       load = isSure ? kept.get(key) : null;
-      if (load != null && now - load.used < afterAccess && now - load.began < afterWrite) {
+      if (load != null && !isExpired(load, now)) {
         load.used = now;
         return load.value;
       }
       kept.remove(key);
-      load = isSure ? loading.get(key) : null;
+      load = loading.get(key);
       isMine = load == null;
       if (isMine) {
         load = new Load();
-        if (isSure) {
-          loading.put(key, load);
-        }
+        load.cacheable = isSure;
+        loading.put(key, load);
       } else if (load.thread == Thread.currentThread()) {
         throw new IllegalStateException(
             "the loader of cache " + name + " recursively requested the key that it is loading");
       }
     }
-    return isMine ? run(key, load) : join(load);
+    if (isMine) {
+      return run(key, load, function);
+    }
+    if (hasWaited || isSure && load.cacheable) {
+      return join(load);
+    }
+    // This load may have missed an invalidation, so its waiters share the next one.
+    load.done.join();
+    return get(key, function, true);
   }
 
   /**
@@ -116,7 +140,7 @@ public final class Cache<V> {
     }
   }
 
-  CompletableFuture<Void> follow(Transport transport) {
+  CompletableFuture<Void> follow() {
     var source = new InvalidationSource(name);
     source.request();
     return new Feed(transport, null, new Feed.Reader() {
@@ -154,9 +178,9 @@ public final class Cache<V> {
         || verified && told.kind() != Invalidation.Kind.UNVERIFIED;
   }
 
-  private V run(String key, Load load) {
+  private V run(String key, Load load, Function<String, ? extends V> function) {
     try {
-      load.value = loader.apply(key);
+      load.value = function.apply(key);
       return load.value;
     } catch (RuntimeException | Error e) {
       load.error = e;
@@ -165,14 +189,38 @@ public final class Cache<V> {
       synchronized (lock) {
         load.thread = null;
         load.used = System.nanoTime();
-        if (loading.remove(key, load) && load.value != null) {
+        if (loading.remove(key, load) && load.cacheable && load.value != null) {
           kept.put(key, load);
+          scheduleSweep();
           if (kept.size() > most) {
             kept.remove(kept.keySet().iterator().next());
           }
         }
       }
       load.done.complete(null);
+    }
+  }
+
+  private boolean isExpired(Load load, long now) {
+    return now - load.used >= afterAccess || now - load.began >= afterWrite;
+  }
+
+  /** Ensures that expired values are freed even if the cache is not used again. */
+  private void scheduleSweep() {
+    long expiry = Math.min(afterAccess, afterWrite);
+    if (!sweeping && expiry != Long.MAX_VALUE && !kept.isEmpty()) {
+      sweeping = true;
+      var timer = transport.loop().timer(this::sweep);
+      transport.loop().post(() -> timer.setIn(Math.max(MIN_SWEEP_INTERVAL, expiry / 4)));
+    }
+  }
+
+  private void sweep() {
+    synchronized (lock) {
+      long now = System.nanoTime();
+      kept.values().removeIf(load -> isExpired(load, now));
+      sweeping = false;
+      scheduleSweep();
     }
   }
 

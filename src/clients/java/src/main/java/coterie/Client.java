@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Failure;
+import coterie.internal.Session;
 import coterie.internal.Transport;
 import java.time.Duration;
 import java.util.HashSet;
@@ -12,6 +13,9 @@ final class Client {
   private final Transport transport;
   private final Duration drain;
   private final Set<Part> parts = new HashSet<>();
+  private final ExitHook exitHook = new ExitHook(this);
+  private final Set<CursorTurn.Cursor> claimedCursors = new HashSet<>();
+  private Dispatcher dispatcher;
   private boolean closing;
   private boolean closed;
 
@@ -32,6 +36,7 @@ final class Client {
   Client(Transport transport, Duration drain) {
     this.transport = transport;
     this.drain = drain;
+    exitHook.setInstalled(transport.options().enabled());
   }
 
   Transport transport() {
@@ -40,6 +45,23 @@ final class Client {
 
   Duration drain() {
     return drain;
+  }
+
+  /** Returns the current session's dispatcher. Only the loop may call this. */
+  Dispatcher dispatcher(Session session) {
+    if (dispatcher == null || dispatcher.session() != session) {
+      dispatcher = new Dispatcher(transport, session);
+    }
+    return dispatcher;
+  }
+
+  /** Returns the modifiable set of cursors that are in use. Only the loop may call this. */
+  Set<CursorTurn.Cursor> claimedCursors() {
+    return claimedCursors;
+  }
+
+  synchronized <T> List<T> parts(Class<T> type) {
+    return parts.stream().filter(type::isInstance).map(type::cast).toList();
   }
 
   synchronized void add(Part part) {
@@ -68,7 +90,17 @@ final class Client {
       some = parts.stream().filter(Part::endsLast).toList();
     }
     end(some);
+    closeSessions(true);
+    exitHook.setInstalled(false);
     transport.close(drain);
+  }
+
+  /** Blocks until the sessions are closed. Unless `isFinal`, the client continues without them. */
+  void closeSessions(boolean isFinal) {
+    transport.onLoop(result -> {
+      transport.sessions().end(isFinal);
+      transport.sessions().close().thenRun(() -> result.complete(null));
+    });
   }
 
   private static void end(List<Part> some) {

@@ -2,15 +2,21 @@ package coterie;
 
 import coterie.internal.Address;
 import coterie.internal.Discovery;
+import coterie.internal.Json;
 import coterie.internal.Request;
+import coterie.internal.SessionOptions;
 import coterie.internal.Tls;
 import coterie.internal.Transport;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 
@@ -26,6 +32,7 @@ public final class Coterie implements AutoCloseable {
   private final Scheduler scheduler;
   private final Messaging messaging;
   private final Caches caches;
+  private final Instance instance;
 
   private Coterie(Client client) {
     this.client = client;
@@ -33,6 +40,7 @@ public final class Coterie implements AutoCloseable {
     scheduler = new Scheduler(client);
     messaging = new Messaging(client);
     caches = new Caches(client);
+    instance = new Instance(client, caches);
   }
 
   /**
@@ -68,7 +76,7 @@ public final class Coterie implements AutoCloseable {
    * @throws InterruptedException if the thread is interrupted while waiting
    */
   public Hold lock(String name, LockOptions options) throws InterruptedException {
-    return new Holding(client, options.request(name), options.patience()).acquire();
+    return new Acquisition(client, name, options, options.patience()).acquire();
   }
 
   /** Acquires an exclusive lock if it is free. Returns empty if someone else holds it. */
@@ -83,7 +91,7 @@ public final class Coterie implements AutoCloseable {
   public Optional<Hold> tryLock(String name, LockOptions options) throws InterruptedException {
     var patience = options.patience() == null ? Duration.ZERO : options.patience();
     try {
-      return Optional.of(new Holding(client, options.request(name), patience).acquire());
+      return Optional.of(new Acquisition(client, name, options, patience).acquire());
     } catch (CoterieException e) {
       return Holding.emptyIfHeld(e);
     }
@@ -111,7 +119,7 @@ public final class Coterie implements AutoCloseable {
 
   /** Returns the key-value store. */
   public Values values() {
-    return new Values(client);
+    return new Values(client, null);
   }
 
   /** Returns a handle for the named work queue, without contacting a node. */
@@ -154,6 +162,44 @@ public final class Coterie implements AutoCloseable {
     return scheduler;
   }
 
+  /** Returns this client's identity and lifecycle. */
+  public Instance instance() {
+    return instance;
+  }
+
+  /** Returns the live instances of all applications, with one item per session. */
+  public List<InstanceInfo> instances() {
+    return instances(null);
+  }
+
+  /** Returns the application's live instances, with one item per session. */
+  public List<InstanceInfo> instances(String application) {
+    var request = Request.get("instances").option("application", application);
+    return client.transport().items(request, InstanceInfo::of).toList();
+  }
+
+  /** Returns a watch that reports the application's live instances, first and after each change. */
+  public Watch<List<InstanceInfo>> watchInstances(String application) {
+    return new Watch<>(client, () -> new Source<>() {
+      @Override
+      public Request request() {
+        return Request.get("instances").option("application", application).option("watch", true);
+      }
+
+      @Override
+      public void onLine(Json line, Consumer<List<InstanceInfo>> out) {
+        if (line.text("type").equals("instances")) {
+          out.accept(line.objects("items", InstanceInfo::of));
+        }
+      }
+    });
+  }
+
+  /** Returns the operations for managing instances, nodes and tokens. */
+  public Admin admin() {
+    return new Admin(client.transport());
+  }
+
   /** Returns the status of the node that the client is currently using. */
   public Status status() {
     return Status.of(client.transport().json(Request.get("status")));
@@ -166,8 +212,8 @@ public final class Coterie implements AutoCloseable {
 
   /**
    * Shuts down the client and blocks until its sockets and threads are closed. Workers and
-   * listeners stop first. Locks that are still held are then signalled as lost and released.
-   * Pending calls fail.
+   * listeners stop first. Locks that are still held are then signalled as lost, and closing the
+   * session frees them. Pending calls fail.
    */
   @Override
   public void close() {
@@ -176,7 +222,8 @@ public final class Coterie implements AutoCloseable {
 
   /**
    * Configures a client. Unset options are read from the environment variables {@code COTERIE_API},
-   * {@code COTERIE_TOKEN} and {@code COTERIE_CA}. This builder is not thread-safe.
+   * {@code COTERIE_TOKEN}, {@code COTERIE_CA}, {@code COTERIE_APP}, {@code COTERIE_INSTANCE} and
+   * {@code COTERIE_SESSIONS}. This builder is not thread-safe.
    */
   public static final class Builder {
     private List<String> named = List.of();
@@ -185,6 +232,12 @@ public final class Coterie implements AutoCloseable {
     private SSLContext context;
     private Duration patience = Duration.ofSeconds(30);
     private Duration toFinish = Duration.ofSeconds(10);
+    private final Map<String, Object> sessionFields = new HashMap<>();
+    private String application;
+    private String instance;
+    private Duration sessionTtl = Duration.ofSeconds(15);
+    private Boolean sessions;
+    private boolean followNode;
 
     private Builder() { }
 
@@ -227,11 +280,77 @@ public final class Coterie implements AutoCloseable {
     }
 
     /**
-     * Sets how long {@code close()} waits for running callbacks before it interrupts them. The
-     * default is 10 s.
+     * Sets how long {@code close()} and passivation wait for running callbacks before they
+     * interrupt them. The default is 10 s.
      */
     public Builder drain(Duration span) {
       toFinish = span;
+      return this;
+    }
+
+    /** Sets the application's name, which must not contain a slash (default: {@code default}). */
+    public Builder application(String name) {
+      application = name;
+      return this;
+    }
+
+    /**
+     * Names this instance of the application. A named instance has its own journal cursors, and
+     * keeps them and its passive state across restarts. Several processes may share a name.
+     */
+    public Builder instance(String name) {
+      instance = name;
+      return this;
+    }
+
+    /** Sets the instance's tags, which appear in listings and select the runners of jobs. */
+    public Builder tags(Map<String, String> tags) {
+      sessionFields.put("tags", Map.copyOf(tags));
+      return this;
+    }
+
+    /** Sets the address at which others can reach this instance, for service discovery. */
+    public Builder advertise(String address) {
+      sessionFields.put("address", Objects.requireNonNull(address, "address"));
+      return this;
+    }
+
+    /**
+     * Sets how long the client keeps its locks and work without reaching the cluster, from 2 s to
+     * 10 minutes (default: 15 s). Choose a value well above the JVM's longest pause.
+     */
+    public Builder sessionTtl(Duration ttl) {
+      if (ttl.compareTo(Duration.ofSeconds(2)) < 0 || ttl.compareTo(Duration.ofMinutes(10)) > 0) {
+        throw new IllegalArgumentException("sessionTtl must be 2 s to 10 minutes, but is " + ttl);
+      }
+      sessionTtl = ttl;
+      return this;
+    }
+
+    /**
+     * Sets whether the client uses sessions (default: true). Without them, locks and work items
+     * last as long as their connection to one node, and writes are not retried once sent.
+     */
+    public Builder sessions(boolean enabled) {
+      sessions = enabled;
+      return this;
+    }
+
+    /** Sets how many job runs this client executes at once (default: the node's setting). */
+    public Builder jobConcurrency(int count) {
+      if (count < 1) {
+        throw new IllegalArgumentException("jobConcurrency must be at least 1, but is " + count);
+      }
+      sessionFields.put("job_concurrency", count);
+      return this;
+    }
+
+    /**
+     * Makes this client passive while the node at its first address is passive. The client then
+     * registers its instance in the background as soon as it is created.
+     */
+    public Builder followNode(boolean follow) {
+      followNode = follow;
       return this;
     }
 
@@ -239,7 +358,8 @@ public final class Coterie implements AutoCloseable {
      * Creates the client. Configured addresses are not contacted until the first call. If no
      * addresses are configured, this method discovers the nodes running on this machine.
      *
-     * @throws IllegalArgumentException if an address, the token or the CA file is malformed
+     * @throws IllegalArgumentException if an address, the token, the CA file or a session option is
+     *     malformed
      * @throws CoterieException with the code {@code no_node} or {@code several_clusters} if
      *     discovery does not find exactly one cluster
      */
@@ -261,7 +381,8 @@ public final class Coterie implements AutoCloseable {
         var file = environment.getOrDefault("COTERIE_CA", "");
         ssl = Tls.trusting(authorities != null || file.isEmpty() ? authorities : Path.of(file));
       }
-      var transport = new Transport(token.isEmpty() ? null : token, ssl, patience);
+      var transport = new Transport(token.isEmpty() ? null : token, ssl, patience,
+          sessionOptions(environment));
       try {
         transport.use(nodes.isEmpty() ? new Discovery(environment, root).find(transport) : nodes);
       } catch (RuntimeException e) {
@@ -269,6 +390,25 @@ public final class Coterie implements AutoCloseable {
         throw e;
       }
       return new Coterie(new Client(transport, toFinish));
+    }
+
+    private SessionOptions sessionOptions(Map<String, String> environment) {
+      var app = application == null ? environment.getOrDefault("COTERIE_APP", "") : application;
+      var name = instance == null ? environment.getOrDefault("COTERIE_INSTANCE", "") : instance;
+      if (app.contains("/")) {
+        throw new IllegalArgumentException("the application name must not contain '/': " + app);
+      }
+      // This rejects strings that the I/O thread could not encode later.
+      Request.utf8(Json.write(List.of(app, name, sessionFields)));
+      var setting = Objects.toString(sessions, environment.getOrDefault("COTERIE_SESSIONS", ""));
+      boolean enabled = switch (setting.strip().toLowerCase(Locale.ROOT)) {
+        case "", "true", "1" -> true;
+        case "false", "0" -> false;
+        default -> throw new IllegalArgumentException(
+            "COTERIE_SESSIONS must be true or false, but is " + setting);
+      };
+      return new SessionOptions(enabled, app, name, !name.isEmpty(), sessionTtl, followNode,
+          sessionFields);
     }
   }
 }

@@ -86,8 +86,8 @@ public final class Election {
     });
   }
 
-  private Holding standing(String label, Duration wait) {
+  private Acquisition standing(String label, Duration wait) {
     var request = new Request("POST", "elections", name).body(Request.utf8(label));
-    return new Holding(client, request, wait);
+    return new Acquisition(client, name, new LockOptions().permits(1).label(label), request, wait);
   }
 }

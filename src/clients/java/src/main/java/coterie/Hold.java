@@ -6,12 +6,16 @@ package coterie;
  * thread-safe.
  */
 public final class Hold implements AutoCloseable {
-  private final Holding holding;
   private final Guard guard;
+  private final Lease lease;
+  private final Signal ending;
+  private final Runnable release;
 
-  Hold(Holding holding, Guard guard) {
-    this.holding = holding;
+  Hold(Guard guard, Lease lease, Signal ending, Runnable release) {
     this.guard = guard;
+    this.lease = lease;
+    this.ending = ending;
+    this.release = release;
   }
 
   /** Returns the name of the lock. */
@@ -40,7 +44,7 @@ public final class Hold implements AutoCloseable {
    * lost, or its lease has expired according to this machine's clock.
    */
   public boolean isValid() {
-    return holding.lease().isValid();
+    return lease.isValid();
   }
 
   /**
@@ -48,26 +52,26 @@ public final class Hold implements AutoCloseable {
    * before the lock is granted to anyone else, even if the node is unreachable.
    */
   public Signal lost() {
-    return holding.lease().lost();
+    return lease.lost();
   }
 
   /**
-   * Returns a signal that is set when the node that granted the lock is shutting down or being
-   * drained for maintenance. The lock is still valid at that point: finish your work and release
-   * it.
+   * Returns a signal that is set when this instance is becoming passive or, without a session, when
+   * the node that granted the lock is shutting down or being drained. The lock is still valid at
+   * that point: finish your work and release it.
    */
   public Signal ending() {
-    return holding.ending();
+    return ending;
   }
 
   /**
-   * Releases the lock. It is free on return if the node is reachable, and is otherwise freed
+   * Releases the lock. It is free on return if the cluster is reachable, and is otherwise freed
    * automatically later. Call this even if the lock was lost.
    *
    * @throws LockLostException on the first call, if the lock had already been lost
    */
   @Override
   public void close() {
-    holding.close();
+    release.run();
   }
 }

@@ -15,7 +15,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 
-/** The request behind a {@link Hold}: it waits at one node after another, holds, and gives back. */
+/** A {@link Hold} without a session: it waits at one node after another, holds, and gives back. */
 final class Holding implements Exchange.Receiver, Client.Part {
   private static final Duration TIME_TO_RELEASE = Duration.ofSeconds(10);
   /** A limited wait may last this much longer while the cluster elects a leader. */
@@ -82,15 +82,7 @@ final class Holding implements Exchange.Receiver, Client.Part {
     throw e;
   }
 
-  Lease lease() {
-    return lease;
-  }
-
-  Signal ending() {
-    return ending;
-  }
-
-  void close() {
+  private void close() {
     if (closed.getAndSet(true)) {
       return;
     }
@@ -167,7 +159,7 @@ final class Holding implements Exchange.Receiver, Client.Part {
     }
     exchange.keep();
     lease.renew(until);
-    hold = new Hold(this, new Guard(line.text("name"), line.number("fence")));
+    hold = new Hold(new Guard(line.text("name"), line.number("fence")), lease, ending, this::close);
     granted.complete(hold);
   }
 

@@ -3,6 +3,7 @@ package coterie;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 
@@ -48,8 +49,8 @@ public final class JobConfig {
   }
 
   /**
-   * Schedules the job with a Quartz cron expression, whose first field is the second. Times are in
-   * UTC unless {@link #zone} is set.
+   * Schedules the job with a Quartz cron expression, whose first field is the second, or with an
+   * unambiguous five-field expression. Times are in UTC unless {@link #zone} is set.
    */
   public JobConfig cron(String expression) {
     return with("cron", expression);
@@ -67,6 +68,11 @@ public final class JobConfig {
    */
   public JobConfig dst(DstGap gap, DstOverlap overlap) {
     return with("dst_gap", gap).with("dst_overlap", overlap);
+  }
+
+  /** Skips these dates, e.g. {@code 2026-12-24}, or {@code 12-24} for every year. */
+  public JobConfig except(String... dates) {
+    return with("except", List.of(dates));
   }
 
   /** Runs the job repeatedly at this interval. */
@@ -157,7 +163,7 @@ public final class JobConfig {
     return with("keep_ms", span);
   }
 
-  /** Restricts the job to nodes that have these tags. */
+  /** Restricts the job to nodes or instances that have these tags. */
   public JobConfig tags(Map<String, String> tags) {
     return with("tags", Map.copyOf(tags));
   }

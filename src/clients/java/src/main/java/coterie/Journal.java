@@ -1,8 +1,10 @@
 package coterie;
 
+import coterie.internal.Failure;
 import coterie.internal.Json;
 import coterie.internal.Request;
 import coterie.internal.Transport;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
@@ -52,6 +54,9 @@ public final class Journal {
    */
   public record Page(List<Entry> entries, long after, boolean more, boolean gap) { }
 
+  /** A consumer's cursor: the id of its last processed entry, and how many entries follow it. */
+  public record ConsumerInfo(String name, long cursor, long count) { }
+
   /** Processes a batch of entries. {@link Result#done()} advances the consumer past the batch. */
   @FunctionalInterface
   public interface Processor extends Handler<List<Entry>> {
@@ -91,7 +96,8 @@ public final class Journal {
         .map(item -> Map.of("type", item.type(), "message", item.message())).toList();
     var request = new Request("POST", "journals", name).option("batch", true).guard(guard)
         .key(key == null ? UUID.randomUUID().toString() : key).json(Map.of("entries", entries));
-    return transport.json(request).list("ids").stream().map(Long.class::cast).toList();
+    return transport.json(request.exactlyOnce()).list("ids").stream()
+        .map(Long.class::cast).toList();
   }
 
   /**
@@ -125,28 +131,78 @@ public final class Journal {
    * Passes batches of up to {@code batchSize} journal entries to {@code processor} until the
    * returned subscription is closed. Each entry is delivered at least once.
    *
-   * <p>The read position is saved under the name {@code consumer}, only on the first node in the
-   * client's address list. Processing therefore pauses while that node is down. Clients that use
-   * the same node and consumer name split the entries between them.
+   * <p>The read position is saved under the name {@code consumer}. A
+   * {@link Coterie.Builder#instance named instance} has its own replicated position, and receives
+   * every entry through any node. Other clients use a position on their first node: processing
+   * pauses while that node is down, and clients with the same node and consumer name split the
+   * entries between them.
    */
   public Subscription process(String consumer, int batchSize, Processor processor) {
     Objects.requireNonNull(processor);
-    return Worker.start(client, transport.nodes().get(0), processing(consumer, batchSize), 1,
+    return Worker.start(client, processing(consumer, batchSize), 1,
+        worker -> transport.options().named()
+            ? new CursorSupply(worker, new CursorTurn.Cursor(name, consumer), batchSize)
+            : new StreamSupply(worker, transport.nodes().get(0), worker.request(), () -> { }),
         (line, stop) -> {
           if (line.text("type").equals("gap")) {
             processor.onGap(Gap.of(line));
             return Result.done();
           }
           var entries = line.objects("entries", Entry::of);
-          var result = processor.handle(entries);
+          var result = processor.handle(entries).forBatch(entries);
           countDone(entries, result);
           return result;
         });
   }
 
+  /** Returns up to {@code limit} entries that the consumer has not processed, and moves nothing. */
+  public List<Entry> peek(String consumer, int limit) {
+    var request = atFirstNode("GET", "pending", consumer).option("limit", limit);
+    return InstanceCursor.find(client, name, consumer).map(cursor -> cursor.peek(limit))
+        .orElseGet(() -> transport.json(request)).objects("items", Entry::of);
+  }
+
+  /** Returns the number of entries that the consumer has not processed. */
+  public long count(String consumer) {
+    var request = atFirstNode("GET", "cursors", consumer);
+    return InstanceCursor.find(client, name, consumer).map(InstanceCursor::count)
+        .orElseGet(() -> transport.json(request).number("count"));
+  }
+
+  /** Makes the consumer skip all existing entries. Other consumers are not affected. */
+  public void reset(String consumer) {
+    var request = atFirstNode("POST", "cursors", consumer);
+    InstanceCursor.find(client, name, consumer)
+        .ifPresentOrElse(InstanceCursor::reset, () -> transport.call(request));
+  }
+
+  /** Returns the cursors on the client's first node. Those of named instances are not included. */
+  public List<ConsumerInfo> consumers() {
+    return transport.items(Request.get("consumers", name).at(transport.nodes().get(0)),
+        j -> new ConsumerInfo(j.text("name"), j.number("cursor"), j.number("count"))).toList();
+  }
+
+  /** Deletes a cursor on the client's first node. Its consumer must not be running. */
+  public void removeConsumer(String consumer) {
+    transport.call(atFirstNode("DELETE", "consumers", consumer));
+  }
+
+  /** Sets how long the cluster keeps this journal's entries (at least 1 s). */
+  public void setRetention(Duration retention) {
+    patch(Map.of("retention_ms", retention));
+  }
+
+  /** Sets the maximum length of a message, from 2,047 to 1,048,576 characters. */
+  public void setMaxMessageLength(int characters) {
+    patch(Map.of("max_message_length", characters));
+  }
+
   Request processing(String consumer, int batchSize) {
+    if (batchSize < 1) {
+      throw Failure.error("bad_argument", "the batch size must be at least 1, but is " + batchSize);
+    }
     return new Request("POST", "work/journals", name).option("consumer", consumer)
-        .option("limit", batchSize);
+        .option("limit", batchSize).identified();
   }
 
   static int countDone(List<Entry> entries, Result result) {
@@ -158,6 +214,15 @@ public final class Journal {
       throw new IllegalArgumentException("the batch contains no entry with id " + result.upto());
     }
     return place + 1;
+  }
+
+  private Request atFirstNode(String method, String route, String consumer) {
+    return new Request(method, route, name).at(transport.nodes().get(0))
+        .option("consumer", Objects.requireNonNull(consumer, "consumer"));
+  }
+
+  private void patch(Map<String, ?> change) {
+    transport.call(new Request("PATCH", "journals", name).json(change).exactlyOnce());
   }
 
   private Watch<Event> following(String from) {

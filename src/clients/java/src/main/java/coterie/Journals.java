@@ -17,6 +17,8 @@ import java.util.function.Function;
  * call. Use {@link Journal} for continuous processing. This class is thread-safe.
  */
 public final class Journals {
+  private static final String DEFAULT_CONSUMER = "default";
+
   private final Client client;
 
   Journals(Client client) {
@@ -35,13 +37,13 @@ public final class Journals {
    */
   public int processEntries(String journal, int most,
       Function<List<Journal.Entry>, Result> processor) {
-    return processEntries(journal, "default", most, Duration.ofSeconds(1), processor);
+    return processEntries(journal, DEFAULT_CONSUMER, most, Duration.ofSeconds(1), processor);
   }
 
   /**
    * Passes the journal's next batch of entries to the processor on the calling thread, and returns
-   * the number of entries processed. The read position is saved under the name {@code consumer}, on
-   * the first node in the client's address list. If the processor throws, the exception propagates
+   * the number of entries processed. The read position is saved under the name {@code consumer}, as
+   * described for {@link Journal#process}. If the processor throws, the exception propagates
    * and the batch is redelivered.
    *
    * @param most the maximum number of entries in the batch
@@ -52,6 +54,10 @@ public final class Journals {
   public int processEntries(String journal, String consumer, int most, Duration wait,
       Function<List<Journal.Entry>, Result> processor) {
     var request = new Journal(client, journal).processing(consumer, most);
+    var cursor = InstanceCursor.find(client, journal, consumer);
+    if (cursor.isPresent()) {
+      return cursor.get().process(most, wait, processor);
+    }
     var turn = new Turn(client.transport(), request);
     try {
       var line = turn.take(wait);
@@ -62,13 +68,28 @@ public final class Journals {
         throw new GapException(Journal.Gap.of(line));
       }
       var entries = line.objects("entries", Journal.Entry::of);
-      var result = processor.apply(entries);
+      var result = processor.apply(entries).forBatch(entries);
       int count = Journal.countDone(entries, result);
       turn.tell(result, line.text("ticket"));
       return count;
     } finally {
       turn.close();
     }
+  }
+
+  /** Returns up to {@code limit} entries that the consumer {@code default} has not processed. */
+  public List<Journal.Entry> peek(String journal, int limit) {
+    return new Journal(client, journal).peek(DEFAULT_CONSUMER, limit);
+  }
+
+  /** Returns the number of entries that the consumer {@code default} has not processed. */
+  public long countEntries(String journal) {
+    return new Journal(client, journal).count(DEFAULT_CONSUMER);
+  }
+
+  /** Makes the consumer {@code default} skip all existing entries. */
+  public void reset(String journal) {
+    new Journal(client, journal).reset(DEFAULT_CONSUMER);
   }
 
   /** A stream of work for one batch. Closing it leaves the position where it is. */

@@ -1,6 +1,7 @@
 package coterie;
 
 import coterie.internal.Loop;
+import coterie.internal.Session;
 import coterie.internal.Transport;
 
 /** Counts the validity of a hold or of a piece of work down. Once lost, it is lost for good. */
@@ -8,12 +9,23 @@ final class Lease {
   private final Signal lost;
   private final Loop loop;
   private final Loop.Timer timer;
+  private final Session session;
   private long until;
   private boolean counts;
   private boolean over;
 
   /** `then` runs on the loop when the time has run out. Until the first renewal none does. */
   Lease(Transport transport, Runnable then) {
+    this(transport, null, then);
+  }
+
+  /** Creates a lease that lasts no longer than the session. */
+  Lease(Transport transport, Session session) {
+    this(transport, session, () -> { });
+  }
+
+  private Lease(Transport transport, Session session, Runnable then) {
+    this.session = session;
     lost = new Signal(transport.threads(), this::isValid);
     loop = transport.loop();
     timer = loop.timer(() -> {
@@ -28,7 +40,7 @@ final class Lease {
   }
 
   synchronized boolean isValid() {
-    if (counts && until - System.nanoTime() <= 0) {
+    if (counts && until - System.nanoTime() <= 0 || session != null && !session.isValid()) {
       lose();
     }
     return !over;

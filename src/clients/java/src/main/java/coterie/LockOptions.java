@@ -52,8 +52,12 @@ public final class LockOptions {
     return patience;
   }
 
-  Request request(String name) {
-    return new Request("POST", "locks", name).option("shared", shared).option("permits", permits)
+  Duration lockDelay() {
+    return delay == null ? Duration.ZERO : delay;
+  }
+
+  Request request(String route, String name) {
+    return new Request("POST", route, name).option("shared", shared).option("permits", permits)
         .option("label", label).option("delay_ms", delay);
   }
 }

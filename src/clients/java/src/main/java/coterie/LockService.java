@@ -137,8 +137,8 @@ public final class LockService {
       return reenters() || own(asking(patience).acquire());
     }
 
-    private Holding asking(Duration patience) {
-      return new Holding(client, new LockOptions().request(name), patience);
+    private Acquisition asking(Duration patience) {
+      return new Acquisition(client, name, new LockOptions(), patience);
     }
 
     private boolean reenters() {

@@ -9,7 +9,7 @@ import java.nio.charset.StandardCharsets;
  * @param sender the node on which the message was published
  * @param boot an identifier that changes whenever that node restarts
  * @param seq the message's sequence number, which starts over when the sending node restarts; a
- *     skipped number means that messages were lost
+ *     skipped number means that messages were lost, or were this client's own and omitted
  */
 public record Message(String channel, String sender, String boot, long seq, byte[] bytes) {
   static Message of(Json j) {

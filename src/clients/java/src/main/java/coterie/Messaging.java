@@ -25,7 +25,7 @@ public final class Messaging {
 
   /** Sends a binary message to the channel's current subscribers. */
   public void publish(String channel, byte[] bytes) {
-    client.transport().call(new Request("POST", "messages", channel).body(bytes));
+    client.transport().call(new Request("POST", "messages", channel).body(bytes).identified());
   }
 
   /**
@@ -37,9 +37,9 @@ public final class Messaging {
   }
 
   /**
-   * Calls the listener for each message that is published to the channel through another node.
-   * Messages published through the node that the listener is connected to are skipped, whichever
-   * client sent them. To receive all messages, use {@link #watch}.
+   * Calls the listener for each message on the channel, except those that this client publishes.
+   * With sessions disabled or on a node before 0.4.0, all messages published through the listener's
+   * node are skipped instead. To receive all messages, use {@link #watch}.
    *
    * @throws CoterieException with the code {@code exists} if this listener is already registered
    *     for the channel
@@ -58,7 +58,7 @@ public final class Messaging {
     return new Watch<>(client, () -> new Source<>() {
       @Override
       public Request request() {
-        return Request.get("messages", channel).option("remote", remote);
+        return Request.get("messages", channel).option("remote", remote).identified();
       }
 
       @Override

@@ -86,7 +86,8 @@ public final class Questions {
    */
   public Subscription answer(String channel, Answerer answerer) {
     Objects.requireNonNull(answerer);
-    return Worker.start(client, null, new Request("POST", "work/questions", channel), 1,
+    return Worker.start(client, new Request("POST", "work/questions", channel), 1,
+        worker -> new StreamSupply(worker, null, worker.request(), () -> { }),
         (line, stop) -> {
           var j = line.object("question");
           return Result.answer(answerer.answer(new Question(j.text("sender"),

@@ -4,7 +4,9 @@ import coterie.internal.Request;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.HexFormat;
+import java.util.List;
 import java.util.Map;
+import java.util.Set;
 
 /**
  * An immutable value that a {@link Handler} returns to report the outcome of a queue entry, job run
@@ -96,6 +98,14 @@ public final class Result {
     return new Result("again", Map.of("upto", lastDone));
   }
 
+  /**
+   * Marks a journal batch as processed up to, but not including, the entry with this id. That entry
+   * and the following ones are redelivered.
+   */
+  public static Result failure(long failedEntry) {
+    return new Result("again", Map.of("failed", failedEntry));
+  }
+
   /** A node of 0.3.0 refuses this. The stream is then closed, which has the same effect. */
   static Result lost() {
     return new Result("lost", Map.of());
@@ -114,10 +124,40 @@ public final class Result {
     return (Long) more.get("upto");
   }
 
+  /** Converts the result of failure() into the equivalent result for this batch. */
+  Result forBatch(List<Journal.Entry> entries) {
+    if (!(more.get("failed") instanceof Long id)) {
+      return this;
+    }
+    int before = Journal.countDone(entries, partial(id)) - 1;
+    return before == 0 ? retry("entry " + id + " failed") : partial(entries.get(before - 1).id());
+  }
+
+  /** Returns how long a journal consumer waits before its next batch. */
+  Duration journalBackoff() {
+    return more.get("pause_ms") instanceof Duration backoff ? backoff
+        : Duration.ofSeconds(is("done") ? 0 : 1);
+  }
+
+  /** Returns a modifiable map of this result's fields in the session protocol. */
+  Map<String, Object> sessionFields(Object ticket) {
+    var all = new HashMap<String, Object>(more);
+    all.keySet().retainAll(Set.of("message", "pause_ms"));
+    all.put("ticket", ticket);
+    all.put("what", switch (what) {
+      case "again" -> "retry";
+      case "failed" -> "reject";
+      case "back" -> "requeue";
+      default -> what;
+    });
+    return all;
+  }
+
   Request request(String ticket) {
     var all = new HashMap<String, Object>(more);
     all.put("ticket", ticket);
     all.put("what", what);
+    all.remove("failed");
     // A node takes a ticket once.
     return new Request("POST", "results").json(all).repeatable();
   }

@@ -70,17 +70,17 @@ public final class Scheduler {
 
   /**
    * Registers {@code runner} as the handler for jobs configured with
-   * {@code JobConfig.forJobRunnerKey(key)}. The handler may be called concurrently. It is
-   * registered with one node, and each node accepts only one runner per name. Close the returned
-   * subscription to unregister it.
+   * {@code JobConfig.forJobRunnerKey(key)}. The handler may be called concurrently. Any number of
+   * clients may register the same name. Close the returned subscription to unregister it.
    *
    * @throws CoterieException with the code {@code exists} if this client has already registered the
-   *     name, or if the name is taken on every node known to the client
+   *     name or, without sessions, if the name is taken on every node known to the client
    */
   public Subscription registerJobRunner(String key, Handler<Run> runner) {
     Objects.requireNonNull(runner);
-    return runners.add(key, () -> Worker.start(client, null, new Request("POST", "work/jobs", key),
-        MOST_RUNS, (line, stop) -> {
+    return runners.add(key, () -> Worker.start(client, new Request("POST", "work/jobs", key),
+        MOST_RUNS, worker -> new Registration(worker, new Registration.Target(false, key)),
+        (line, stop) -> {
           var j = line.object("run");
           return runner.handle(new Run(j.text("job"), j.time("scheduled").orElseThrow(),
               (int) j.number("attempt"), j.number("fence"), j.object("params").asMap(), stop));
@@ -121,7 +121,7 @@ public final class Scheduler {
 
   /** Removes the job and its run history. Does nothing if the job does not exist. */
   public void unscheduleJob(String id) {
-    transport.callUnless("not_found", new Request("DELETE", "jobs", id));
+    transport.callUnless("not_found", new Request("DELETE", "jobs", id).exactlyOnce());
   }
 
   /** Returns the job with its parameters, or empty if it does not exist. */
@@ -149,7 +149,7 @@ public final class Scheduler {
    * @throws CoterieException with the code {@code not_found} if the job does not exist
    */
   public void pause(String id) {
-    transport.call(new Request("PATCH", "jobs", id).json(Map.of("paused", true)));
+    transport.call(new Request("PATCH", "jobs", id).json(Map.of("paused", true)).exactlyOnce());
   }
 
   /**
@@ -158,7 +158,7 @@ public final class Scheduler {
    * @throws CoterieException with the code {@code not_found} if the job does not exist
    */
   public void resume(String id) {
-    transport.call(new Request("PATCH", "jobs", id).json(Map.of("paused", false)));
+    transport.call(new Request("PATCH", "jobs", id).json(Map.of("paused", false)).exactlyOnce());
   }
 
   /**
@@ -167,12 +167,12 @@ public final class Scheduler {
    * @throws CoterieException with the code {@code not_found} if the job does not exist
    */
   public void runNow(String id) {
-    transport.call(new Request("POST", "runs", id));
+    transport.call(new Request("POST", "runs", id).exactlyOnce());
   }
 
   /** Asks the job's current runs to stop, and returns how many runs were affected. */
   public int cancelRuns(String id) {
-    return (int) transport.json(new Request("DELETE", "runs", id)).number("count");
+    return (int) transport.json(new Request("DELETE", "runs", id).exactlyOnce()).number("count");
   }
 
   /** Returns up to {@code limit} of the job's runs, newest first. */
@@ -181,7 +181,22 @@ public final class Scheduler {
         .objects("items", PastRun::of);
   }
 
+  /** Returns the output of the job's latest finished run, or empty if there is no such run. */
+  public Optional<byte[]> output(String id) {
+    return readOutput(Request.get("output", id));
+  }
+
+  /** Returns the output of the job's run with this fencing token, or empty if it is unknown. */
+  public Optional<byte[]> output(String id, long fence) {
+    return readOutput(Request.get("output", id).option("fence", Long.toUnsignedString(fence)));
+  }
+
+  private Optional<byte[]> readOutput(Request request) {
+    return Optional.ofNullable(transport.callUnless("not_found", request))
+        .map(answer -> answer.json().bytes("output"));
+  }
+
   private static Request putting(String id, JobConfig config) {
-    return new Request("PUT", "jobs", id).json(config.members());
+    return new Request("PUT", "jobs", id).json(config.members()).exactlyOnce();
   }
 }

@@ -93,7 +93,7 @@ public final class Transaction {
    * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
    */
   public Done commit() {
-    var done = transport.json(new Request("POST", "transactions").guard(guard)
+    var done = transport.json(new Request("POST", "transactions").guard(guard).exactlyOnce()
         .json(Map.of("if", conditions, "then", changes)));
     return new Done(done.number("revision"), done.number("result"));
   }

@@ -2,6 +2,8 @@ package coterie;
 
 import coterie.internal.Request;
 import coterie.internal.Transport;
+import java.time.Duration;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -10,15 +12,32 @@ import java.util.stream.Stream;
 public final class Values {
   private final Client client;
   private final Transport transport;
+  /** The query parameter that allows stale reads, or null. */
+  private final Map.Entry<String, ?> staleness;
 
-  Values(Client client) {
+  Values(Client client, Map.Entry<String, ?> staleness) {
     this.client = client;
+    this.staleness = staleness;
     transport = client.transport();
+  }
+
+  /**
+   * Returns a view whose {@code get}, {@code list} and {@code keys} read one node's replica. They
+   * work without a quorum, but may return outdated data.
+   */
+  public Values stale() {
+    return new Values(client, Map.entry("stale", true));
+  }
+
+  /** Returns a {@link #stale()} view whose reads fail if the data may be older than this. */
+  public Values stale(Duration maxAge) {
+    return new Values(client, Map.entry("max_age_ms", maxAge));
   }
 
   /** Returns the key's value and revision, or empty if the key does not exist. */
   public Optional<Value> get(String key) {
-    return Optional.ofNullable(transport.callUnless("not_found", Request.get("values", key)))
+    var request = reading(Request.get("values", key));
+    return Optional.ofNullable(transport.callUnless("not_found", request))
         .map(answer -> new Value(key,
             Long.parseLong(answer.headers().get("etag").replaceAll("\\D", "")), answer.body()));
   }
@@ -52,7 +71,7 @@ public final class Values {
    * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
    */
   public long put(String key, byte[] bytes, WriteOptions options) {
-    return transport.json(options.on(new Request("PUT", "values", key).body(bytes)))
+    return transport.json(options.onPut(new Request("PUT", "values", key).body(bytes)))
         .number("revision");
   }
 
@@ -90,13 +109,13 @@ public final class Values {
    * lazily, so it is not a consistent snapshot.
    */
   public Stream<Value> list(String prefix) {
-    return transport.items(below(prefix),
+    return transport.items(reading(below(prefix)),
         j -> new Value(j.text("key"), j.number("revision"), j.bytes("value")));
   }
 
   /** Returns the keys that start with the prefix, in order, without fetching their values. */
   public Stream<String> keys(String prefix) {
-    return transport.items(below(prefix).option("keys_only", true).option("limit", 1000),
+    return transport.items(reading(below(prefix)).option("keys_only", true).option("limit", 1000),
         j -> j.text("key"));
   }
 
@@ -128,6 +147,10 @@ public final class Values {
    */
   public Watch<ValueEvent> watchKey(String key) {
     return new Watch<>(client, () -> new ValueSource(() -> Request.get("values", key), null));
+  }
+
+  private Request reading(Request request) {
+    return staleness == null ? request : request.option(staleness.getKey(), staleness.getValue());
   }
 
   private static Request below(String prefix) {

@@ -49,7 +49,7 @@ public final class Watch<T> implements Flow.Publisher<T> {
       public void onNext(T event) {
         try {
           listener.accept(event);
-        } catch (RuntimeException e) {
+        } catch (Exception | Error e) {
           Log.warn("a listener threw an exception; it remains subscribed", e);
         }
       }

@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.Failure;
 import coterie.internal.Json;
 import coterie.internal.Request;
 import coterie.internal.Transport;
@@ -101,20 +102,25 @@ public final class WorkQueue {
    */
   public List<Long> addAll(List<QueueItem> items) {
     var request = new Request("POST", "queues", name).option("batch", true)
-        .key(UUID.randomUUID().toString())
+        .key(UUID.randomUUID().toString()).exactlyOnce()
+        .automaticKey(items.stream().noneMatch(item -> item.members().containsKey("key")))
         .json(Map.of("entries", items.stream().map(QueueItem::members).toList()));
     return transport.json(request).list("ids").stream().map(Long.class::cast).toList();
   }
 
   /**
    * Starts a worker that calls the handler for each entry, on up to {@code concurrency} threads at
-   * once. This method returns once the worker is registered with a node. Close the returned
-   * subscription to stop the worker.
+   * once. This method returns once the worker is registered. Close the returned subscription to
+   * stop the worker.
    */
   public Subscription work(int concurrency, Handler<Work> handler) {
     Objects.requireNonNull(handler);
+    if (concurrency < 1) {
+      throw Failure.error("bad_argument", "concurrency must be at least 1, but is " + concurrency);
+    }
     var request = new Request("POST", "work/queues", name).option("at_a_time", concurrency);
-    return Worker.start(client, null, request, concurrency,
+    return Worker.start(client, request, concurrency,
+        worker -> new Registration(worker, new Registration.Target(true, name)),
         (line, stop) -> handler.handle(new Work(Entry.of(line.object("entry")), stop)));
   }
 
@@ -126,7 +132,7 @@ public final class WorkQueue {
 
   /** Replaces the queue's options cluster-wide. Unset options are reset to their defaults. */
   public void configure(QueueOptions options) {
-    transport.call(new Request("PUT", "queues", name).json(options.members()));
+    transport.call(new Request("PUT", "queues", name).json(options.members()).exactlyOnce());
   }
 
   /**
@@ -163,7 +169,8 @@ public final class WorkQueue {
    * workers.
    */
   public boolean drop() {
-    return transport.callUnless("not_found", new Request("DELETE", "queues", name)) != null;
+    var request = new Request("DELETE", "queues", name).exactlyOnce();
+    return transport.callUnless("not_found", request) != null;
   }
 
   private boolean order(String method, long id) {

@@ -8,6 +8,7 @@ public final class WriteOptions {
   private Long expected;
   private Duration life;
   private Guard guard;
+  private boolean ephemeral;
 
   /**
    * Makes the write throw {@link OtherRevisionException} unless the key has this revision. Pass 0
@@ -33,12 +34,29 @@ public final class WriteOptions {
     return this;
   }
 
+  /**
+   * Deletes the key when the client's session ends. The client does not write it again in its next
+   * session. This option applies only to {@code put}, which fails with the code {@code not_found}
+   * if sessions are unavailable.
+   */
+  public WriteOptions ephemeral() {
+    ephemeral = true;
+    return this;
+  }
+
+  Request onPut(Request request) {
+    if (ephemeral) {
+      request.option("ephemeral", true).requiringSession("an ephemeral key");
+    }
+    return on(request);
+  }
+
   Request on(Request request) {
     if (expected != null && expected == 0) {
       request.header("If-None-Match", "*");
     } else if (expected != null) {
       request.header("If-Match", "\"" + expected + "\"");
     }
-    return request.option("ttl_ms", life).guard(guard);
+    return request.option("ttl_ms", life).guard(guard).exactlyOnce();
   }
 }

@@ -13,6 +13,8 @@ public final class Attempts {
   private Address node;
   private int failures;
   private int refusals;
+  private int slowFailures;
+  private long startedAt;
 
   /** With an address no other node is asked. */
   public Attempts(Transport transport, Address only) {
@@ -37,7 +39,14 @@ public final class Attempts {
       if (!isRefused) {
         transport.avoid(node());
       }
+      if (transport.options().enabled() && !isRefused && !failure.is("limit")) {
+        // Behind a load balancer, only a new connection can reach another node.
+        transport.pool().drop(node());
+      }
       node = transport.after(node());
+    }
+    if (System.nanoTime() - startedAt > transport.options().attemptTimeout() / 2) {
+      slowFailures++;
     }
     failures++;
     return !isRefused || ++refusals < choices();
@@ -54,6 +63,13 @@ public final class Attempts {
   public void reset() {
     failures = 0;
     refusals = 0;
+  }
+
+  /** Starts an attempt and returns its timeout, which doubles after every three slow failures. */
+  long timeout(Request request) {
+    startedAt = System.nanoTime();
+    long base = transport.options().attemptTimeout() + request.nanosToSend();
+    return (base << Math.min(slowFailures / 3, 4)) + request.nanosTaken();
   }
 
   int choices() {

@@ -31,7 +31,12 @@ final class Call implements Exchange.Receiver {
 
   private void attempt() {
     long patience = deadline - System.nanoTime();
-    if (request.isRepeatable() && attempts.choices() > 1) {
+    if (request.isRepeatable() && request.node() == null && transport.options().enabled()) {
+      patience = Math.min(patience, attempts.timeout(request));
+      if (request.onlyReads()) {
+        request.respondWithin(patience);
+      }
+    } else if (request.isRepeatable() && attempts.choices() > 1) {
       patience = Math.min(patience, Exchange.PATIENCE + request.nanosTaken());
     }
     new Exchange(transport, attempts.node(), request, false, patience, this);
@@ -59,7 +64,7 @@ final class Call implements Exchange.Receiver {
   }
 
   // A later refusal says nothing of an earlier attempt.
-  private CoterieException verdict(CoterieException last) {
+  CoterieException verdict(CoterieException last) {
     if (unsure == null) {
       return last;
     }

@@ -17,8 +17,10 @@ public final class Exchange implements Link.User {
   private final Address node;
   private final Request request;
   private final Receiver receiver;
-  private final ResponseParser parser;
+  private final boolean streams;
   private final Loop.Timer timer;
+  private ResponseParser parser;
+  private boolean sendsClientId;
   private Link link;
   private Json endLine;
   private long due;
@@ -47,6 +49,10 @@ public final class Exchange implements Link.User {
     this.node = node;
     this.request = request;
     this.receiver = receiver;
+    this.streams = streams;
+    // A stream always tries, because it would otherwise stay anonymous on an upgraded node.
+    sendsClientId = request.isIdentified() && transport.options().enabled()
+        && (streams || transport.clientId().isAcceptedBy(node));
     parser = new ResponseParser(streams ? this::onLine : null);
     timer = transport.loop().timer(this::onTime);
     due = System.nanoTime() + patience;
@@ -97,6 +103,11 @@ public final class Exchange implements Link.User {
     return link.sentAt() + base + at + TimeUnit.MILLISECONDS.toNanos(line.number("valid_ms"));
   }
 
+  /** Returns whether the node may have received the whole request. */
+  boolean wasSent() {
+    return link != null && link.hasSentAll();
+  }
+
   private void begin() {
     if (over) {
       return;
@@ -130,7 +141,8 @@ public final class Exchange implements Link.User {
 
   private void send() {
     link.giveTo(this);
-    link.send(request.encode(node, transport.token()));
+    var sent = sendsClientId ? transport.clientId().addTo(request) : request;
+    link.send(sent.encode(node, transport.token()));
   }
 
   private void onTime() {
@@ -156,6 +168,12 @@ public final class Exchange implements Link.User {
       finish(parser.keepsAlive() && !bytes.hasRemaining());
     } else if (parser.isStream()) {
       due = System.nanoTime() + SILENCE;
+      if (sendsClientId) {
+        transport.clientId().onAccepted(node);
+      }
+    } else if (transport.options().enabled()) {
+      // A node that is still sending a large response is not silent.
+      due += bytes.position() * 10_000L;
     }
   }
 
@@ -196,11 +214,22 @@ public final class Exchange implements Link.User {
       link = null;
     }
     close();
-    if (failure == null) {
+    if (sendsClientId && failure != null && transport.clientId().isRefusal(node, failure)) {
+      restartWithoutClientId();
+    } else if (failure == null) {
       receiver.onAnswer(answer);
     } else {
       receiver.onFailure(failure);
     }
+  }
+
+  private void restartWithoutClientId() {
+    sendsClientId = false;
+    over = false;
+    heard = false;
+    parser = new ResponseParser(streams ? this::onLine : null);
+    timer.setAt(due);
+    transport.loop().post(this::begin);
   }
 
   @Override
@@ -208,7 +237,7 @@ public final class Exchange implements Link.User {
     if (over) {
       return;
     }
-    boolean hasLeft = link != null && link.hasSentAll();
+    boolean hasLeft = wasSent();
     if (endLine != null || why instanceof EOFException && parser.endsWithClose()) {
       finish(false);
     } else if (reused && !heard && !hasLeft) {

@@ -5,11 +5,17 @@ import coterie.IndeterminateException;
 import coterie.LockLostException;
 import coterie.OtherRevisionException;
 import java.io.IOException;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
 import javax.net.ssl.SSLException;
 
-/** Why one attempt has failed, what may follow, and after how many nanoseconds at least. */
-public record Failure(CoterieException error, Kind kind, long pause) {
+/**
+ * Why one attempt has failed, what may follow, and after how many nanoseconds at least.
+ *
+ * @param committed whether the error is the logged outcome of a session's write
+ */
+public record Failure(CoterieException error, Kind kind, long pause, boolean committed) {
   /** What is known of the attempt. */
   public enum Kind {
     /** Nothing was done, and it may work later. */
@@ -22,6 +28,26 @@ public record Failure(CoterieException error, Kind kind, long pause) {
     FULL,
     /** It would fail again. */
     FINAL
+  }
+
+  public Failure(CoterieException error, Kind kind, long pause) {
+    this(error, kind, pause, false);
+  }
+
+  public static Failure timedOut(String action) {
+    return new Failure(error("timeout", action + " timed out: check that a quorum is reachable"),
+        Kind.SAFE, 0);
+  }
+
+  /** Returns a callback that completes the future with its value or its failure. */
+  public static <T> BiConsumer<T, Failure> completing(CompletableFuture<T> future) {
+    return (value, failure) -> {
+      if (failure == null) {
+        future.complete(value);
+      } else {
+        future.completeExceptionally(failure.error());
+      }
+    };
   }
 
   public static CoterieException error(String code, String message) {
@@ -45,8 +71,9 @@ public record Failure(CoterieException error, Kind kind, long pause) {
   static Failure ofAnswer(Address node, Response answer) {
     if (answer.headers().getOrDefault("content-type", "").startsWith("application/problem+json")) {
       var after = answer.headers().get("retry-after");
-      return ofProblem(Json.parse(answer.body()),
+      var failure = ofProblem(Json.parse(answer.body()),
           after == null ? 0 : after.matches("[1-9]\\d{0,3}") ? Long.parseLong(after) : 1);
+      return new Failure(failure.error, failure.kind, failure.pause, answer.index() != 0);
     }
     // A proxy's error does not say what the node behind it has done.
     var error = error("bad_answer", node + " responded with HTTP status " + answer.status()

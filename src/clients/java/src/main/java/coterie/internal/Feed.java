@@ -48,6 +48,12 @@ public final class Feed implements Exchange.Receiver {
     return started;
   }
 
+  /** Starts a stream whose first line has no time limit. */
+  public void startInBackground() {
+    started.complete(null);
+    start();
+  }
+
   public void resume() {
     if (exchange != null) {
       exchange.pause(false);

@@ -13,6 +13,9 @@ import java.util.function.Function;
 
 /** A JSON object. A member that is missing or null reads as empty, zero or false. */
 public final class Json {
+  /** An explicit null for write(), which refuses Java's null as a likely mistake. */
+  public static final Object NULL = new Object();
+
   private final Map<String, Object> members = new LinkedHashMap<>();
 
   private Json(Map<?, ?> from) {
@@ -25,6 +28,10 @@ public final class Json {
       return new Json(object);
     }
     throw new IllegalArgumentException("the JSON value is not an object");
+  }
+
+  public static Json of(Map<String, ?> members) {
+    return new Json(members);
   }
 
   public boolean has(String name) {
@@ -75,6 +82,10 @@ public final class Json {
     return members.get(name) instanceof List<?> list ? list : List.of();
   }
 
+  public List<String> texts(String name) {
+    return list(name).stream().map(String::valueOf).toList();
+  }
+
   public <T> List<T> objects(String name, Function<Json, T> convert) {
     return list(name).stream().map(one -> convert.apply(new Json((Map<?, ?>) one))).toList();
   }
@@ -117,9 +128,9 @@ public final class Json {
       quote(value.toString(), out);
     } else if (value instanceof Duration span) {
       out.append(span.toMillis());
-    } else if (value instanceof Boolean
+    } else if (value == NULL || value instanceof Boolean
         || value instanceof Number number && Double.isFinite(number.doubleValue())) {
-      out.append(value);
+      out.append(value == NULL ? "null" : value);
     } else {
       throw new IllegalArgumentException("cannot encode this value as JSON: " + value);
     }

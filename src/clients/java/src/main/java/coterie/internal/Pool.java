@@ -60,6 +60,14 @@ final class Pool {
     return null;
   }
 
+  /** Closes the idle connections to this address. */
+  void drop(Address address) {
+    var all = idle.get(address);
+    while (all != null && !all.isEmpty()) {
+      all.pop().onBroken(null);
+    }
+  }
+
   void put(Address address, Link link) {
     var all = idle.computeIfAbsent(address, any -> new ArrayDeque<>());
     if (all.size() >= MOST_FOR_A_NODE) {

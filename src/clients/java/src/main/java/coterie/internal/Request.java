@@ -20,6 +20,10 @@ public final class Request {
   private final StringBuilder headers = new StringBuilder();
   private byte[] body = new byte[0];
   private boolean repeatable;
+  private boolean exactlyOnce;
+  private boolean automaticKey;
+  private boolean identified;
+  private String sessionFeature;
   private Address node;
   private Duration timeout;
   private Duration takes = Duration.ZERO;
@@ -135,6 +139,66 @@ public final class Request {
 
   public Request once() {
     return repeatedWhile(() -> false);
+  }
+
+  /** Makes this a numbered write of the client's session, if sessions are available. */
+  public Request exactlyOnce() {
+    exactlyOnce = true;
+    return this;
+  }
+
+  /** Makes this a numbered write that fails without a session. The error names the feature. */
+  public Request requiringSession(String feature) {
+    sessionFeature = feature;
+    return exactlyOnce();
+  }
+
+  /** Sets whether the cluster may forget the idempotency key once the write is acknowledged. */
+  public Request automaticKey(boolean isAutomatic) {
+    automaticKey = isAutomatic;
+    return this;
+  }
+
+  /** Sends the client's id to nodes that accept it. */
+  public Request identified() {
+    identified = true;
+    return this;
+  }
+
+  /** Returns a request with the same content and the default retry policy. */
+  public Request copy() {
+    var copy = new Request(method, route);
+    copy.query.putAll(query);
+    copy.headers.append(headers);
+    copy.body = body;
+    copy.automaticKey = automaticKey;
+    return copy;
+  }
+
+  Request sequence(String numbers) {
+    return header("Coterie-Sequence", automaticKey ? numbers + " automatic" : numbers);
+  }
+
+  /** Makes a node without a quorum report that before the attempt times out. */
+  Request respondWithin(long nanos) {
+    return option("timeout_ms", Math.max(1, nanos / 1_000_000 * 3 / 4));
+  }
+
+  /** Returns the time that the body needs at 1 MB/s. */
+  long nanosToSend() {
+    return body.length * 1000L;
+  }
+
+  boolean isExactlyOnce() {
+    return exactlyOnce;
+  }
+
+  boolean isIdentified() {
+    return identified;
+  }
+
+  String sessionFeature() {
+    return sessionFeature;
   }
 
   boolean onlyReads() {

@@ -8,6 +8,9 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -15,6 +18,8 @@ import javax.net.ssl.SSLContext;
 
 /** What all services of one client share: its nodes, threads and connections. */
 public final class Transport {
+  private static final long FAILBACK_INTERVAL = TimeUnit.SECONDS.toNanos(2);
+
   private final Threads threads = new Threads();
   private final Loop loop = new Loop(threads);
   private final Pool pool = new Pool(loop);
@@ -23,14 +28,20 @@ public final class Transport {
   private final String token;
   private final SSLContext ssl;
   private final Duration timeout;
+  private final SessionOptions options;
+  private final Sessions sessions;
+  private final ClientId clientId = new ClientId();
+  private long nextFailback;
   private volatile List<Address> nodes = List.of();
   private volatile Address preferred;
   private volatile boolean closed;
 
-  public Transport(String token, SSLContext ssl, Duration timeout) {
+  public Transport(String token, SSLContext ssl, Duration timeout, SessionOptions options) {
     this.token = token;
     this.ssl = ssl;
     this.timeout = timeout;
+    this.options = options;
+    sessions = new Sessions(this);
   }
 
   /** Waits for a future of the loop. An interrupt is kept for later. */
@@ -61,7 +72,7 @@ public final class Transport {
   /** Later calls begin at another node. */
   public void avoid(Address node) {
     if (node.equals(preferred)) {
-      preferred = after(node);
+      prefer(after(node));
     }
   }
 
@@ -77,9 +88,43 @@ public final class Transport {
     return timeout;
   }
 
+  /** Returns the System.nanoTime() at which a call that starts now times out. */
+  public long deadline() {
+    return System.nanoTime() + Threads.nanos(timeout);
+  }
+
+  public SessionOptions options() {
+    return options;
+  }
+
+  public Sessions sessions() {
+    return sessions;
+  }
+
+  /** Runs the task on the loop, and blocks until it completes the future that it receives. */
+  public <T> T onLoop(Consumer<CompletableFuture<T>> task) {
+    CompletableFuture<T> result = promise(Failure::closed);
+    loop.post(() -> task.accept(result));
+    return await(result);
+  }
+
+  /** Fails a future of the loop with this error unless it completes within the timeout. */
+  public void failAtDeadline(CompletableFuture<?> future, Supplier<CoterieException> error) {
+    var timer = loop.timer(() -> future.completeExceptionally(error.get()));
+    timer.setAt(deadline());
+    future.whenComplete((value, thrown) -> loop.post(timer::cancel));
+  }
+
+  /** Sends a request, and passes its JSON response or its error to the callback on the loop. */
+  public void fetch(Request request, BiConsumer<Json, CoterieException> callback) {
+    send(request).thenApply(Response::json).whenComplete((body, error) -> loop.post(
+        () -> callback.accept(body, error == null ? null : (CoterieException) error.getCause())));
+  }
+
   /** The future is completed on the loop: users must not get it. */
   public CompletableFuture<Response> send(Request request) {
-    return new Call(this, request).start();
+    return request.isExactlyOnce()
+        ? new SessionCall(this, request).start() : new Call(this, request).start();
   }
 
   public Response call(Request request) {
@@ -133,8 +178,38 @@ public final class Transport {
     threads.close(patience);
   }
 
+  /** Returns the node to try first, and checks now and then whether the first node is back. */
   Address preferred() {
+    var first = nodes.get(0);
+    if (options.enabled() && !preferred.equals(first) && System.nanoTime() - nextFailback > 0) {
+      nextFailback = System.nanoTime() + FAILBACK_INTERVAL;
+      probe(first, Request.get("status"), status -> {
+        if (status != null && status.text("state").equals("active") && status.flag("quorum")) {
+          prefer(first);
+        }
+      });
+    }
     return preferred;
+  }
+
+  void prefer(Address node) {
+    preferred = node;
+    nextFailback = System.nanoTime() + FAILBACK_INTERVAL;
+  }
+
+  /** Makes one short attempt at one node. The callback receives null if it fails. */
+  void probe(Address node, Request request, Consumer<Json> callback) {
+    fetch(request.at(node).once().within(Duration.ofNanos(options.attemptTimeout())),
+        (body, error) -> callback.accept(body));
+  }
+
+  /** Returns how many attempts count as trying every node. An address may be a load balancer. */
+  int attemptsPerRound() {
+    return nodes.size() == 1 && nodes.get(0).path() == null ? 6 : Math.max(3, nodes.size());
+  }
+
+  ClientId clientId() {
+    return clientId;
   }
 
   Address after(Address node) {

@@ -1,0 +1,40 @@
+package coterie;
+
+import coterie.internal.Request;
+import coterie.internal.Transport;
+import java.time.Duration;
+import java.util.concurrent.ExecutionException;
+
+/**
+ * One call that acquires a lock, a permit or a leadership, with a session if one is available.
+ *
+ * @param requestBound the request to use without a session
+ * @param patience how long to wait for other holders, or null to wait indefinitely
+ */
+record Acquisition(Client client, String name, LockOptions options, Request requestBound,
+    Duration patience) {
+  Acquisition(Client client, String name, LockOptions options, Duration patience) {
+    this(client, name, options, options.request("locks", name), patience);
+  }
+
+  Hold acquire() throws InterruptedException {
+    var lock = new SessionLock(client, name, options, patience);
+    Hold hold;
+    try {
+      hold = lock.start().get();
+    } catch (InterruptedException e) {
+      lock.cancel();
+      throw e;
+    } catch (ExecutionException e) {
+      throw Transport.rethrown(e);
+    }
+    return hold != null ? hold : new Holding(client, requestBound, lock.remaining()).acquire();
+  }
+
+  Hold acquireUninterruptibly() {
+    var lock = new SessionLock(client, name, options, patience);
+    var hold = Transport.await(lock.start());
+    return hold != null ? hold
+        : new Holding(client, requestBound, lock.remaining()).acquireUninterruptibly();
+  }
+}

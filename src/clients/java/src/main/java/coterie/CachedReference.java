@@ -1,0 +1,24 @@
+package coterie;
+
+/**
+ * One lazily loaded value with cluster-wide invalidation. This class is thread-safe.
+ *
+ * @param <V> the type of the value
+ */
+public final class CachedReference<V> {
+  private final Cache<V> cache;
+
+  CachedReference(Cache<V> cache) {
+    this.cache = cache;
+  }
+
+  /** Returns the cached value, or loads it. See {@link Cache#get(String)}. */
+  public V get() {
+    return cache.get("");
+  }
+
+  /** Evicts the value locally and invalidates it cluster-wide. */
+  public void reset() {
+    cache.removeAll();
+  }
+}

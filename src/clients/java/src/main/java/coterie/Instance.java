@@ -1,0 +1,124 @@
+package coterie;
+
+import coterie.internal.Request;
+import coterie.internal.Sessions;
+import coterie.internal.Transport;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+
+/**
+ * This client's identity and lifecycle in the cluster. A passive instance acquires no locks and
+ * receives no job runs or queue entries, but still reads, writes and processes journals. This class
+ * is thread-safe.
+ */
+public final class Instance {
+  private static final long TIME_TO_NOTIFY = TimeUnit.SECONDS.toNanos(5);
+
+  private final Client client;
+  private final Transport transport;
+  private final Lifecycle lifecycle;
+  private final Presence presence;
+
+  /** The states of an instance, which are also its lifecycle events. */
+  public enum State {
+    /** The instance is becoming active, and clears its caches. */
+    ACTIVATING,
+    /** The instance acquires locks and receives work. */
+    ACTIVE,
+    /** The instance is draining its work. Stop your own background tasks. */
+    PASSIVATING,
+    /** The instance has given up its locks and stopped its handlers. */
+    PASSIVE
+  }
+
+  Instance(Client client, Caches caches) {
+    this.client = client;
+    transport = client.transport();
+    lifecycle = new Lifecycle(client, caches,
+        state -> client.parts(StateListener.class).forEach(listener -> listener.offer(state)));
+    presence = new Presence(transport);
+    transport.sessions().observe(lifecycle::onState);
+    if (transport.options().followNode()) {
+      presence.start();
+    }
+  }
+
+  /** Returns the application's name. */
+  public String application() {
+    return transport.options().application();
+  }
+
+  /** Returns the configured instance name, or the unique name that this client generated. */
+  public String name() {
+    return transport.options().instance();
+  }
+
+  /**
+   * Opens a session and keeps one open until the client is closed, so that
+   * {@link Coterie#instances(String)} lists this instance.
+   *
+   * @throws CoterieException with the code {@code not_found} if sessions are disabled or the
+   *     cluster does not support them yet
+   */
+  public void register() {
+    if (transport.sessions().await() == null) {
+      throw Sessions.unsupported("registering an instance");
+    }
+    presence.start();
+  }
+
+  /**
+   * Returns whether the instance is active, without blocking. A client assumes that it is active
+   * until it has opened a session, so call {@link #register} first.
+   */
+  public boolean active() {
+    return lifecycle.state() == State.ACTIVE;
+  }
+
+  /**
+   * Activates all processes of this instance, and blocks until this client has cleared its caches.
+   * A client that is paused because of passive nodes stays passive. This method calls
+   * {@link #register} and can fail in the same way.
+   */
+  public void activate() {
+    setPassive(false);
+  }
+
+  /**
+   * Passivates all processes of this instance, and blocks until this client has drained. Running
+   * handlers have up to {@link Coterie.Builder#drain} to finish. The client then stops them and
+   * gives up its locks. A named instance stays passive across restarts. This method calls
+   * {@link #register} and can fail in the same way.
+   */
+  public void passivate() {
+    setPassive(true);
+  }
+
+  /**
+   * Calls the listener for each later change of state, in order and on a callback thread. The
+   * instance is registered in the background.
+   */
+  public Subscription onState(Consumer<? super State> listener) {
+    var subscription = new StateListener(client, Objects.requireNonNull(listener, "listener"));
+    client.add(subscription);
+    presence.start();
+    return subscription;
+  }
+
+  private void setPassive(boolean passive) {
+    register();
+    var action = "changing the instance's state";
+    long index = transport.call(new Request("PATCH", "session").json(Map.of("passive", passive))
+        .requiringSession(action)).index();
+    transport.<Void>onLoop(result -> {
+      transport.failAtDeadline(result, () -> new IndeterminateException(
+          action + " was committed, but has not taken effect in this client yet", null));
+      lifecycle.awaitIndex(index, result);
+    });
+    transport.onLoop(lifecycle::awaitDrain);
+    long deadline = System.nanoTime() + TIME_TO_NOTIFY;
+    client.parts(StateListener.class).forEach(listener -> listener.awaitIdle(deadline));
+  }
+}

@@ -1,0 +1,106 @@
+package coterie;
+
+import coterie.internal.Failure;
+import coterie.internal.Json;
+import coterie.internal.Loop;
+import coterie.internal.Request;
+import coterie.internal.Session;
+import java.time.Duration;
+
+/** A queue worker's or job runner's registration with the client's session. */
+final class Registration extends SessionSupply {
+  private final Target target;
+  private final Loop.Timer timeout;
+  private Dispatcher dispatcher;
+  private StreamSupply localJobs;
+  private Failure lastRefusal;
+
+  /** A queue, or otherwise a job runner. */
+  record Target(boolean isQueue, String name) {
+    static Target of(Json delivery) {
+      return delivery.has("entry") ? new Target(true, delivery.object("entry").text("queue"))
+          : new Target(false, delivery.text("runner"));
+    }
+
+    Request request(long concurrency) {
+      return isQueue ? new Request("PUT", "session/queues", name).option("concurrency", concurrency)
+          : new Request(concurrency > 0 ? "PUT" : "DELETE", "session/runners", name);
+    }
+  }
+
+  Registration(Worker worker, Target target) {
+    super(worker, null);
+    this.target = target;
+    lastRefusal = Failure.timedOut("registering a worker for " + target.name());
+    timeout = transport.loop().timer(() -> onFailure(lastRefusal));
+  }
+
+  Target target() {
+    return target;
+  }
+
+  @Override
+  public boolean followsInstance() {
+    return true;
+  }
+
+  @Override
+  void attach(Session session) {
+    if (!worker.isReady()) {
+      timeout.setAt(deadline());
+    }
+    dispatcher = worker.client().dispatcher(session);
+    dispatcher.register(this);
+  }
+
+  @Override
+  void detach() {
+    timeout.cancel();
+    if (dispatcher != null) {
+      dispatcher.unregister(this);
+    }
+  }
+
+  @Override
+  boolean isDetached() {
+    return dispatcher == null;
+  }
+
+  void onRegistered() {
+    timeout.cancel();
+    worker.onReady();
+  }
+
+  void onRefused(Failure failure) {
+    if (failure.is("passive")) {
+      lastRefusal = failure;
+      // A standby application starts normally, and registers when a node becomes active.
+      if (transport.sessions().isPaused()) {
+        onRegistered();
+      }
+      onDetached(Duration.ofSeconds(1));
+    } else {
+      dispatcher = null;
+      onFailure(failure);
+      worker.onUnregistered();
+    }
+  }
+
+  /** Registers again after the delay, unless the worker is stopping. */
+  void onDetached(Duration delay) {
+    dispatcher = null;
+    reconnectIn(delay);
+    worker.onUnregistered();
+  }
+
+  /** Receives a node's local jobs, which need a stream, while the instance is active. */
+  void setActive(boolean active) {
+    if (active && localJobs == null && !target.isQueue() && !isStopping()) {
+      localJobs = addStream(worker.request().copy().option("local", true), () -> { });
+      localJobs.startInBackground();
+    } else if (!active && localJobs != null) {
+      localJobs.stop();
+      localJobs = null;
+    }
+  }
+}

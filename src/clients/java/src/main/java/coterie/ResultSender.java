@@ -1,0 +1,76 @@
+package coterie;
+
+import coterie.internal.Request;
+import coterie.internal.Session;
+import coterie.internal.Transport;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+
+/** Reports the results of a session's deliveries, in batches for each queue. */
+final class ResultSender {
+  /** A batch of this size stays below 1 MiB, even with the longest messages. */
+  private static final int MAX_BATCH = 128;
+
+  private final Transport transport;
+  private final Session session;
+  /** A queue has an entry here while one of its batches is in flight. */
+  private final Map<String, Deque<Pending>> queues = new HashMap<>();
+
+  private record Pending(Map<String, Object> fields, Runnable then) { }
+
+  ResultSender(Transport transport, Session session) {
+    this.transport = transport;
+    this.session = session;
+  }
+
+  /** Runs `then` once the result is committed or the session has ended. */
+  void send(WorkItem item, Result result, Runnable then) {
+    var target = Registration.Target.of(item.line());
+    var fields = result.sessionFields(item.ticket());
+    var pending = new Pending(fields, then);
+    if (!target.isQueue()) {
+      fields.remove("pause_ms");
+      fields.putAll(Map.of("job", item.line().object("run").text("job"),
+          "took_ms", item.elapsed(), "stopped", item.wasAskedToStop()));
+      write(new Request("POST", "session/runs").json(fields), List.of(pending), () -> { });
+      return;
+    }
+    if (!queues.containsKey(target.name())) {
+      queues.put(target.name(), new ArrayDeque<>());
+      transport.loop().post(() -> flush(target.name()));
+    }
+    queues.get(target.name()).add(pending);
+  }
+
+  private void flush(String queue) {
+    var waiting = queues.get(queue);
+    if (waiting.isEmpty()) {
+      queues.remove(queue);
+      return;
+    }
+    var batch = new ArrayList<Pending>();
+    while (!waiting.isEmpty() && batch.size() < MAX_BATCH) {
+      batch.add(waiting.remove());
+    }
+    var body = Map.of("results", batch.stream().map(Pending::fields).toList());
+    write(new Request("POST", "session/entries", queue).json(body), batch, () -> flush(queue));
+  }
+
+  private void write(Request request, List<Pending> batch, Runnable then) {
+    session.write(request, null, (response, failure) -> {
+      // A committed error means that the delivery is gone, e.g. because its job was removed.
+      if (failure == null || failure.committed()) {
+        batch.forEach(pending -> session.started().remove(pending.fields().get("ticket")));
+      } else {
+        transport.threads().warn("cannot report the outcome of a work item with " + request
+            + "; it may be redelivered", failure.error());
+      }
+      batch.forEach(pending -> pending.then().run());
+      then.run();
+    });
+  }
+}

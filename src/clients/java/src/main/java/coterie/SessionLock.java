@@ -1,0 +1,296 @@
+package coterie;
+
+import coterie.internal.Failure;
+import coterie.internal.Loop;
+import coterie.internal.Request;
+import coterie.internal.Response;
+import coterie.internal.Session;
+import coterie.internal.Threads;
+import coterie.internal.Transport;
+import coterie.internal.Write;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/** Waits for, holds and releases a lock of the client's session. Its state belongs to the loop. */
+final class SessionLock implements Session.Participant, Client.Part {
+  private static final long TIME_TO_RELEASE = TimeUnit.SECONDS.toNanos(10);
+  /** How long a node may take to return an unused cached grant. */
+  private static final long TIME_TO_RECALL = TimeUnit.SECONDS.toNanos(2);
+  /** A limited wait may last this much longer during a failover. */
+  private static final long TIME_TO_FAIL_OVER = TimeUnit.SECONDS.toNanos(6);
+  private static final long BACKOFF = TimeUnit.MILLISECONDS.toNanos(500);
+
+  private final Client client;
+  private final Transport transport;
+  private final String name;
+  private final Request request;
+  private final Duration delay;
+  private final Long waitsUntil;
+  private final Signal ending;
+  private final Loop.Timer retry;
+  private final Loop.Timer timeout;
+  private final Loop.Timer delayedRelease;
+  private final CompletableFuture<Hold> granted;
+  /** Completes with false if the release showed that the lock was no longer held. */
+  private final CompletableFuture<Boolean> released;
+  private final AtomicBoolean closed = new AtomicBoolean();
+  private Session session;
+  /** The request that the cluster may know, or null. */
+  private Write write;
+  /** The log index of that request, or null until it is committed. */
+  private Long index;
+  private long deadline;
+  private boolean onlyTries;
+  private boolean releasing;
+  private volatile Lease lease;
+  private volatile CoterieException lossCause;
+
+  SessionLock(Client client, String name, LockOptions options, Duration patience) {
+    this.client = client;
+    this.name = name;
+    transport = client.transport();
+    request = options.request("session/locks", name);
+    delay = options.lockDelay();
+    waitsUntil = patience == null ? null : System.nanoTime() + Threads.nanos(patience);
+    // A short wait tries first, so that it does not mistake a cached grant for a holder.
+    onlyTries = patience != null && Threads.nanos(patience) < TIME_TO_RECALL;
+    ending = new Signal(transport.threads());
+    retry = transport.loop().timer(this::open);
+    timeout = transport.loop().timer(this::onWaitedEnough);
+    delayedRelease = transport.loop().timer(this::release);
+    granted = transport.promise(Failure::closed);
+    released = transport.promise(Failure::closed);
+  }
+
+  /** Returns the future hold, which is null if sessions are unavailable. */
+  CompletableFuture<Hold> start() {
+    client.add(this);
+    transport.loop().post(this::restart);
+    return granted;
+  }
+
+  void cancel() {
+    transport.loop().post(() -> fail(Failure.closed()));
+  }
+
+  /** Returns the rest of the caller's wait, or null if it is unlimited. */
+  Duration remaining() {
+    return waitsUntil == null ? null : Duration.ofNanos(waitsUntil - System.nanoTime());
+  }
+
+  boolean isHeld() {
+    return lease != null && lease.isValid();
+  }
+
+  /** Returns whether the lock was granted and its release is neither confirmed nor delayed. */
+  boolean isOutstanding() {
+    return isHeld() || lease != null && releasing && !released.isDone();
+  }
+
+  void signalEnding() {
+    if (isHeld()) {
+      ending.set();
+    }
+  }
+
+  /** Takes the lock from its holder. The lock delay applies until the holder closes its hold. */
+  void revoke(CoterieException why) {
+    if (isHeld()) {
+      lose(why);
+      delayedRelease.setIn(Threads.nanos(delay));
+    }
+  }
+
+  @Override
+  public boolean endsLast() {
+    return true;
+  }
+
+  // Closing the session frees the lock.
+  @Override
+  public void end() {
+    granted.completeExceptionally(Failure.closed());
+    if (isHeld()) {
+      lose(Failure.closed());
+    }
+  }
+
+  @Override
+  public void onState() {
+    var state = session.state();
+    if (index == null || state.index() < index) {
+      return;
+    }
+    var fence = state.locks().get(write.sequence());
+    if (fence == null) {
+      onEnded(Failure.error("lock_lost", "an operator broke it"));
+    } else if (fence != 0 && lease == null) {
+      grant(fence);
+    }
+  }
+
+  @Override
+  public void onEnded(CoterieException why) {
+    // A request that is in flight reports the end of its session through its own outcome.
+    if (index != null) {
+      forgetRequest();
+      if (lease == null) {
+        transport.loop().post(this::restart);
+      } else {
+        lose(why);
+        release();
+      }
+    }
+  }
+
+  private void restart() {
+    deadline = transport.deadline();
+    if (waitsUntil != null && deadline - waitsUntil > TIME_TO_FAIL_OVER) {
+      deadline = waitsUntil + TIME_TO_FAIL_OVER;
+    }
+    open();
+  }
+
+  private void open() {
+    transport.sessions().open(deadline, (opened, failure) -> {
+      if (failure != null) {
+        fail(failure.error());
+      } else if (opened == null) {
+        granted.complete(null);
+        release();
+      } else if (!releasing) {
+        session = opened;
+        session.join(this);
+        write = session.write(request.option("try", onlyTries), deadline, this::onOutcome);
+      }
+    });
+  }
+
+  private void onOutcome(Response response, Failure failure) {
+    if (releasing) {
+      return;
+    }
+    if (!session.isValid()) {
+      // Whatever the request achieved ends with its session.
+      forgetRequest();
+      open();
+    } else if (failure != null) {
+      onRefused(failure);
+    } else {
+      index = response.index();
+      if (waitsUntil != null) {
+        timeout.setAt(onlyTries ? System.nanoTime() + TIME_TO_RECALL : waitsUntil);
+      }
+      long fence = response.json().number("fence");
+      if (fence != 0 && session.state().index() < index) {
+        grant(fence);
+      } else {
+        onState();
+      }
+    }
+  }
+
+  private void onRefused(Failure failure) {
+    if (failure.is("indeterminate")) {
+      // The release voids the request, so the caller's outcome is definite.
+      fail(failure.error().getCause() instanceof CoterieException cause
+          && !(cause instanceof IndeterminateException)
+          ? cause : Failure.timedOut("acquiring lock " + name).error());
+      return;
+    }
+    forgetRequest();
+    long now = System.nanoTime();
+    boolean nodesArePassive = failure.is("passive") && !transport.options().followNode()
+        && (!failure.committed() || transport.sessions().isPaused());
+    if (failure.is("held") && onlyTries && waitsUntil - now > 0) {
+      onlyTries = false;
+      open();
+    } else if (nodesArePassive && deadline - now > 2 * BACKOFF) {
+      // Polling lets the client notice when a node becomes active.
+      session.join(this);
+      retry.setIn(BACKOFF);
+    } else {
+      fail(failure.error());
+    }
+  }
+
+  private void grant(long fence) {
+    timeout.cancel();
+    lease = new Lease(transport, session);
+    granted.complete(new Hold(new Guard(name, fence), lease, ending, this::close));
+  }
+
+  // The caller learns of the timeout after the cancellation, so that it is no longer a waiter then.
+  private void onWaitedEnough() {
+    var held = Failure.error("held", "lock " + name + " is held by another owner");
+    releaseWithin(TIME_TO_RECALL);
+    released.thenRun(() -> granted.completeExceptionally(held));
+  }
+
+  private void fail(CoterieException why) {
+    granted.completeExceptionally(why);
+    release();
+  }
+
+  private void lose(CoterieException why) {
+    if (lossCause == null) {
+      lossCause = why;
+    }
+    lease.lose();
+  }
+
+  private void forgetRequest() {
+    timeout.cancel();
+    write = null;
+    index = null;
+    if (session != null) {
+      session.leave(this);
+    }
+  }
+
+  private void close() {
+    if (closed.getAndSet(true)) {
+      return;
+    }
+    boolean wasValid = lease.giveBack();
+    transport.loop().post(this::release);
+    if (!released.exceptionally(clientClosed -> true).join() || !wasValid) {
+      var reason = lossCause != null ? lossCause.getMessage()
+          : wasValid ? "an operator broke it" : "the client's session expired";
+      throw new LockLostException("lock " + name + " was lost: " + reason, lossCause);
+    }
+  }
+
+  private void release() {
+    releaseWithin(Math.min(TIME_TO_RELEASE, Threads.nanos(transport.timeout())));
+  }
+
+  /** Releases or cancels the request. After `limit`, that continues in the background. */
+  private void releaseWithin(long limit) {
+    if (releasing) {
+      return;
+    }
+    releasing = true;
+    retry.cancel();
+    delayedRelease.cancel();
+    released.thenRun(() -> client.remove(this));
+    var pending = write;
+    forgetRequest();
+    if (pending != null) {
+      pending.abandon();
+    }
+    if (pending == null || pending.sequence() == 0) {
+      released.complete(true);
+      return;
+    }
+    var timer = transport.loop().timer(() -> released.complete(true));
+    timer.setIn(limit);
+    var free = new Request("DELETE", "session/locks", name).option("request", pending.sequence());
+    session.write(free, null, (response, failure) -> {
+      timer.cancel();
+      released.complete(failure != null || response.json().flag("released"));
+    });
+  }
+}

@@ -1,0 +1,127 @@
+package coterie;
+
+import coterie.internal.Address;
+import coterie.internal.Failure;
+import coterie.internal.Loop;
+import coterie.internal.Request;
+import coterie.internal.Session;
+import coterie.internal.Threads;
+import coterie.internal.Transport;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+
+/** Attaches a worker to one session after another, and to a stream while there are no sessions. */
+abstract class SessionSupply implements Worker.Supply {
+  final Worker worker;
+  final Transport transport;
+  private final Address fallbackNode;
+  private final Loop.Timer reconnect;
+  private final long firstDeadline;
+  private final List<StreamSupply> streams = new ArrayList<>();
+  private StreamSupply fallback;
+  private boolean connecting;
+  private boolean stopping;
+
+  /** `fallbackNode` is the only node for the stream, or null if any node will do. */
+  SessionSupply(Worker worker, Address fallbackNode) {
+    this.worker = worker;
+    this.fallbackNode = fallbackNode;
+    transport = worker.client().transport();
+    reconnect = transport.loop().timer(this::start);
+    firstDeadline = transport.deadline();
+  }
+
+  /** Starts the deliveries. The subclass calls reconnectIn() when it needs a session again. */
+  abstract void attach(Session session);
+
+  /** Stops the session's deliveries, if there are any. */
+  abstract void detach();
+
+  abstract boolean isDetached();
+
+  @Override
+  public final void start() {
+    if (!stopping && !connecting) {
+      connecting = true;
+      transport.sessions().open(deadline(), this::onSession);
+    }
+  }
+
+  @Override
+  public final void stop() {
+    stopping = true;
+    reconnect.cancel();
+    detach();
+    streams.forEach(StreamSupply::stop);
+  }
+
+  @Override
+  public final boolean isStopped() {
+    return isDetached() && streams.stream().allMatch(StreamSupply::isStopped);
+  }
+
+  @Override
+  public final void close() {
+    streams.forEach(StreamSupply::close);
+  }
+
+  final boolean isStopping() {
+    return stopping;
+  }
+
+  /** Returns the deadline of the caller that waits for the worker, or else of a new call. */
+  final long deadline() {
+    return worker.isReady() ? transport.deadline() : firstDeadline;
+  }
+
+  final void reconnectIn(Duration delay) {
+    if (!stopping) {
+      reconnect.setIn(Threads.nanos(delay));
+    }
+  }
+
+  /** Fails the worker, unless it has been established and the failure is temporary. */
+  final void onFailure(Failure failure) {
+    if (worker.isReady() && failure.kind() != Failure.Kind.FINAL) {
+      reconnectIn(Duration.ofSeconds(1));
+    } else if (!stopping) {
+      worker.onFailed(failure.error());
+    }
+  }
+
+  /** Returns a stream that stops and closes with this supply. */
+  final StreamSupply addStream(Request request, Runnable onConnected) {
+    var stream = new StreamSupply(worker, fallbackNode, request, onConnected);
+    streams.removeIf(StreamSupply::isStopped);
+    streams.add(stream);
+    return stream;
+  }
+
+  private void onSession(Session session, Failure failure) {
+    connecting = false;
+    if (stopping) {
+      return;
+    }
+    if (failure != null) {
+      onFailure(failure);
+    } else if (session != null) {
+      reconnect.cancel();
+      if (fallback != null) {
+        fallback.stop();
+        fallback = null;
+      }
+      attach(session);
+    } else if (fallback == null) {
+      fallback = addStream(worker.request(), this::onFallbackConnected);
+      fallback.start();
+    }
+  }
+
+  // A stream reconnects when its node restarts, which may have completed an upgrade.
+  private void onFallbackConnected() {
+    if (fallback != null) {
+      start();
+    }
+  }
+}

@@ -1,0 +1,88 @@
+package coterie;
+
+import coterie.internal.Log;
+import coterie.internal.Threads;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+
+/** Passes lifecycle events to one listener, in order and on a callback thread. */
+final class StateListener implements Subscription, Client.Part {
+  /** A listener that falls further behind misses the oldest events. */
+  private static final int MAX_WAITING = 1000;
+
+  private final Client client;
+  private final Consumer<? super Instance.State> listener;
+  private final Signal ended;
+  private final Deque<Instance.State> waiting = new ArrayDeque<>();
+  private Thread caller;
+  private boolean running;
+
+  StateListener(Client client, Consumer<? super Instance.State> listener) {
+    this.client = client;
+    this.listener = listener;
+    ended = new Signal(client.transport().threads());
+  }
+
+  synchronized void offer(Instance.State state) {
+    if (waiting.size() == MAX_WAITING) {
+      waiting.remove();
+    }
+    waiting.add(state);
+    if (!running) {
+      running = true;
+      client.transport().threads().execute(this::deliver);
+    }
+  }
+
+  /** Waits until all events are delivered, unless the listener itself is the caller. */
+  synchronized boolean awaitIdle(long deadline) {
+    return caller == Thread.currentThread() || Threads.waitUntil(deadline, () -> !running,
+        nanos -> TimeUnit.NANOSECONDS.timedWait(this, nanos));
+  }
+
+  @Override
+  public Signal ended() {
+    return ended;
+  }
+
+  @Override
+  public Optional<CoterieException> failure() {
+    return Optional.empty();
+  }
+
+  @Override
+  public void close() {
+    end();
+  }
+
+  @Override
+  public synchronized void end() {
+    ended.set();
+    client.remove(this);
+    long drain = Threads.nanos(client.drain());
+    if (!awaitIdle(System.nanoTime() + drain) && caller != null) {
+      caller.interrupt();
+      awaitIdle(System.nanoTime() + drain);
+    }
+  }
+
+  private void deliver() {
+    for (var state = next(); state != null; state = next()) {
+      try {
+        listener.accept(state);
+      } catch (Exception | Error e) {
+        Log.warn("a state listener threw an exception; it remains subscribed", e);
+      }
+    }
+  }
+
+  private synchronized Instance.State next() {
+    running = !waiting.isEmpty() && !ended.isSet();
+    caller = running ? Thread.currentThread() : null;
+    notifyAll();
+    return running ? waiting.remove() : null;
+  }
+}

@@ -1,0 +1,113 @@
+package coterie;
+
+import coterie.internal.Json;
+import java.time.Duration;
+
+/** A queue entry, job run, request, journal batch or gap, until its result has been reported. */
+final class WorkItem {
+  private final Json line;
+  private final int length;
+  private final Lease lease;
+  private final Origin origin;
+  private Thread thread;
+  private long startedAt;
+  private boolean started;
+  private volatile boolean stoppedByCluster;
+  private volatile boolean closesClient;
+
+  /** The source of an item. It is called on the loop. */
+  interface Origin {
+    default void onStart(WorkItem item) { }
+
+    /** Reports the result. A later task of the loop runs `then`, even after a failure. */
+    void report(WorkItem item, Result result, Runnable then);
+  }
+
+  /** `length` is the number of bytes that count towards the worker's limit for waiting items. */
+  WorkItem(Json line, int length, Lease lease, Origin origin) {
+    this.line = line;
+    this.length = length;
+    this.lease = lease;
+    this.origin = origin;
+  }
+
+  Json line() {
+    return line;
+  }
+
+  int length() {
+    return length;
+  }
+
+  Lease lease() {
+    return lease;
+  }
+
+  Object ticket() {
+    return line.asMap().get("ticket");
+  }
+
+  boolean isGap() {
+    return line.text("type").equals("gap");
+  }
+
+  void start() {
+    started = true;
+    startedAt = System.nanoTime();
+    origin.onStart(this);
+  }
+
+  Duration elapsed() {
+    return Duration.ofNanos(started ? System.nanoTime() - startedAt : 0);
+  }
+
+  void report(Result result, Runnable then) {
+    lease.giveBack();
+    origin.report(this, result, then);
+  }
+
+  void onStopRequest() {
+    stoppedByCluster = true;
+    lease.lose();
+  }
+
+  boolean wasAskedToStop() {
+    return stoppedByCluster;
+  }
+
+  /** A started run is never handed back, because another node would start it again. */
+  Result resultOfInterruption() {
+    if (!line.has("run")) {
+      return Result.requeue();
+    }
+    return stoppedByCluster ? Result.reject("") : Result.lost();
+  }
+
+  void onClosesClient() {
+    closesClient = true;
+  }
+
+  boolean closesClient() {
+    return closesClient;
+  }
+
+  synchronized void runsOn(Thread now) {
+    thread = now;
+  }
+
+  synchronized boolean isCaller() {
+    return thread == Thread.currentThread();
+  }
+
+  /** Whether the handler waits for close() itself, directly or through a shutdown hook. */
+  synchronized boolean waitsForClose() {
+    return closesClient || thread != null && ExitHook.isExiting(thread.getStackTrace());
+  }
+
+  synchronized void interrupt() {
+    lease.lose();
+    if (thread != null) {
+      thread.interrupt();
+    }
+  }
+}

@@ -1,0 +1,225 @@
+package coterie.internal;
+
+import coterie.CoterieException;
+import java.time.Duration;
+import java.util.HashSet;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+
+/** Opens a client's sessions, one at a time and on demand, and closes them. It runs on the loop. */
+public final class Sessions {
+  private static final long RECHECK_SUPPORT = TimeUnit.SECONDS.toNanos(30);
+  private static final Duration TIME_TO_CLOSE = Duration.ofSeconds(7);
+
+  private final Transport transport;
+  private final NodeMonitor monitor;
+  private final Map<String, String> process = ProcessIdentity.field();
+  private final Set<Waiter> waiters = new LinkedHashSet<>();
+  private final Set<Session> unclosed = new HashSet<>();
+  private volatile Consumer<Session.State> observer = state -> { };
+  private Session current;
+  private Opening opening;
+  private long unsupportedUntil = System.nanoTime();
+  private boolean disabled;
+  private boolean closed;
+
+  Sessions(Transport transport) {
+    this.transport = transport;
+    monitor = new NodeMonitor(transport);
+    disabled = !transport.options().enabled();
+  }
+
+  /** Returns the error for a feature that has no request-bound equivalent. */
+  public static CoterieException unsupported(String feature) {
+    return Failure.error("not_found", feature + " requires client sessions: enable them, and"
+        + " upgrade all nodes to 0.4.0 or later");
+  }
+
+  /** Sets the observer that receives each state before the session's participants do. */
+  public void observe(Consumer<Session.State> next) {
+    observer = next;
+  }
+
+  /**
+   * Passes a valid session or a failure to the callback, possibly before returning. Both are null
+   * if the caller has to work without a session.
+   */
+  public void open(long deadline, BiConsumer<Session, Failure> callback) {
+    if (closed) {
+      callback.accept(null, new Failure(Failure.closed(), Failure.Kind.FINAL, 0));
+    } else if (current != null && current.checkValidity()) {
+      callback.accept(current, null);
+    } else if (disabled || unsupportedUntil - System.nanoTime() > 0) {
+      callback.accept(null, null);
+    } else {
+      waiters.add(new Waiter(deadline, callback));
+      if (opening == null) {
+        var next = new Opening(transport);
+        opening = next;
+        monitor.beforeOpening(() -> next.startIn(0));
+      }
+    }
+  }
+
+  /** Blocks a thread other than the loop until it can return a session, or null as open() does. */
+  public Session await() {
+    return transport.onLoop(result -> open(transport.deadline(), Failure.completing(result)));
+  }
+
+  /** Returns whether the session is paused because of passive nodes. */
+  public boolean isPaused() {
+    return monitor.isPaused();
+  }
+
+  public boolean hasPendingWrites() {
+    return current != null && !current.window().isEmpty();
+  }
+
+  /** Stops using sessions. Later calls fail if `isFinal`, and otherwise work without a session. */
+  public void end(boolean isFinal) {
+    closed |= isFinal;
+    disabled = true;
+    var session = current;
+    current = null;
+    if (session != null) {
+      session.end(Failure.error("session_ended", "the client was closed"));
+    }
+    finishOpening(null);
+  }
+
+  /** Closes the ended sessions in the cluster. */
+  public CompletableFuture<Void> close() {
+    return CompletableFuture.allOf(
+        List.copyOf(unclosed).stream().map(this::sendClose).toArray(CompletableFuture<?>[]::new));
+  }
+
+  Map<String, String> process() {
+    return process;
+  }
+
+  NodeMonitor monitor() {
+    return monitor;
+  }
+
+  void onState(Session.State state) {
+    observer.accept(state);
+  }
+
+  void onLapsed(Session session) {
+    current = null;
+    transport.loop().timer(() -> sendClose(session)).setIn(TimeUnit.SECONDS.toNanos(1));
+  }
+
+  // A session that cannot be closed expires.
+  private CompletableFuture<?> sendClose(Session session) {
+    var attempts = new AtomicInteger(transport.attemptsPerRound());
+    var request = session.closeRequest().within(TIME_TO_CLOSE)
+        .repeatedWhile(() -> attempts.decrementAndGet() > 0);
+    return transport.send(request)
+        .handleAsync((response, error) -> unclosed.remove(session), transport.loop()::post);
+  }
+
+  private void finishOpening(Failure failure) {
+    if (opening != null) {
+      opening.cancel();
+      opening = null;
+    }
+    var all = List.copyOf(waiters);
+    waiters.clear();
+    for (var waiter : all) {
+      waiter.timer.cancel();
+      if (failure == null) {
+        open(waiter.deadline, waiter.callback);
+      } else {
+        waiter.callback.accept(null, failure);
+      }
+    }
+  }
+
+  private final class Waiter {
+    private final long deadline;
+    private final BiConsumer<Session, Failure> callback;
+    private final Loop.Timer timer = transport.loop().timer(this::expire);
+
+    Waiter(long deadline, BiConsumer<Session, Failure> callback) {
+      this.deadline = deadline;
+      this.callback = callback;
+      timer.setAt(deadline);
+    }
+
+    private void expire() {
+      var failure = opening.last == null ? Failure.timedOut("opening a session") : opening.last;
+      waiters.remove(this);
+      if (waiters.isEmpty()) {
+        finishOpening(failure);
+      }
+      callback.accept(null, failure);
+    }
+  }
+
+  private final class Opening extends Retrier {
+    private Request request;
+    private long firstSentAt;
+    private int refusals;
+    private Failure last;
+
+    Opening(Transport transport) {
+      super(transport);
+    }
+
+    @Override
+    void attempt() {
+      if (opening != this) {
+        return;
+      }
+      // Validity counts from a key's first attempt, so an old key would yield an expiring session.
+      var options = transport.options();
+      if (request == null || Clock.now() - firstSentAt > options.ttl().toNanos() / 2) {
+        request = options.openRequest(ProcessIdentity.randomHex(32), monitor.isPaused(), process);
+        firstSentAt = Clock.now();
+      }
+      long timeout = attempts().timeout(request);
+      send(request.respondWithin(timeout), timeout);
+    }
+
+    @Override
+    void onResponse(Response response) {
+      var body = response.json();
+      if (!body.text("handle").matches("[!-~]+")) {
+        throw Failure.error("bad_answer", "received no session handle: check the API address");
+      }
+      current = new Session(transport, Sessions.this, body, firstSentAt);
+      unclosed.add(current);
+      onState(current.state());
+      finishOpening(null);
+    }
+
+    @Override
+    void onError(Failure failure) {
+      var kind = failure.kind();
+      if (failure.is("not_found")) {
+        unsupportedUntil = System.nanoTime() + RECHECK_SUPPORT;
+        finishOpening(null);
+      } else if (failure.is("session_ended")) {
+        request = null;
+        retry(failure);
+      } else if (kind == Failure.Kind.FINAL || kind == Failure.Kind.FULL
+          || kind == Failure.Kind.ELSEWHERE && ++refusals >= transport.nodes().size()) {
+        finishOpening(failure);
+      } else {
+        // The callers have sent nothing yet, so their outcome is never indeterminate.
+        if (!failure.is("indeterminate") && (last == null || !failure.is("unreachable"))) {
+          last = new Failure(failure.error(), Failure.Kind.SAFE, 0);
+        }
+        retry(failure);
+      }
+    }
+  }
+}

@@ -1,0 +1,129 @@
+package coterie.internal;
+
+import coterie.IndeterminateException;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
+
+/** A numbered write of a session, which takes effect once however often it is sent. */
+public final class Write extends Retrier {
+  /** A shorter attempt would only turn a definite error into an unknown outcome. */
+  private static final long SHORTEST_ATTEMPT = TimeUnit.MILLISECONDS.toNanos(100);
+
+  private final Session session;
+  private final Request request;
+  private final Long deadline;
+  private final BiConsumer<Response, Failure> callback;
+  private final Loop.Timer expiry;
+  private Failure last;
+  private long sequence;
+  private int refusals;
+  private boolean reachedNode;
+  private boolean ambiguous;
+  private boolean finished;
+
+  Write(Transport transport, Session session, Request request, Long deadline,
+      BiConsumer<Response, Failure> callback) {
+    super(transport);
+    this.session = session;
+    this.request = request;
+    this.deadline = deadline;
+    this.callback = callback;
+    expiry = transport.loop().timer(this::abandon);
+    if (deadline != null) {
+      expiry.setAt(deadline);
+    }
+  }
+
+  /** Returns the sequence number, or 0 while the write waits for one. */
+  public long sequence() {
+    return sequence;
+  }
+
+  /** Gives up now, unless the write has finished. */
+  public void abandon() {
+    fail(last == null ? Failure.timedOut(request.toString()) : last);
+  }
+
+  /** Starts sending the write with this sequence number. */
+  void start(long number) {
+    sequence = number;
+    reachedNode = false;
+    startIn(last == null ? 0 : attempts().pause(last));
+  }
+
+  /** Finishes with this failure, or as indeterminate if an attempt may have been applied. */
+  void fail(Failure failure) {
+    // A proxy may have replayed a refused attempt, so the next session must not repeat it.
+    ambiguous |= cancel() || reachedNode && failure.is("session_ended");
+    var error = failure.error();
+    finish(null, !ambiguous ? failure : new Failure(new IndeterminateException(
+        request + " may or may not have been applied: " + error.getMessage(), error),
+        Failure.Kind.UNSURE, 0));
+  }
+
+  @Override
+  void attempt() {
+    if (session.checkValidity()) {
+      long timeout = attempts().timeout(request);
+      if (deadline != null) {
+        timeout = Math.min(timeout, deadline - System.nanoTime());
+      }
+      send(session.sign(request).sequence(session.window().header(sequence)).respondWithin(timeout),
+          timeout);
+    }
+  }
+
+  @Override
+  void onResponse(Response response) {
+    // The session's own writes are parsed on the loop, where a malformed body must not get lost.
+    if (response.body().length > 0) {
+      response.json();
+    }
+    ambiguous = false;
+    finish(response, null);
+  }
+
+  @Override
+  void onError(Failure failure) {
+    last = failure;
+    reachedNode |= !failure.is("unreachable");
+    ambiguous = failure.kind() == Failure.Kind.UNSURE || ambiguous && !failure.committed();
+    if (failure.is("session_ended")) {
+      session.lapse(failure.error());
+    } else if (failure.committed() && failure.is("limit") && failure.kind() == Failure.Kind.SAFE) {
+      // The refusal is this number's outcome, so waiting out the limit requires another number.
+      session.window().remove(this, false);
+      sequence = 0;
+      session.window().add(this);
+    } else if (failure.committed() || !isTemporary(failure)) {
+      fail(failure);
+    } else {
+      long next = System.nanoTime() + retry(failure);
+      if (deadline != null && deadline - next < SHORTEST_ATTEMPT) {
+        fail(failure);
+      }
+    }
+  }
+
+  private boolean isTemporary(Failure failure) {
+    // Nodes can stay passive for days, and an unresolved write would block the window.
+    if (failure.is("passive")) {
+      return ambiguous || ++refusals < transport.attemptsPerRound();
+    }
+    return switch (failure.kind()) {
+      case SAFE, UNSURE -> true;
+      case ELSEWHERE -> deadline == null || ++refusals < transport.nodes().size();
+      case FULL -> deadline == null || ambiguous;
+      case FINAL -> deadline == null && (failure.is("bad_answer") || failure.is("no_token"));
+    };
+  }
+
+  private void finish(Response response, Failure failure) {
+    if (!finished) {
+      finished = true;
+      expiry.cancel();
+      session.window().remove(this, ambiguous);
+      transport.loop().post(() -> callback.accept(response, failure));
+    }
+  }
+}

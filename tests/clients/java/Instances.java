@@ -1,0 +1,271 @@
+package coterie;
+
+import static coterie.Kit.FOLDER;
+import static coterie.Kit.LONG;
+import static coterie.Kit.at;
+import static coterie.Kit.beside;
+import static coterie.Kit.done;
+import static coterie.Kit.eventually;
+import static coterie.Kit.fails;
+import static coterie.Kit.holds;
+import static coterie.Kit.next;
+import static coterie.Kit.order;
+import static coterie.Kit.same;
+import static coterie.Kit.test;
+
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** Sessions and instances, against real nodes. */
+final class Instances {
+  private static final List<Instance.State> CYCLE = List.of(Instance.State.PASSIVATING,
+      Instance.State.PASSIVE, Instance.State.ACTIVATING, Instance.State.ACTIVE);
+
+  private Instances() { }
+
+  static void run() {
+    try (var other = at("b")) {
+      identity(other);
+      revocation(other);
+      lifecycle(other);
+      passiveNodes(other);
+      cursors(other);
+      test("an exit closes the session, but not under the application's own hook", () -> {
+        var token = order("token exiting");
+        for (var mode : List.of("plain", "hook")) {
+          exit(mode, token);
+          holds(other.values().get("exiting/ephemeral").isEmpty());
+          other.tryLock("exiting").orElseThrow().close();
+        }
+        same(other.values().get("exiting/hook").orElseThrow().text(), "ran");
+      });
+    }
+    test("a lock, a task and a counter survive a frozen and a killed node", Instances::failover);
+  }
+
+  private static void exit(String mode, String token) throws Exception {
+    var builder = new ProcessBuilder("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp",
+        System.getProperty("java.class.path"), "coterie.Exiting", mode);
+    builder.environment()
+        .putAll(Map.of("COTERIE_API", System.getenv("PLAIN"), "COTERIE_TOKEN", token));
+    var process = builder.redirectError(ProcessBuilder.Redirect.INHERIT).start();
+    try {
+      same(done(process.onExit()).exitValue(), 0);
+    } finally {
+      process.destroyForcibly();
+    }
+  }
+
+  private static void identity(Coterie other) {
+    test("an instance is listed and watched until it closes", () -> {
+      var seen = new LinkedBlockingQueue<List<InstanceInfo>>();
+      try (var watch = other.watchInstances("shop").listen(seen::add)) {
+        same(next(seen), List.of());
+        try (var web = Kit.builder("b").tags(Map.of("zone", "x")).advertise("web:80")
+            .jobConcurrency(2)
+            .connect(Map.of("COTERIE_APP", "shop", "COTERIE_INSTANCE", "web-1"), FOLDER)) {
+          web.instance().register();
+          same(next(seen).get(0).instance(), "web-1");
+          web.lock("listed");
+          web.queue("send-mail").work(1, work -> Result.done());
+          var info = other.instances("shop").get(0);
+          same(List.of(info.address(), info.tags(), info.state(), info.locks(), info.queues()),
+              List.of("web:80", Map.of("zone", "x"), "active", List.of("listed"),
+                  List.of("send-mail")));
+          holds(other.instances().stream().anyMatch(one -> one.session().equals(info.session())));
+        }
+        eventually(() -> next(seen).isEmpty());
+      }
+    });
+    test("invalid session options are refused, and the environment can disable sessions", () -> {
+      var invalid = IllegalArgumentException.class;
+      fails(invalid, () -> Kit.builder("a").sessionTtl(Duration.ofSeconds(1)));
+      fails(invalid, Kit.builder("a").application("a/b")::connect);
+      fails(invalid, () -> Kit.builder("a").connect(Map.of("COTERIE_SESSIONS", "maybe"), FOLDER));
+      try (var plain = Kit.builder("a").connect(Map.of("COTERIE_SESSIONS", "false"), FOLDER)) {
+        fails("not_found", plain.instance()::register);
+        holds(!plain.instance().name().equals(other.instance().name()));
+      }
+    });
+    test("a listener hears other clients of its own node", () -> {
+      try (var client = at("b")) {
+        var heard = new LinkedBlockingQueue<Message>();
+        client.messaging().registerListener("neighbours", heard::add);
+        client.messaging().publish("neighbours", "own");
+        other.messaging().publish("neighbours", "other");
+        same(next(heard).text(), "other");
+      }
+    });
+  }
+
+  private static void revocation(Coterie other) {
+    test("an operator breaks a lock and ends a session, and the worker continues", () -> {
+      try (var client = Kit.builder("a").application("revoked").sessionTtl(Duration.ofSeconds(15))
+          .connect()) {
+        var broken = client.lock("broken");
+        var kept = client.lock("kept");
+        other.admin().breakLock("broken", broken.fence());
+        holds(broken.lost().await(LONG) && kept.isValid());
+        var handled = new LinkedBlockingQueue<String>();
+        client.queue("revoked").work(1, work -> {
+          handled.add(work.message());
+          return Result.done();
+        });
+        other.admin().endSession(other.instances("revoked").get(0).session());
+        other.lock("kept").close();
+        holds(kept.lost().isSet());
+        other.queue("revoked").add("entry");
+        same(next(handled), "entry");
+      }
+    });
+  }
+
+  private static void lifecycle(Coterie other) {
+    var builder = Kit.builder("a").application("life").instance("1").drain(Duration.ofMillis(200));
+    test("passivation drains and releases, and activation clears the caches", () -> {
+      try (var client = builder.connect()) {
+        var states = new CopyOnWriteArrayList<Instance.State>();
+        client.instance().onState(states::add);
+        var loads = new AtomicInteger();
+        var cached = client.caches().getCachedReference("life", loads::incrementAndGet);
+        var taken = new LinkedBlockingQueue<WorkQueue.Work>();
+        client.queue("life").add("entry");
+        client.queue("life").work(1, work -> {
+          taken.add(work);
+          work.stop().await();
+          return Result.requeue();
+        });
+        var first = next(taken);
+        var held = client.lock("life");
+        client.instance().passivate();
+        holds(!client.instance().active() && first.stop().isSet());
+        holds(held.ending().isSet() && held.lost().isSet());
+        other.lock("life").close();
+        fails("passive", () -> client.lock("life"));
+        int before = cached.get();
+        holds(taken.isEmpty());
+        client.instance().activate();
+        holds(client.instance().active() && cached.get() > before);
+        same(next(taken).entry().attempt(), 1);
+        eventually(() -> states.equals(CYCLE));
+        other.admin().passivateInstance("life", "1");
+        eventually(() -> !client.instance().active());
+      }
+    });
+    test("a named instance stays passive across a restart", () -> {
+      try (var client = builder.connect()) {
+        client.instance().register();
+        holds(!client.instance().active());
+        other.admin().activateInstance("life", "1");
+        eventually(client.instance()::active);
+      }
+    });
+  }
+
+  private static void passiveNodes(Coterie other) {
+    test("a passive node pauses only clients that follow it or have no other node", () -> {
+      var following = Kit.builder("ab").followNode(true);
+      try (var follower = following.connect();
+          var alone = at("a");
+          var free = at("ab")) {
+        var states = new CopyOnWriteArrayList<Instance.State>();
+        follower.instance().onState(states::add);
+        follower.instance().register();
+        alone.instance().register();
+        var held = free.lock("free");
+        var handled = new Semaphore(0);
+        alone.admin().passivateNode(Duration.ofSeconds(1));
+        try (var late = following.connect()) {
+          fails("passive", () -> late.lock("late"));
+          eventually(() -> states.size() == 2 && !alone.instance().active());
+          alone.queue("standby").work(1, work -> {
+            handled.release();
+            return Result.done();
+          });
+          other.queue("standby").add("entry");
+          free.lock("elsewhere").close();
+          same(handled.availablePermits(), 0);
+        } finally {
+          alone.admin().activateNode();
+        }
+        eventually(() -> states.equals(CYCLE) && handled.availablePermits() == 1);
+        held.close();
+      }
+    });
+  }
+
+  private static void cursors(Coterie other) {
+    test("each named instance processes every entry once, through any node", () -> {
+      var first = new CopyOnWriteArrayList<Long>();
+      var second = new CopyOnWriteArrayList<Long>();
+      var ids = new ArrayList<Long>();
+      for (var node : List.of("a", "c")) {
+        try (var one = Kit.builder(node).instance("one").connect();
+            var twin = Kit.builder("b").instance("one").connect();
+            var two = Kit.builder(node).instance("two").connect()) {
+          for (var client : List.of(one, one, twin, two)) {
+            client.journal("cursors").process("c", 2, entries -> {
+              entries.forEach(entry -> (client == two ? second : first).add(entry.id()));
+              return Result.done();
+            });
+          }
+          for (int i = 0; i < 5; i++) {
+            ids.add(other.journal("cursors").append("t", "m"));
+          }
+          eventually(() -> first.size() >= ids.size() && second.size() >= ids.size());
+          fails("bad_name", () -> one.journal("No Name").process("c", 1, all -> Result.done()));
+        }
+        same(List.of(first, second), List.of(ids, ids));
+      }
+    });
+    test("a named instance peeks, counts, fails part of a batch and resets", () -> {
+      try (var named = Kit.builder("a").instance("polling").connect()) {
+        Management.pollJournal(named, "polled.named");
+      }
+    });
+  }
+
+  private static void failover() throws Exception {
+    try (var client = at("abc"); var a = at("a")) {
+      var held = client.lock("survivor");
+      var taken = new LinkedBlockingQueue<WorkQueue.Work>();
+      var enough = new CountDownLatch(1);
+      client.queue("survivor").add("entry");
+      client.queue("survivor").work(2, work -> {
+        taken.add(work);
+        enough.await();
+        return Result.done();
+      });
+      var task = next(taken);
+      var count = new AtomicInteger();
+      var counter = beside(() -> {
+        while (!enough.await(20, TimeUnit.MILLISECONDS)) {
+          var sum = client.values().transaction().guard(held.guard()).add("survivor", 1).commit();
+          same(sum.result(), (long) count.incrementAndGet());
+        }
+        return null;
+      });
+      for (var orders : List.of(List.of("freeze a", "thaw a"), List.of("kill a", "start a"))) {
+        order(orders.get(0));
+        int before = count.get();
+        eventually(() -> count.get() > before + 5 || counter.isDone());
+        order(orders.get(1));
+        eventually(() -> a.status().ready() && client.status().node().equals("a"));
+      }
+      holds(!task.stop().isSet());
+      enough.countDown();
+      done(counter);
+      eventually(() -> client.queue("survivor").info().orElseThrow().taken() == 0);
+      holds(taken.isEmpty());
+      held.close();
+    }
+  }
+}
