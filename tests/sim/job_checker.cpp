@@ -97,6 +97,12 @@ void job_checker::started(std::size_t node, const machine::job_run_record& r) {
   executing_[r.fence] = {node, r.job, r.version, r.session};
 }
 
+void job_checker::started_by_client(const machine::job_run_record& r) {
+  if (!client_starts_.insert(r.fence).second) fail(r.job, r.scheduled, "is started twice by a client");
+  if (const auto from = ahead_.extract(r.fence); from && world_.now() < from.mapped())
+    fail(r.job, r.scheduled, "is started early by a client");
+}
+
 // Beyond its session's validity a run is not the cluster's any more.
 bool job_checker::holds(const execution& e) const {
   if (!world_.up(e.node)) return false;
@@ -196,6 +202,9 @@ void job_checker::agreed(const committed_log::item& item) {
             [&](const machine::session_ended& x) {
               over.insert(x.epoch);
               last_opened_ = world_.now();  // its host may come back
+            },
+            [&](const machine::client_changed& x) {
+              if (x.has_ended()) over.insert(x.epoch);
             },
             [&](const machine::run_waits& x) { waits(x.run); },
             [&](const machine::run_claimed& x) {
@@ -430,7 +439,7 @@ void job_checker::finished(const machine::job_run_record& r, const std::set<sess
   if (found == accounts_.end()) return;
   auto& a = found->second;
   a.running.erase(r.fence);
-  const auto began = starts_.contains(key_of(r));
+  const auto began = starts_.contains(key_of(r)) || client_starts_.contains(r.fence);
   // Its node gives back what it never began: that runs again elsewhere, whatever the job says.
   const bool given_back = r.what == machine::outcome::unavailable, ended = over.contains(r.session);
   if (given_back && began) fail(r.job, r.scheduled, "is given back, and had begun");

@@ -23,6 +23,7 @@ class job_checker {
 
   // ---- the clients' side ----
   void started(std::size_t node, const machine::job_run_record&);
+  void started_by_client(const machine::job_run_record&);
   /// The run's code has ended.
   void ended(std::uint64_t fence) { executing_.erase(fence); }
   /// With all that it ran.
@@ -119,6 +120,7 @@ class job_checker {
     return {r.job, r.version, r.scheduled.time_since_epoch().count(), r.attempt, r.by_hand};
   }
   std::map<start_key, start> starts_;
+  std::set<std::uint64_t> client_starts_;         // fencing tokens
   std::map<std::uint64_t, execution> executing_;  // by fence
   std::map<std::uint64_t, virtual_time> ahead_;   // runs that were claimed ahead: not to begin before, by fence
   std::map<std::string, account, std::less<>> accounts_;

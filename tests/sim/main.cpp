@@ -28,16 +28,18 @@ struct arguments {
   run_options run;
   std::string schedule, seed_file, marks_file;
   bool shrink = false, print = false, progress = false, list_marks = false, matrix = false, founding = false,
-       queues = false, values = false;
+       queues = false, values = false, clients = false;
 
   /// In the matrix four of each cell.
   std::uint64_t count() const { return seeds.value_or(matrix ? 4 * matrix_cells : 200); }
   sim::schedule draw(std::uint64_t seed) const {
+    if (clients) return generate_clients(seed);
     if (queues) return generate_queues(seed);
     if (values) return generate_values(seed);
     return matrix ? generate_matrix(seed) : founding ? generate_founding(seed) : generate(seed);
   }
   std::string_view kind() const {
+    if (clients) return "--clients ";
     return matrix ? "--matrix " : founding ? "--founding " : queues ? "--queues " : values ? "--values " : "";
   }
 };
@@ -49,6 +51,7 @@ int usage() {
              "  --founding         careless foundings alone\n"
              "  --queues           the same faults, with clients of queues\n"
              "  --values           the same faults, with steps of the kv store and values that end\n"
+             "  --clients          the same faults, with applications that have client sessions\n"
              "  --seeds N          that many seeds (200; in the matrix 360, four of each cell)\n"
              "  --first S          beginning with this one (1)\n"
              "  --seed S           this one alone\n"
@@ -98,6 +101,8 @@ std::optional<arguments> parse(int argc, char** argv) {
       a.queues = true;
     } else if (o == "--values") {
       a.values = true;
+    } else if (o == "--clients") {
+      a.clients = true;
     } else if (o == "--trace") {
       a.run.trace = true;
     } else if (o == "--once") {

@@ -1,6 +1,7 @@
 # Whole clusters in one thread. `sim` has a main of its own; the world itself is a library, for the contract tests.
 world_sources = files(
   'checkers.cpp',
+  'client_checker.cpp',
   'committed_log.cpp',
   'draw.cpp',
   'founding.cpp',
@@ -10,6 +11,8 @@ world_sources = files(
   'restored.cpp',
   'scenario.cpp',
   'schedule.cpp',
+  'session_client.cpp',
+  'session_client_work.cpp',
   'share_checker.cpp',
   'time_checker.cpp',
   'troubles.cpp',
@@ -62,6 +65,12 @@ endforeach
 test('sim_values', sim, args: ['--values', '--seeds', '30', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 foreach bug : ['late_end', 'half_step', 'forgotten_erase']
   test('sim_finds_' + bug, sim, args: ['--values', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
+endforeach
+# Applications with client sessions freeze, retry and move between nodes.
+test('sim_clients', sim, args: ['--clients', '--seeds', '40', '--repeat-every', '10', '--marks', files('client_marks.txt')],
+  suite: 'sim', timeout: 300)
+foreach bug : ['repeated_client_write', 'stale_renewal']
+  test('sim_finds_' + bug, sim, args: ['--clients', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
 # Every point of a durability boundary in every role.
 test('sim_matrix', sim, args: ['--matrix', '--repeat-every', '10'], suite: 'sim', timeout: 300)

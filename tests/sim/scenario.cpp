@@ -551,6 +551,7 @@ class scenario {
     if (const auto m = work_.journals.missing(all); !m.empty()) return "not processed: " + m;
     if (const auto c = work_.caches.stale(); !c.empty()) return "a stale cache: " + c;
     if (auto level = too_low(*state); !level.empty()) return level;
+    if (auto left = work_.clients.unsettled(*state); !left.empty()) return left;
     if (auto left = left_over(*state); !left.empty()) return left;
     if (auto lost = work_.jobs.unrepeated(); !lost.empty()) return lost;
     if (auto left = world_.has_queues() ? work_.left_in_queues(*state) : ""; !left.empty()) return left;
@@ -637,6 +638,7 @@ class scenario {
   void sum_up() {
     for (std::size_t i = 0; i < world_.size(); ++i) collect(i);
     for (const auto& [name, count] : world_.marks().all()) out_.marks[std::string(name)] += count;
+    for (const auto& [name, count] : work_.clients.marks.all()) out_.marks[std::string(name)] += count;
     out_.hash = world_.action_hash() ^ side_hash_;
     out_.virtual_time = world_.now();
     out_.operations = work_.operations;

@@ -61,11 +61,11 @@ constexpr std::array<std::string_view, 38> fault_names{
     "keys",    "forgery",     "replace",    "far",        "founding",   "restore"};
 static_assert(static_cast<std::size_t>(fault_kind::restore) + 1 == fault_names.size());
 constexpr std::array<std::string_view, 3> standing_names{"leading", "following", "campaigning"};
-constexpr std::array<std::string_view, 21> operation_names{
-    "lock",       "append",     "process",   "peek",       "add_job",     "remove_job",      "read",
-    "list_locks", "invalidate", "send",      "read_lease", "replace_job", "withdraw_runner", "lead",
-    "flood",      "passivate",  "order_job", "share",      "value",       "queue",           "lead_from"};
-static_assert(static_cast<std::size_t>(operation_kind::lead_from) + 1 == operation_names.size());
+constexpr std::array<std::string_view, 22> operation_names{
+    "lock",       "append", "process",    "peek",        "add_job",         "remove_job", "read",  "list_locks",
+    "invalidate", "send",   "read_lease", "replace_job", "withdraw_runner", "lead",       "flood", "passivate",
+    "order_job",  "share",  "value",      "queue",       "lead_from",       "client"};
+static_assert(static_cast<std::size_t>(operation_kind::client) + 1 == operation_names.size());
 
 std::string seconds(duration d) {
   return fmt::format("{}.{:06}", d.count() / 1'000'000'000, d.count() % 1'000'000'000 / 1'000);

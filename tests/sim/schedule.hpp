@@ -115,6 +115,7 @@ enum class operation_kind : std::uint8_t {
   value,            ///< read, write, compare or remove a value of the kv store, by `name`; `x` draws which
   queue,            ///< add entries to the queue `name`, give orders for them, or end a worker, as `x` draws
   lead_from,        ///< the node gets a zone of its own, and an operator wants that to lead; with `x` = 0 any
+  client,           ///< An application uses its client session, moves to the node or freezes, as `x` draws.
 };
 
 /// Where a process dies. after_send: what a write allowed has left (frames, answers); after_apply: entries were
@@ -180,6 +181,8 @@ schedule generate_founding(std::uint64_t seed);
 schedule generate_queues(std::uint64_t seed);
 /// The same with clients of the kv store's steps and ends, and logs that are cut while a state is sent.
 schedule generate_values(std::uint64_t seed);
+/// The same with applications whose client sessions compete with the nodes for locks, queue entries and job runs.
+schedule generate_clients(std::uint64_t seed);
 /// Adds troubles of a whole cluster, each kind from a stream of its own, so that none moves another's draws. What is
 /// there keeps its order, and may come later.
 void draw_troubles(schedule&);

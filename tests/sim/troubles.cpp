@@ -254,6 +254,17 @@ schedule generate_values(std::uint64_t seed) {
   return s;
 }
 
+schedule generate_clients(std::uint64_t seed) {
+  auto s = generate_queues(seed);
+  rng r = rng(seed ^ 20ull << 56).fork();
+  for (auto& o : s.operations) {
+    if (o.what != operation_kind::queue || r.chance(0.2)) continue;
+    const auto how = r.below(100);
+    o.what = how < 4 ? operation_kind::add_job : how < 20 ? operation_kind::lock : operation_kind::client;
+  }
+  return s;
+}
+
 void draw_troubles(schedule& s) {
   const auto stream = [&](std::uint64_t kind) { return rng(s.seed ^ kind << 56).fork(); };
   draw_jobs(stream(1), s);

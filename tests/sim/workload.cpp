@@ -10,7 +10,7 @@
 namespace coterie::sim {
 
 namespace {
-constexpr std::array lock_names{"deploy", "import", "index"};
+constexpr std::uint64_t application_count = 3;
 constexpr std::array journal_names{"orders", "news"};
 constexpr std::uint64_t everything = 0;          // draws nothing: a journal is processed to its end
 constexpr std::uint64_t hasty = 7, patient = 9;  // of ten ways to hold a lock
@@ -36,6 +36,7 @@ workload::workload(world& w)
       messages(w),
       values(w),
       queues(w),
+      clients(w),
       world_(w) {
   w.watch.stepped = [this](std::size_t i) {
     consensus.after_step(i);
@@ -97,10 +98,10 @@ void workload::on_node(std::size_t node, duration later, std::function<void()> f
 void workload::ended(std::size_t node) {
   // A release without an answer may have been none: then the session's end is the hold's.
   const auto of_node = [node](const auto& x) { return x.second.node == node; };
-  const auto lose = [&](auto& clients) {
-    for (const auto& c : clients)
+  const auto lose = [&](auto& holds) {
+    for (const auto& c : holds)
       if (of_node(c)) lost(c.second);
-    std::erase_if(clients, of_node);
+    std::erase_if(holds, of_node);
   };
   lose(releasing_);
   lose(holders_);
@@ -155,6 +156,8 @@ void workload::perform(const operation& o) {
       return world_.has_steps() ? use_steps(o) : use_register(o);
     case operation_kind::queue:
       return use_queue(o);
+    case operation_kind::client:
+      return applications_.try_emplace(o.x % application_count, world_, *this, o.x).first->second.perform(o);
     case operation_kind::append:
       return append(o);
     case operation_kind::process:
@@ -322,7 +325,7 @@ void workload::on_granted(engine::call_id id, lock_client client, const wire::lo
 void workload::hold(lock_client client) {
   works(client.node, "gets a lock");
   ++acknowledged;
-  const auto id = ++last_hold_;
+  const auto id = new_hold();
   client.granted = now();
   history_.returned(client.acquire, value(client.mine->fence), now());
   auto& grant = grants_.at(client.grant);
@@ -476,6 +479,7 @@ void workload::peek(const operation& o) {
 
 void workload::drain() {
   draining_ = true;
+  for (auto& [number, application] : applications_) application.fall_silent();
   if (world_.has_queues() && world_.running(0))
     for (const auto* queue : queue_names) retry_aside(0, queue);
   for (std::size_t n = 0; n < world_.size(); ++n)

@@ -9,10 +9,12 @@
 #include "linearizability/history.hpp"
 #include "local/kept_locks.hpp"
 #include "sim/checkers.hpp"
+#include "sim/client_checker.hpp"
 #include "sim/committed_log.hpp"
 #include "sim/job_checker.hpp"
 #include "sim/kv_checker.hpp"
 #include "sim/queue_checker.hpp"
+#include "sim/session_client.hpp"
 #include "sim/share_checker.hpp"
 #include "sim/time_checker.hpp"
 #include "sim/world.hpp"
@@ -25,15 +27,23 @@ inline bool surely_nothing(const wire::response& r) {
   return f != nullptr && f->code != errc::indeterminate && f->code != errc::closed;
 }
 
+inline constexpr const char* runner_name = "runner";
+inline constexpr std::array lock_names{"deploy", "import", "index"};
 inline constexpr std::array queue_names{"mail", "hooks"};
 
 class workload {
  public:
+  /// What a call is for: what to do with its answers.
+  using handler = std::function<void(engine::call_id, const wire::response&, bool last)>;
+
   explicit workload(world&);
+  engine::call_id call(std::size_t node, wire::request, handler);
+  /// Returns an unused id for the lock checker.
+  std::uint64_t new_hold() { return ++last_hold_; }
   /// A client does this now, on a node that is up; on one that is paused its call waits with the process.
   void perform(const operation&);
   /// Every node processes what it has not yet. Entries of queues that are aside are tried again, and none fails any
-  /// more.
+  /// more. Clients with sessions fall silent.
   void drain();
   /// Why the queues are not empty, in memory and on all disks, with each entry done; empty = they are.
   std::string left_in_queues(const machine::machine&);
@@ -74,12 +84,11 @@ class workload {
   message_checker messages;
   kv_checker values;
   queue_checker queues;
+  client_checker clients;
   bool judges_time = false;
   std::uint64_t operations = 0, acknowledged = 0, refused = 0, unsure = 0;
 
  private:
-  /// What a call is for: what to do with its answers.
-  using handler = std::function<void(engine::call_id, const wire::response&, bool last)>;
   struct open_call {
     std::size_t node;
     handler then;
@@ -100,7 +109,6 @@ class workload {
   };
 
   std::int64_t now() const { return world_.now().count(); }
-  engine::call_id call(std::size_t node, wire::request, handler);
   void on_node(std::size_t node, duration later, std::function<void()>);  ///< unless it ended meanwhile
   void register_node(std::size_t);
   void keep_cache(std::size_t node);
@@ -207,6 +215,7 @@ class workload {
   };
   std::map<engine::call_id, queue_worker> workers_;
   std::set<std::string> declared_;  ///< queues that have their options: those by default would outlast a run
+  std::map<std::uint64_t, session_client> applications_;
   bool draining_ = false;
   struct rest {
     engine::call_id asked;

@@ -13,7 +13,7 @@ using std::chrono::milliseconds;
 
 machine::job_config draw_config(rng& r) {
   machine::job_config c;
-  c.runner = "runner";
+  c.runner = runner_name;
   c.when = calendar::interval_schedule{milliseconds(1'000 + 500 * r.below(3)), {}};
   return c;
 }
@@ -50,7 +50,7 @@ void draw_zone(rng r, machine::job_config& c) {
 
 void workload::offer_runner(std::size_t node) {
   runners_[node] = world_.next_call();  // which may be refused before it returns
-  call(node, wire::add_runner{"runner"}, [this, node](auto id, const wire::response& r, bool last) {
+  call(node, wire::add_runner{runner_name}, [this, node](auto id, const wire::response& r, bool last) {
     if (const auto* started = std::get_if<wire::run_job>(&r)) run(node, *started);
     if (const auto* stop = std::get_if<wire::stop_job>(&r))
       if (const auto it = runs_.find(stop->fence); it != runs_.end() && !std::exchange(it->second.stopped, true))
