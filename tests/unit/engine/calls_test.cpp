@@ -26,7 +26,10 @@ wire::append_journal append(std::string text) { return {"orders", "", {{"created
 TEST_CASE("an answer is read by the command it belongs to, not by its numbers") {
   const machine::machine m;
   const machine::answer a{errc{}, 7, 9, {}};
-  const auto to = [&](const machine::command_body& c) { return response_to(expected_of(c), a, m, nullptr); };
+  const engine::options defaults;
+  context ctx;
+  ctx.opt = &defaults;
+  const auto to = [&](const machine::command_body& c) { return response_to(expected_of(c), a, m, ctx); };
   REQUIRE(std::get<wire::appended>(to(machine::journal_append{"orders", "", {{}, {}, {}}})).ids ==
           std::vector<std::uint64_t>{7, 8, 9});
   machine::schedule_job job;
@@ -123,7 +126,7 @@ TEST_CASE("before the cluster is formed what reads the log here is refused at on
     REQUIRE(w[0].look().raft == nullptr);
     INFO(r.index());
     REQUIRE((refusal(w.ask(0, r, 20ms)) == errc::unavailable) ==
-            (traits_of(r).needs == wire::prerequisite::formed_cluster));
+            (traits_of(r).needs >= wire::prerequisite::formed_cluster));
   });
 }
 

@@ -2,6 +2,7 @@ sources = files(
   'activity_test.cpp',
   'bus_test.cpp',
   'calls_test.cpp',
+  'clients_test.cpp',
   'clock_test.cpp',
   'clones_test.cpp',
   'cluster_test.cpp',

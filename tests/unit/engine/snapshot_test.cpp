@@ -1,6 +1,7 @@
 // The state read page by page, the first home of a new cluster made of it, and one that finds no room on a disk.
 #include "catch.hpp"
 #include "engine/log/new_cluster.hpp"
+#include "unit/engine/client_session.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 #include "wire/codec.hpp"
@@ -246,4 +247,19 @@ TEST_CASE("a node whose disk is nearly full takes no other state, and gets it on
   w.lose = {};
   w.tell(i, engine::disk_space{false});
   REQUIRE(w.run_until([&] { return w.counted(i, "snapshot.installed") > installed && w.active(i); }, 60s));
+}
+
+TEST_CASE("a restored client session cannot be used, and holds its locks for one more TTL") {
+  snapshot_world old(1);
+  client_session c(old);
+  expect<wire::client_lock>(c.write(old, 0, wire::client_acquire{"l", ""}));
+  wire::snapshot_page head;
+  const auto items = old.read_all(0, false, head);
+  next_cluster w(items, head, old.now().wall);
+  CHECK(is<wire::client_gone>(w.ask(0, c.own(wire::client_renew{}))));
+  ++c.header.seq;
+  CHECK(is<wire::client_gone>(w.ask(0, c.own(wire::set_kv{{"k", "v"}}))));
+  w.run(client_session::ttl - 3s);
+  CHECK(refusal(w.ask(0, wire::acquire_lock{"l", "", 0ms})) == errc::held);
+  CHECK(is<wire::lock_granted>(w.ask(0, wire::acquire_lock{"l", "", 5s})));
 }

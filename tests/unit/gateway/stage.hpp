@@ -18,6 +18,7 @@ struct stage final : gateway::surroundings {
   std::vector<std::string> errors;
   std::string last_logged;
   duration age{0}, lease = 5s;
+  std::map<int, std::string> processes;  ///< Identities by PID. Nothing is known about other processes.
   std::optional<gateway::hub> hub;
 
   explicit stage(gateway::hub_options o = {}) { hub.emplace(*this, std::move(o)); }
@@ -33,6 +34,10 @@ struct stage final : gateway::surroundings {
   void end_runner(std::uint64_t call) override { runners_ended.push_back(call); }
   times now() override { return {instant(age), boot_instant(age), wall_time(duration_cast<wire::milliseconds>(age))}; }
   duration lease_left(session_epoch) override { return lease; }
+  std::optional<std::string> process_identity(int pid) override {
+    const auto it = processes.find(pid);
+    return it == processes.end() ? std::nullopt : std::optional(it->second);
+  }
   void log(log_level level, std::string text) override {
     last_logged = text;
     if (level == log_level::error) errors.push_back(std::move(text));

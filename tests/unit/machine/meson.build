@@ -1,5 +1,6 @@
 sources = files(
   'ahead_test.cpp',
+  'clients_test.cpp',
   'jobs_test.cpp',
   'journals_test.cpp',
   'locks_test.cpp',

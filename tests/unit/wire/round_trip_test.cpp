@@ -66,3 +66,20 @@ TEST_CASE("times and durations of any size fit nanoseconds") {
   CHECK(there_and_back(std::chrono::milliseconds::min()) == -most);
   CHECK(duration_cast<duration>(most) > 278 * 365 * 24h);
 }
+
+TEST_CASE("a command keeps its client header, and a request never carries one") {
+  using namespace coterie;
+  using namespace coterie::wire;
+  const machine::client_header header{session_epoch(1), {2, 3}, request_seq(6), request_seq(5), request_seq(4), true};
+  std::vector<machine::command> commands(2, {{}, {}, {}, {}, machine::change_kv{"k", "v"}});
+  commands[0].body.client = header;
+  CHECK(fields::same(decode_command(encode(commands[0]).view()).value().body.client, header));
+  const auto batch = decode_commands(encode(commands).view()).value();
+  CHECK(fields::same(batch.at(0).body.client, header));
+  CHECK(fields::same(batch.at(1).body.client, machine::client_header()));
+
+  request renewal = client_renew{};
+  renewal.client = header;
+  const auto frame = encode(1, renewal);
+  CHECK(decode_request(byte_view(frame).subspan(header_size)).value().what.client.session.value == 0);
+}

@@ -1,0 +1,92 @@
+// Client sessions on whole nodes: cached lock grants, deliveries, renewals and feature levels.
+#include "catch.hpp"
+#include "unit/engine/client_session.hpp"
+
+using namespace coterie;
+using namespace coterie::test;
+
+TEST_CASE("clients: a node's grant refuses a client only while the node uses it") {
+  const bool is_semaphore = GENERATE(false, true);
+  const wire::client_acquire request{"l", "", true, is_semaphore, is_semaphore ? 2u : 0u};
+  active_nodes w(3);
+  client_session c(w);
+  const auto fence = expect<wire::lock_granted>(w.ask(1, wire::acquire_lock{"l", "", {}})).fence;
+  SECTION("it is in use") {
+    CHECK(refusal(c.write(w, 2, request)) == (is_semaphore ? errc::bad_argument : errc::held));
+  }
+  SECTION("it is only cached") {
+    expect<wire::done>(w.ask(1, wire::release_lock{"l", fence}));
+    w.run(500ms);
+    REQUIRE(w[2].look().machine->caching_node("l") == w.id(1));
+    expect<wire::client_lock>(c.write(w, 2, request));
+    w.run(1s);
+    CHECK(c.renew(w, 0).locks.at(0).fence > fence);
+  }
+}
+
+TEST_CASE("clients: a client's hold refuses the try-lock of every node, including the one that opened the session") {
+  active_nodes w(3);
+  client_session c(w);
+  const auto held = expect<wire::client_lock>(c.write(w, 0, wire::client_acquire{"l", ""}));
+  for (std::size_t i = 0; i < w.size(); ++i)
+    for (const bool shared : {false, true})
+      CHECK(refusal(w.ask(i, wire::acquire_lock{"l", "", 0ms, false, shared})) == errc::held);
+  CHECK(expect<wire::client_lock>(c.write(w, 1, wire::client_release{"l", held.request})).fence == held.fence);
+  CHECK(expect<wire::lock_granted>(w.ask(1, wire::acquire_lock{"l", "", 0ms})).fence > held.fence);
+}
+
+TEST_CASE("clients: a poll reads entries from the disk, and no node delivers known entries again") {
+  active_nodes w(3);
+  const std::vector<machine::queue_item> items{{"t", std::string(200'000, 'a')}, {"t", std::string(200'000, 'b')}};
+  const auto ids = expect<wire::appended>(w.ask(0, wire::add_entries{"q", items})).ids;
+  w.run(5s);
+  REQUIRE(!w[1].look().machine->queues().all().at("q").unsaved_text(ids.front()));
+  client_session c(w);
+  expect<wire::done>(c.write(w, 1, wire::client_work{{"q", 2}}));
+  const auto first = expect<wire::client_state>(w.ask(1, c.own(wire::client_poll{})));
+  REQUIRE(first.entries.size() == items.size());
+  for (std::size_t i = 0; i < items.size(); ++i) CHECK(first.entries[i].entry.item.message == items[i].message);
+  const auto second = expect<wire::client_state>(w.ask(2, c.own(wire::client_poll{first.index, first.deliveries, 1s})));
+  CHECK(second.entries.empty());
+  CHECK(second.deliveries == first.deliveries);
+}
+
+TEST_CASE("clients: an open fails with not_found until the last node supports sessions") {
+  engine::options o;
+  o.level = level_with::client_sessions - 1;
+  active_nodes w(3, o);
+  for (std::size_t i = 0; i < w.size(); ++i) {
+    CHECK(refusal(w.ask(0, client_session::opening())) == errc::not_found);
+    wire::request put = wire::set_kv{{"k", "v"}};
+    put.client = {session_epoch(1), {}, request_seq(1)};
+    CHECK(refusal(w.ask(0, put)) == errc::unavailable);
+    w.exchange(i, level_with::client_sessions);
+    REQUIRE(w.run_until_active());
+    w.run(10s);
+  }
+  CHECK(is<wire::client_opened>(w.ask(0, client_session::opening())));
+}
+
+TEST_CASE("clients: renewals write nothing to the log, and keep a lock across a leader change") {
+  active_nodes w(3);
+  client_session c(w);
+  const auto leader = *w.leader(), other = (leader + 1) % 3;
+  const auto fence = expect<wire::client_lock>(c.write(w, leader, wire::client_acquire{"l", ""})).fence;
+  const auto stay_idle = [&] {
+    for (int i = 0; i < 6; ++i) {
+      w.run(client_session::ttl / 3);
+      CHECK(c.renew(w, other).locks.at(0).fence == fence);
+    }
+    return w[other].look().raft->last_index();
+  };
+  const auto settled = stay_idle();
+  CHECK(stay_idle() == settled);
+  w.kill(leader);
+  stay_idle();
+
+  const auto sent = w.now().steady;
+  const auto valid = c.renew(w, other).valid;
+  REQUIRE(w.run_until([&] { return w[other].look().machine->locks().empty(); }));
+  CHECK(w.now().steady > sent + valid);
+  CHECK(is<wire::client_gone>(w.ask(other, c.own(wire::client_renew{}))));
+}
