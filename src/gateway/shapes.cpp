@@ -136,6 +136,8 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"message_line",
      "A published message. `seq` is the sender's sequence number, and `boot` changes when the sender restarts.",
      "type:(message) channel:string sender:string boot:string seq:integer body?:string body_hex?:string"},
+    {"omitted_line", "It stands for a message of this client, so that the sequence numbers have no gap.",
+     "type:(omitted) sender:string boot:string seq:integer"},
     {"answer", "One node's reply to a request, or the reason why it did not reply.",
      "node:string result:(answered|failed|nobody|late|gone|outdated|busy) body?:string body_hex?:string"},
     {"answer_list", "The replies, sorted by node name.", "items:[answer] next:string?"},

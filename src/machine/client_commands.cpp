@@ -128,7 +128,9 @@ answer machine::execute(turn& t, const update_client& c) {
   const auto epoch = t.session;
   const auto* client = clients_.find(epoch);
   if (client == nullptr) return client_has_ended();
-  if (c.passive) {
+  // Only a named session has shown that its token may act for the whole instance.
+  if (c.passive && !client->named) clients_.change(epoch).passive = *c.passive;
+  if (c.passive && client->named) {
     if (auto result = clients_.set_passive(t, {client->instance, *c.passive}); !result.ok()) return result;
   }
   if (c.paused) clients_.change(epoch).paused = *c.paused;

@@ -116,7 +116,7 @@ void client_table::end(const turn& t, session_epoch epoch) {
 
 // ---- instances -----------------------------------------------------------------------------------------------------
 
-// Cursors expire only when a record is added, so that the cleanup needs no log entries.
+// Cursors expire only when their room is needed, so the cleanup takes no log entries.
 void client_table::expire_cursors(const turn& t) {
   const auto is_unused = [&](const instance_cursor& c) { return !c.holder && c.used + t.max.cursor_keep < t.lived; };
   for (auto it = instances_.begin(); it != instances_.end();) {
@@ -128,7 +128,10 @@ void client_table::expire_cursors(const turn& t) {
 }
 
 instance_record* client_table::find_or_add(const turn& t, const instance_id& id) {
-  expire_cursors(t);
+  const auto known = instances_.find(id);
+  if (known == instances_.end() ? instances_.size() >= t.max.instances
+                                : known->second.cursors.size() >= t.max.cursors_per_instance)
+    expire_cursors(t);
   if (!instances_.contains(id) && instances_.size() >= t.max.instances) return nullptr;
   changed_instances_.mark(id);
   return &instances_.try_emplace(id, instance_record{id}).first->second;

@@ -456,7 +456,8 @@ answer machine::cancel(turn& t, const lock_cancel& c) {
     return refuse(
         errc::bad_argument,
         "internal error: a command that needs a session was submitted without one; report this as a bug in coterie");
-  if (c.request != t.seq && c.request > s->acked && c.request.value - s->acked.value <= max_.used_per_session)
+  const auto window = s->is_client ? max_.used_per_client : max_.used_per_session;
+  if (c.request != t.seq && c.request > s->acked && c.request.value - s->acked.value <= window)
     s->used.emplace(c.request, refuse(errc::timeout, "the request was cancelled before it was executed"));
   return done();
 }

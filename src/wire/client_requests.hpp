@@ -102,7 +102,9 @@ struct client_open {
   machine::open_client open;
 
   using response_type = client_opened;
-  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::client_sessions}; }
+  static constexpr operation traits() {
+    return {.access = access_mode::write, .needs = prerequisite::none, .level = level_with::client_sessions};
+  }
 };
 
 struct client_renew {

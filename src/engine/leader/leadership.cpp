@@ -41,8 +41,6 @@ bool leadership::on_role() {
     keeper_.on_lead();
     client_keeper_.on_lead();
     job_watch_.on_lead();
-    // Unlike nodes, clients do not renew early when the leader changes.
-    for (const auto& [epoch, s] : replica_->machine().client_sessions()) job_watch_.on_renewed(s);
     replica_->look(job_watch_.look(replica_->time()));
     behind_ = false;
     cut_.start_over();
@@ -135,7 +133,8 @@ void leadership::propose_duties() {
   if (m.globals().level >= level_with::job_claims) look.ahead = claimed_ahead;
   look.leapt = replica_->untold_leaps();
   for (const auto& c : clocks_.wrong) look.avoided.push_back(c.id);
-  const auto max = std::clamp<std::size_t>(max_compared / (m.sessions().size() + 1), 16, max_duties);
+  const auto max =
+      std::clamp<std::size_t>(max_compared / (m.sessions().size() + m.client_sessions().size() + 1), 16, max_duties);
   auto due = m.duties(look, max);
   behind_ = due.commands.size() >= max;
   if (replica_->hold_back(due.commands)) due.all = false, behind_ = true;

@@ -53,6 +53,8 @@ void node::on_client_call(call& c, duration timeout) {
 
 // A new cluster raises its level in a moment. During an upgrade the client falls back instead of waiting.
 void node::open_client(call_id id, machine::open_client open, duration timeout) {
+  if (opt.gossip_only)
+    return ctx.refuse(id, errc::not_found, "a node that runs with --gossip-only has no client sessions");
   open.node = ctx.self;
   if (open.job_concurrency == 0) open.job_concurrency = jobs.concurrency();
   const auto ready = [this, patience = ctx.now.steady + 250ms](bool& for_good) -> result<void> {

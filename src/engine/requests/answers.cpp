@@ -17,8 +17,9 @@ wire::response job_added(const std::string& id, const machine::answer& a, const 
   return out;
 }
 
-wire::response client_opened(const machine::session_record* s, const options& o) {
-  if (s == nullptr) return wire::client_gone{};
+wire::response client_opened(session_epoch epoch, const machine::machine& m, const options& o) {
+  const auto* s = m.session(epoch);
+  if (s == nullptr || m.clients().find(epoch)->revoked) return wire::client_gone{};
   return wire::client_opened{s->epoch, s->ttl, client_validity(s->ttl, o),
                              static_cast<std::uint32_t>(o.limits.used_per_client), s->active};
 }
@@ -80,7 +81,7 @@ wire::response response_to(const expectation& e, const machine::answer& a, const
           },
           [&](const expects_change&) -> wire::response { return wire::queue_changed{a.value != 0}; },
           [&](const expects_job& x) { return job_added(x.id, a, m, ctx.zones.get()); },
-          [&](const expects_session&) { return client_opened(m.session(session_epoch(a.value)), *ctx.opt); },
+          [&](const expects_session&) { return client_opened(session_epoch(a.value), m, *ctx.opt); },
           [&](const expects_release&) -> wire::response {
             return wire::client_lock{{}, a.value};
           },

@@ -21,8 +21,9 @@ class message_lines final : public activity {
       if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
       const auto* m = std::get_if<wire::message_out>(&r);
       if (m == nullptr) return beat();
-      if (!ignored.empty() && m->client_id == ignored) return;
       if (x.is_slow() || !x.has_room_for(m->body.size())) return;
+      if (!ignored.empty() && m->client_id == ignored)
+        return x.say({{"type", "omitted"}, {"sender", m->sender}, {"boot", fmt::to_string(m->boot)}, {"seq", m->seq}});
       json line{{"type", "message"},
                 {"channel", m->channel},
                 {"sender", m->sender},
@@ -105,7 +106,7 @@ std::span<const route> message_routes() {
        .status = 202},
       {.method = "GET", .path = "messages/", .needs = role::read, .serve = listen,
        .help = "Subscribe to a channel. The subscription is active from the first heartbeat.",
-       .options = "remote client", .lines = "message_line"},
+       .options = "remote client", .lines = "message_line omitted_line"},
       // This request waits for an application, so its age says nothing about the load of the node.
       {.method = "POST", .path = "questions/", .needs = role::write, .serve = ask,
        .help = "Send the body as a request to one node or all nodes, and collect their replies.", .options = "node",

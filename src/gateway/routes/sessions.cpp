@@ -89,6 +89,12 @@ void renew_session(exchange& x) {
   });
 }
 
+// The token may have been restricted since the worker registered. The session would then keep the delivery forever.
+void revoke_unless_reached(exchange& x, const std::string& name) {
+  if (!reaches(x.who, name)) x.all.tell(wire::revoke_session{x.session.session});
+  x.check_reach(name);
+}
+
 void poll_session(exchange& x) {
   const auto a = x.body("session_poll");
   wire::client_poll poll{log_index(a.number("after")), {}, a.span("wait_ms").value_or(0ms)};
@@ -97,13 +103,12 @@ void poll_session(exchange& x) {
     auto j = json_of_state(x, s);
     j["tickets"] = tickets_of(s.deliveries);
     auto& work = j["work"] = json::array();
-    // The token may have been restricted since the worker registered.
     for (const auto& [runner, run, params] : s.runs) {
-      x.check_reach(runner);
+      revoke_unless_reached(x, runner);
       work.push_back({{"ticket", ticket_of({0, run.fence})}, {"runner", runner}, {"run", json_of_due(run, params)}});
     }
     for (const auto& [queue, entry] : s.entries) {
-      x.check_reach(queue);
+      revoke_unless_reached(x, queue);
       work.push_back({{"ticket", ticket_of({entry.id, entry.fence})}, {"entry", render::to_json(queue, entry)}});
     }
     x.reply(j);
