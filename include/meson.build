@@ -14,6 +14,7 @@ public_headers = files(
   'coterie/error.hpp',
   'coterie/files.hpp',
   'coterie/index_feed.hpp',
+  'coterie/instances.hpp',
   'coterie/jobs.hpp',
   'coterie/journal.hpp',
   'coterie/kv.hpp',

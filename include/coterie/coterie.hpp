@@ -10,6 +10,7 @@
 #include "coterie/error.hpp"       // IWYU pragma: export
 #include "coterie/files.hpp"       // IWYU pragma: export
 #include "coterie/index_feed.hpp"  // IWYU pragma: export
+#include "coterie/instances.hpp"   // IWYU pragma: export
 #include "coterie/jobs.hpp"        // IWYU pragma: export
 #include "coterie/journal.hpp"     // IWYU pragma: export
 #include "coterie/kv.hpp"          // IWYU pragma: export

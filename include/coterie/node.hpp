@@ -13,6 +13,7 @@
 #include "coterie/caches.hpp"
 #include "coterie/common.hpp"
 #include "coterie/election.hpp"
+#include "coterie/instances.hpp"
 #include "coterie/jobs.hpp"
 #include "coterie/journal.hpp"
 #include "coterie/kv.hpp"
@@ -313,6 +314,8 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   messenger& messages() noexcept;
   /// Returns the key-value store. The reference is valid as long as this node object exists.
   kv_store& kv() noexcept;
+  /// Returns a handle for listing and watching the application instances that have a client session. Never blocks.
+  instance_registry instances() const noexcept;
   /// Returns a handle to the named election without contacting the cluster. Elections and locks share one namespace, so
   /// no lock may use the same name. Fails with errc::bad_name unless `name` is a valid lock name.
   coterie::election election(std::string_view name);

@@ -17,6 +17,7 @@ sources = files(
   'election.cpp',
   'files.cpp',
   'index_feed.cpp',
+  'instances.cpp',
   'job_types.cpp',
   'jobs.cpp',
   'journal.cpp',

@@ -174,6 +174,7 @@ job_service& node::jobs() noexcept { return impl_->jobs; }
 cache_manager& node::caches() noexcept { return impl_->caches; }
 messenger& node::messages() noexcept { return impl_->messages; }
 kv_store& node::kv() noexcept { return impl_->kv; }
+instance_registry node::instances() const noexcept { return detail::made<instance_registry>(impl_->core); }
 
 election node::election(std::string_view name) {
   or_throw(machine::check_name("election", name));

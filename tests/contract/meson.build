@@ -12,7 +12,7 @@ contracts = {
   'hosts': {
     'uses': [api_dep, asio_dep],
     'cases': ['async', 'c_interface', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'index_feed', 'messages', 'outcomes'],
-    'apart': ['cache_options', 'standard_names'], # One specializes a template; the other includes Asio.
+    'apart': ['cache_options', 'instances', 'standard_names'], # One specializes a template; the others include Asio.
   },
   'queues': {'uses': api_dep, 'cases': ['queues']},
 }

@@ -284,6 +284,13 @@ int ask_question(const common&, const std::string& node, const std::string& chan
 /// What the command prints is the answer.
 int answer_questions(const common&, const std::string& channel, const std::vector<std::string>& command);
 
+// ---- instance.cpp
+int instance_list(const common&, const std::string& application);
+int instance_watch(const common&, const std::string& application);
+/// `path` has the form APPLICATION/INSTANCE.
+int instance_set_passive(const common&, const std::string& path, bool passive);
+int instance_revoke(const common&, std::uint64_t session);
+
 // ---- token.cpp
 struct token_options {
   std::string id, role = "write";

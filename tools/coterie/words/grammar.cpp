@@ -37,6 +37,7 @@ constexpr std::array all_groups{
     group_of_words{add_message_words, "Service commands", "cache send listen ask answer"},
     group_of_words{add_cluster_words, "Cluster commands",
                    "members status events why rtt remove leave activate passivate tag key cluster home plugin"},
+    group_of_words{add_instance_words, "Cluster commands", "instances instance"},
     group_of_words{add_token_words, "Security commands", "token"},
 };
 

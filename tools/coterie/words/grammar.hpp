@@ -74,6 +74,7 @@ void add_journal_words(grammar&);
 void add_queue_words(grammar&);
 void add_kv_words(grammar&);
 void add_message_words(grammar&);
+void add_instance_words(grammar&);
 void add_token_words(grammar&);
 
 }  // namespace coterie::command

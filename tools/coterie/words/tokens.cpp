@@ -35,7 +35,7 @@ class token_words : word_group {
         ->type_name("FILE")
         ->check(not_empty());
     add(g, "list", "List the tokens, without their secrets", [this] { return token_list(c); });
-    auto* r = add(g, "remove", "Revoke a token, and release the locks and other resources that its clients hold",
+    auto* r = add(g, "remove", "Revoke a token and its client sessions, and close its streams",
                   [this] { return token_remove(c, token_.id); });
     r->add_option("NAME", token_.id, "The name of the token")->required();
   }
