@@ -5,6 +5,8 @@
 #include <tuple>
 #include <utility>
 
+#include "render/items.hpp"
+
 namespace coterie::render {
 
 namespace {
@@ -86,6 +88,7 @@ json cluster(const wire::status_info& s, const wire::member_list& all, const wir
   j["queues"] = part(x.queues.size(), queues(x.queues));
   j["journals"] = part(x.journals, array_of(x.first_journals, journal));
   j["caches"] = part(x.caches, caches(x.first_caches));
+  j["instances"] = part(x.clients, array_of(x.oldest_clients, [](const wire::client_info& c) { return to_json(c); }));
   j["heard"] = x.heard;
   j["events"] = array_of(x.events, event);
   return j;

@@ -112,7 +112,8 @@ constexpr auto gauges_among_counters = std::to_array<std::string_view>(
 }  // namespace
 
 std::string metrics(const wire::status_info& s, const wire::member_list& all,
-                    const std::vector<wire::queue_info>& queues, const std::vector<wire::job_success>& jobs) {
+                    const std::vector<wire::queue_info>& queues, const std::vector<wire::job_success>& jobs,
+                    std::uint64_t client_sessions) {
   families f;
   f.gauge("node_info", "Always 1; the labels identify the node, its cluster and its version", 1,
           {{"node", s.node}, {"cluster", s.cluster}, {"version", s.version}});
@@ -147,6 +148,8 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all,
   for (const auto& [state, n] : states)
     f.gauge("members", "Members in each state, as this node sees them", n, {{"state", state}});
   f.gauge("passive_members", "Members that take no work until they are activated", number(s.passive.size()));
+  f.gauge("client_sessions", "Client sessions in the whole cluster; coterie instances lists them",
+          number(client_sessions));
   // A dead node and its successor have one name.
   std::map<std::string, const wire::member_info*> measured;
   for (const auto& m : all.members) {

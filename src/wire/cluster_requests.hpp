@@ -12,6 +12,7 @@
 #include "base/disk.hpp"
 #include "base/secret_text.hpp"
 #include "swim/types.hpp"
+#include "wire/client_requests.hpp"
 #include "wire/job_requests.hpp"
 #include "wire/lock_requests.hpp"
 #include "wire/message_requests.hpp"
@@ -162,6 +163,8 @@ struct services_info {
   std::map<std::string, std::uint64_t> heard;  ///< ms since a node said what its cursors and caches are
   std::vector<event_out> events;               ///< the last ones, oldest first
   std::vector<queue_info> queues{};            ///< all of them, without what runs here
+  std::uint64_t clients = 0;
+  std::vector<client_info> oldest_clients{};
 };
 
 /// Versions by name.

@@ -24,6 +24,7 @@ scripts = [
   'guest.py',
   'homes.py',
   'http_pages.py',
+  'instances.py',
   'job_orders.py',
   'journals.py',
   'key_commands.py',

@@ -55,7 +55,7 @@ def any_cluster(b, address, what):
     shown = {" ".join(n.split()) for n in rows(b, "members")}
     check(f"{what}: it shows those that the node knows", shown == names if len(names) <= 16 else len(shown) == 16 and shown < names, shown ^ names)
     check(f"{what}: each section has its heading", b.run("[...document.querySelectorAll('h2')].map(h => h.textContent)") ==
-          ["Members", "Events", "Jobs", "Queues", "Locks", "Journals", "Caches"], text(b, "main"))
+          ["Members", "Events", "Jobs", "Queues", "Locks", "Journals", "Caches", "Instances"], text(b, "main"))
     for width in (1400, 800, 390, 320):
         b.look(width)
         over = b.run("document.documentElement.scrollWidth - document.documentElement.clientWidth")
@@ -87,6 +87,8 @@ def calm(b, at):
     check("queues have their length, age, workers and what is aside", queues["shop.hooks"][1:] == ["1 240", "1 200", "3 min", "8 of 8", "42", "3"]
           and queues["shop.thumbnails"][4] == "no worker", queues)
     check("journals have each node's lag", rows(b, "journals")["shop.orders"][3:] == ["0", "0", "0", "12", "0"], rows(b, "journals"))
+    check("instances have their state and what they hold",
+          rows(b, "instances")["store/web-1"][1:] == ["active", "10.0.1.1:8080", "zone=eu-1", "shop.deploy", "4", "1"], rows(b, "instances"))
     check("caches have what each node got and sent", rows(b, "caches")["prices"][1] == "911 / 8", rows(b, "caches"))
     press(b, "By node")
     check("the timeline can have a row for each node", list(rows(b, "jobs")) == list("abcde"), rows(b, "jobs"))
@@ -149,6 +151,7 @@ def hostile(b, at):
     evil = mock.EVIL
     for section in ("members", "jobs", "queues", "locks", "journals", "caches"):
         check(f"markup as a name is text in {section}", evil in rows(b, section), list(rows(b, section)))
+    check("markup is text in instances", rows(b, "instances")["store/web-1"][4] == evil, rows(b, "instances"))
     check("as a tag, too", any(evil in r[9] for r in rows(b, "members").values()), rows(b, "members"))
     check("and as the kind of an event", (press(b, "All"), evil in text(b, "#events"))[1], text(b, "#events"))
     made = b.run("[...document.querySelectorAll('img, iframe, script:not(body > script), [onerror]')].length")
@@ -186,7 +189,7 @@ def keyboard(b, at):
     while len(seen) < 30 and (not seen or seen[-1] != "By node"):
         b.press("Tab")
         seen.append(b.run(focus))
-    check("sections and buttons are reached in their order", seen[:7] == ["Members", "Events", "Jobs", "Queues", "Locks", "Journals", "Caches"]
+    check("sections and buttons are reached in their order", seen[:8] == ["Members", "Events", "Jobs", "Queues", "Locks", "Journals", "Caches", "Instances"]
           and seen[-1] == "By node", seen)
     check("what is chosen can be heard", b.run("[...document.querySelectorAll('#jobs [role=group] button')].map(b => b.ariaPressed)").count("false") == 6)
     check("one sees where one is", b.run("getComputedStyle(document.activeElement).outlineStyle") == "solid")

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/services/clients/client_lists.hpp"
 #include "engine/services/lists.hpp"
 #include "engine/services/queues/queue_rows.hpp"
 
@@ -35,6 +36,8 @@ void overview::get(call_id id, const std::optional<replica>& r) {
     add_locks(out, r->machine());
     add_journals(out, r->machine());
     for (const auto& [name, q] : r->machine().queues().all()) out.queues.push_back(described(q, *r));
+    out.clients = r->machine().clients().all().size();
+    out.oldest_clients = page_of_clients({.max = max_shown}, r->machine(), all_.names).clients;
   }
   add_caches(out);
   for (const auto& [who, h] : reports_) out.heard[all_.names.of(who)] = ms_between(h.at, ctx_.now.steady);

@@ -523,6 +523,8 @@ struct Services {
   firstCaches @9 :List(NodeCache);  # in the order of their names
   heard @10 :List(Count);  # milliseconds, by node
   events @11 :List(Event);
+  clients @13 :UInt64;
+  oldestClients @14 :List(SessionCalls.ClientInfo);
 }
 
 struct ComponentSet {

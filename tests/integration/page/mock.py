@@ -117,6 +117,10 @@ class world:
             "warnings": [f"{dead} is unreachable: look at that machine; nothing else is needed when it returns"] if dead else [],
             "members": members, "jobs": {"total": len(jobs), "shown": jobs},
             "runs": sorted(runs, key=lambda r: r["scheduled"], reverse=True)[:300], "locks": {"total": len(locks), "shown": locks},
+            "instances": {"total": 2, "shown": [
+                {"session": 4710 + n, "application": "store", "instance": f"web-{n}", "address": f"10.0.1.{n}:8080", "tags": {"zone": f"eu-{n}"},
+                 "state": activity, "locks": held, "entries": entries, "runs": running}
+                for n, activity, held, entries, running in [(1, "active", ["shop.deploy"], 4, 1), (2, "passive", [], 0, 0)]]},
             "queues": {"total": 3, "shown": [
                 {"name": name, "length": due + later, "due": due, "later": later, "oldest_ms": oldest, "taken": taken, "places": places,
                  "done_per_s": rate, "aside": aside, "warning": None}

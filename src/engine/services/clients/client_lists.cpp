@@ -16,7 +16,7 @@ void add_listed(std::vector<std::string>& list, std::string_view name) {
 }
 }  // namespace
 
-void client_lists::list(call_id id, const wire::list_clients& wanted, const machine::machine& m) {
+wire::client_list page_of_clients(const wire::list_clients& wanted, const machine::machine& m, const names& nodes) {
   wire::client_list out;
   const auto& all = m.clients().all();
   for (auto it = all.upper_bound(wanted.after); it != all.end(); ++it) {
@@ -25,7 +25,7 @@ void client_lists::list(call_id id, const wire::list_clients& wanted, const mach
     out.has_more = out.clients.size() == std::clamp(wanted.max, 1u, clients_per_page);
     if (out.has_more) break;
     const auto& s = *m.session(epoch);
-    auto& info = out.clients.emplace_back(wire::client_info{epoch, c.instance, c.endpoint, names_.of(s.node), s.tags,
+    auto& info = out.clients.emplace_back(wire::client_info{epoch, c.instance, c.endpoint, nodes.of(s.node), s.tags,
                                                             s.ttl, c.opened, s.active, c.revoked});
     for (const auto& request : m.lock_requests_of(epoch))
       if (request.fence != 0) add_listed(info.locks, request.name);
@@ -42,7 +42,11 @@ void client_lists::list(call_id id, const wire::list_clients& wanted, const mach
     for (const auto& [epoch, entries] : q.taken())
       if (auto* info = listed(epoch)) info->entries += entries.size();
   }
-  ctx_.reply(id, std::move(out));
+  return out;
+}
+
+void client_lists::list(call_id id, const wire::list_clients& wanted, const machine::machine& m) {
+  ctx_.reply(id, page_of_clients(wanted, m, names_));
 }
 
 void client_lists::get_cursor(call_id id, const machine::client_header& header, const wire::client_get_cursor& c,

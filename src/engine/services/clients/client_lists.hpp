@@ -11,6 +11,8 @@
 
 namespace coterie::engine {
 
+wire::client_list page_of_clients(const wire::list_clients&, const machine::machine&, const names&);
+
 class client_lists {
  public:
   client_lists(context& c, const names& n) : ctx_(c), names_(n) {}
