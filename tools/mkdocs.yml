@@ -25,6 +25,7 @@ nav:
       - Key-value store: services/key-value.md
       - Caches: services/caches.md
       - Publish/subscribe: services/pub-sub.md
+      - Client sessions: services/client-sessions.md
       - Overload: services/overload.md
       - Failure modes: services/failure-modes.md
   - How-to guides:
@@ -51,6 +52,7 @@ nav:
       - Configuration: reference/configuration.md
       - HTTP API: reference/http-api.md
       - Client libraries: reference/clients.md
+      - Session protocol: reference/session-protocol.md
       - C++ API: reference/cpp.md
       - C API: reference/c.md
       - Error codes: reference/errors.md
@@ -88,3 +90,4 @@ nav:
           - internals/decisions/0026-the-loop-waits-busily-under-load.md
           - internals/decisions/0030-turns-do-bounded-work.md
           - internals/decisions/0031-codecs-are-generated.md
+          - internals/decisions/0032-client-sessions-are-not-attached.md
