@@ -86,6 +86,8 @@ inline constexpr feature_level atomic_queue_drops = 5;
 inline constexpr feature_level queue_quotas = 5;
 /// Applications that use the HTTP API have sessions of their own.
 inline constexpr feature_level client_sessions = 5;
+/// Client caches have leases, which invalidations wait for.
+inline constexpr feature_level cache_leases = 5;
 /// Queue names may contain hyphens.
 inline constexpr feature_level queue_hyphens = 5;
 }  // namespace level_with

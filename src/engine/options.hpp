@@ -65,6 +65,7 @@ struct options {
   std::string gives_up;                     ///< the beginning of that cluster's id, where it has other members
   wire::plugin_map plugins;                 ///< the host's plugins
   bool refuse_on_plugin_mismatch = false;   ///< the node is not active beside an active node with different plugins
+  std::string data_directory;               ///< The absolute path that clients are told, or empty.
   std::string shared_home;                  ///< where it is, for people; empty = none
   std::chrono::milliseconds gate_delay{0};  ///< from the beginning of a passivation until work is refused
   swim::tag_map tags;

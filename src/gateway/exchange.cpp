@@ -366,7 +366,8 @@ void exchange::finish() {
 
 void exchange::log(unsigned status, std::string_view more) {
   const bool is_refused = status == 401 || status == 403;
-  const bool changes = route_ != nullptr && route_->method != "GET" && route_->session != session_use::read;
+  const bool changes = route_ != nullptr && route_->method != "GET" && route_->needs != role::read &&
+                       route_->session != session_use::read;
   const bool counts = all.options.audit ? changes || status >= 400 : changes && route_->needs == role::operate;
   if (!is_refused && !counts) return;
   auto line =

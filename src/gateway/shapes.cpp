@@ -138,8 +138,9 @@ constexpr auto all_shapes = std::to_array<shape>({
      "type:(message) channel:string sender:string boot:string seq:integer body?:string body_hex?:string"},
     {"omitted_line", "It stands for a message of this client, so that the sequence numbers have no gap.",
      "type:(omitted) sender:string boot:string seq:integer"},
-    {"answer", "One node's reply to a request, or the reason why it did not reply.",
-     "node:string result:(answered|failed|nobody|late|gone|outdated|busy) body?:string body_hex?:string"},
+    {"answer", "One node's or instance's reply to a request, or the reason why it did not reply.",
+     "node:string result:(answered|failed|nobody|late|gone|outdated|busy) instance?:string body?:string "
+     "body_hex?:string"},
     {"answer_list", "The replies, sorted by node name.", "items:[answer] next:string?"},
     {"invalidated_line", "The client must invalidate this key, or all entries that have the cache tag `mark`.",
      "type:(invalidated) key?:string key_hex?:string mark?:string"},
@@ -147,6 +148,15 @@ constexpr auto all_shapes = std::to_array<shape>({
      "`is` says whether this node can confirm that it receives all invalidations. Do not trust the cache while it is "
      "false.",
      "type:(verified) is:boolean"},
+    {"cache_position", "A cache lease, and the position up to which the client has applied its invalidations.",
+     "lease:string position:integer"},
+    {"cache_poll", "A client cache's poll. docs/reference/session-protocol.md explains the fields.",
+     "leases?:[cache_position] max_staleness_ms?:integer release?:boolean"},
+    {"cache_change", "An invalidated key, or a cache tag (`mark`).", "key?:string key_hex?:string mark?:string"},
+    {"cache_lease",
+     "The invalidations to apply before trusting the cache until `valid_ms` after the poll was sent. `reset` "
+     "invalidates everything.",
+     "lease:string? position:integer valid_ms:integer reset:boolean invalidated:[cache_change]"},
 
     // Jobs
     {"job_order",
@@ -158,6 +168,13 @@ constexpr auto all_shapes = std::to_array<shape>({
      "on_misfire?:(fire_once|skip|fire_all) catch_up_ms?:integer on_overlap?:(skip|allow|queue_one|cancel_running) "
      "rerun_if_lost?:boolean jitter_ms?:integer retries?:integer retry_pause_ms?:integer keep_ms?:integer "
      "tags?:object on_failure?:string except?:[string]"},
+    {"schedule_query",
+     "A schedule, as in a job definition. The request asks for its first `count` times (1 to 100, default 1) that are "
+     "later than `from`.",
+     "from:time count?:integer cron?:string zone?:string dst_gap?:(shift|skip|at_transition) "
+     "dst_overlap?:(automatic|first|both) every_ms?:integer at?:time begin?:time end?:time except?:[string]"},
+    {"schedule_times", "The next times of a schedule. There are fewer than requested if the schedule ends.",
+     "times:[time]"},
     {"job_added",
      "The stored job. `changed` is false if an identical job existed, or if If-None-Match preserved an existing job.",
      "id:string version:integer changed:boolean next:time?"},
@@ -249,6 +266,8 @@ constexpr auto all_shapes = std::to_array<shape>({
      "depth:integer children:integer boot:integer version:string passive:[string] counters:object level:integer "
      "level_supported:integer level_waits_for:[string] other_clusters:[object] leader_reason:string? "
      "lead_zone:string?"},
+    {"directories", "Absolute paths on the node's machine. A directory that is not configured is null.",
+     "data:string? shared:string?"},
     {"member", "A member, as this node sees it.",
      "name:string id:string address:string state:string role:string since:time? rtt_ms:number? tags:object "
      "version:string leader:boolean self:boolean passive:boolean log:integer parent:string? depth:integer"},
@@ -298,6 +317,9 @@ constexpr auto all_options = std::to_array<option>({
     {"fence", "fence", "The fencing token from the `held` or `leading` line, or of a job run."},
     {"group", "string", "The entry's group. Entries of the same group are processed one at a time."},
     {"id", "integer", "The ID of the queue entry. Required."},
+    {"instance", "string",
+     "The instance that the handler belongs to, as APPLICATION/INSTANCE. The default is `client`."},
+    {"instances", "boolean", "Collect one reply from each instance instead of one from each node."},
     {"key", "string", "Invalidate only this key."},
     {"keys_only", "boolean", "Omit the values from the response."},
     {"label", "string", "A description of the holder, shown in lock listings."},

@@ -182,6 +182,11 @@ struct plugins_info {
   std::vector<std::string> silent;  ///< nodes that say nothing of theirs: older versions, and while nobody has any
 };
 
+/// Each path is absolute, or empty if the node has no such directory.
+struct directories {
+  std::string data, shared;
+};
+
 enum class key_outcome : std::uint8_t { done, already, refused };
 
 struct node_keys {
@@ -208,7 +213,7 @@ struct snapshot_page {
 };
 
 using cluster_responses = type_list<status_info, replaceable_info, member_list, explanation, round_trip, event_out,
-                                    services_info, plugins_info, keys_changed, snapshot_page>;
+                                    services_info, plugins_info, directories, keys_changed, snapshot_page>;
 
 // ---- requests ------------------------------------------------------------------------------------------------------
 
@@ -444,10 +449,16 @@ struct change_keys {
   }
 };
 
+/// Returns the paths of this node's data directory and shared directory.
+struct get_directories {
+  using response_type = directories;
+  static constexpr operation traits() { return {.access = access_mode::read, .needs = prerequisite::none}; }
+};
+
 using cluster_requests =
     type_list<get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without,
               discard_record, set_tags, leave_cluster, remove_node, transfer_leadership, get_replaceable,
-              set_read_lease, set_lead_zone, hold_level, get_services, get_plugins, activate_node, passivate_node,
-              read_snapshot, stop_node, change_keys>;
+              set_read_lease, set_lead_zone, hold_level, get_services, get_plugins, get_directories, activate_node,
+              passivate_node, read_snapshot, stop_node, change_keys>;
 
 }  // namespace coterie::wire

@@ -34,6 +34,7 @@ std::size_t hint_of(const peer_message& v) {
     n += question->body.size();
   } else if (const auto* answer = std::get_if<user_answer>(&v)) {
     n += answer->body.size();
+    for (const auto& instance : answer->roster) n += 16 + instance.size();
   } else if (const auto* gone = std::get_if<invalidations>(&v)) {
     for (const auto& i : gone->list) n += 104 + i.mark.size() + (i.copy && i.copy->value ? i.copy->value->size() : 0);
   } else if (const auto* q = std::get_if<lock_question>(&v)) {
@@ -239,6 +240,7 @@ struct put_peer {
     m.setChannel(text(v.channel));
     m.setBody(blob(v.body));
     m.setPatienceMs(v.patience.count());
+    m.setEachInstance(v.each_instance);
   }
   void operator()(const gate_question& v) { b.setGateQuestion(v.id); }
   void operator()(const gate_report& v) {
@@ -262,6 +264,8 @@ struct put_peer {
     m.setId(v.id);
     m.setKind(static_cast<std::uint8_t>(v.what));
     m.setBody(blob(v.body));
+    if (v.instance) m.setInstance(text(*v.instance));
+    if (!v.roster.empty()) put_texts(m.initRoster(count(v.roster)), v.roster);
   }
 };
 
@@ -422,11 +426,13 @@ peer_message get_message(Peer::Reader r) {
     case Peer::USER_QUESTION: {
       const auto m = r.getUserQuestion();
       return user_question{m.getId(), get_name(m.getChannel()), get_string(m.getBody()),
-                           get_duration(m.getPatienceMs())};
+                           get_duration(m.getPatienceMs()), m.getEachInstance()};
     }
     case Peer::USER_ANSWER: {
       const auto m = r.getUserAnswer();
-      return user_answer{m.getId(), get_enum(m.getKind(), answer_kind::busy), get_string(m.getBody())};
+      return user_answer{m.getId(), get_enum(m.getKind(), answer_kind::busy), get_string(m.getBody()),
+                         m.hasInstance() ? std::optional(get_name(m.getInstance())) : std::nullopt,
+                         get_list(m.getRoster(), [](auto name) { return get_name(name); })};
     }
     case Peer::SITE_REPORT: {
       const auto m = r.getSiteReport();

@@ -79,8 +79,12 @@ struct job_successes {
   std::vector<job_success> jobs;
 };
 
-using job_responses =
-    type_list<job_added, job_ordered, job_output_text, job_list, run_list, run_job, stop_job, job_successes>;
+struct schedule_times {
+  std::vector<wall_time> times;
+};
+
+using job_responses = type_list<job_added, job_ordered, job_output_text, job_list, run_list, run_job, stop_job,
+                                job_successes, schedule_times>;
 
 // ---- requests ------------------------------------------------------------------------------------------------------
 
@@ -185,7 +189,17 @@ struct finish_job {
   }
 };
 
+/// Computes the first `max` times of a schedule that are later than `from`.
+struct get_schedule_times {
+  calendar::schedule when;
+  wall_time from;
+  std::uint32_t max = 1;
+
+  using response_type = schedule_times;
+  static constexpr operation traits() { return {.access = access_mode::read, .needs = prerequisite::none}; }
+};
+
 using job_requests = type_list<get_successes, add_job, remove_job, order_job, job_output, list_jobs, job_history,
-                               add_runner, set_places, finish_job>;
+                               add_runner, set_places, finish_job, get_schedule_times>;
 
 }  // namespace coterie::wire

@@ -38,6 +38,29 @@ struct cache_verified {
   bool is = true;
 };
 
+/// All nodes rely on this bound when they wait for the leases of a departed node, so raising it needs a feature level.
+inline constexpr milliseconds max_cache_lease{2'000};
+
+/// Identifies a client cache's lease at one node, and the last invalidation that the client has received there.
+struct cache_position {
+  std::uint64_t lease = 0, position = 0;
+};
+
+/// An invalidated key or tag.
+struct cache_change {
+  std::string name;
+  bool is_tag = false;
+
+  std::size_t size() const { return 64 + name.size(); }
+};
+
+struct cache_lease {
+  cache_position at{};    ///< The lease is 0 if none was granted.
+  milliseconds valid{0};  ///< It counts from the time at which the client sent the poll.
+  bool reset = false;     ///< The client must clear its cache.
+  std::vector<cache_change> changes{};
+};
+
 struct cache_info {
   std::string name;
   std::uint64_t invalidations_in = 0, invalidations_out = 0, gaps_repaired = 0;
@@ -68,8 +91,9 @@ enum class answer_kind : std::uint8_t {
 struct node_answer {
   std::string node;
   answer_kind what{};
-  std::string body;   ///< or why there is none
-  bool sent = false;  ///< the question was: without an answer the function may have been called all the same
+  std::string body;        ///< or why there is none
+  bool sent = false;       ///< the question was: without an answer the function may have been called all the same
+  std::string instance{};  ///< It is empty if the result applies to the node or to its anonymous handler.
 };
 
 struct question_out {
@@ -79,7 +103,7 @@ struct question_out {
 };
 
 using message_responses =
-    type_list<invalidation_out, cache_verified, cache_list, message_out, node_answer, question_out>;
+    type_list<invalidation_out, cache_verified, cache_list, message_out, node_answer, question_out, cache_lease>;
 
 // ---- requests ------------------------------------------------------------------------------------------------------
 
@@ -109,6 +133,17 @@ struct invalidate_cache {
   using response_type = done;
   static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::none}; }
   std::size_t payload_size() const { return (key ? key->size() : 0) + (copy && copy->value ? copy->value->size() : 0); }
+};
+
+/// Acknowledges a client cache's invalidations, waits briefly for further ones, and renews its lease.
+struct poll_cache {
+  std::string cache;
+  std::vector<cache_position> leases{};  ///< The node ignores those of other nodes.
+  milliseconds max_staleness = max_cache_lease;
+  bool release = false;  ///< Ends the lease instead.
+
+  using response_type = cache_lease;
+  static constexpr operation traits() { return {.access = access_mode::privileged_read, .needs = prerequisite::none}; }
 };
 
 /// Lists the caches that are registered on this node.
@@ -145,6 +180,7 @@ struct listen {
 struct ask_nodes {
   std::string node;  ///< empty = all
   std::string channel, body;
+  bool each_instance = false;  ///< Calls one handler of each instance on those nodes.
 
   using response_type = node_answer;
   static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::none}; }
@@ -154,6 +190,7 @@ struct ask_nodes {
 /// Registers the caller as the channel's handler, and then streams question_out.
 struct take_questions {
   std::string channel;
+  std::string client_id{}, instance{};  ///< Both are empty for the node's anonymous handler.
 
   using response_type = done;
   static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::none}; }
@@ -173,6 +210,6 @@ struct answer_question {
 };
 
 using message_requests = type_list<register_cache, invalidate_cache, list_caches, publish, listen, ask_nodes,
-                                   take_questions, answer_question>;
+                                   take_questions, answer_question, poll_cache>;
 
 }  // namespace coterie::wire

@@ -241,12 +241,15 @@ struct user_question {
   std::uint64_t id = 0;  ///< chosen by the asking node
   std::string channel, body;
   std::chrono::milliseconds patience{0};  ///< so long the asking node waits
+  bool each_instance = false;             ///< Earlier versions ignore this, and answer once for the node.
 };
 
 struct user_answer {
   std::uint64_t id = 0;
   answer_kind what{};
-  std::string body;  ///< or why there is none
+  std::string body;                       ///< or why there is none
+  std::optional<std::string> instance{};  ///< Without it, the answer applies to the whole node.
+  std::vector<std::string> roster{};      ///< If not empty, the message only lists the instances whose answers follow.
 };
 
 /// To the leader: may any one machine go now?

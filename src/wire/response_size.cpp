@@ -55,6 +55,11 @@ std::size_t response_size(const response& r) {
                         [](const message_out& x) { return x.body.size(); },
                         [](const question_out& x) { return x.body.size(); },
                         [](const node_answer& x) { return x.body.size(); },
+                        [](const cache_lease& x) {
+                          std::size_t n = 0;
+                          for (const auto& change : x.changes) n += change.size();
+                          return n;
+                        },
                         [](const invalidation_out& x) {
                           return (x.key ? x.key->size() : 0) + (x.copy && x.copy->value ? x.copy->value->size() : 0);
                         },

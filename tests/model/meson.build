@@ -1,6 +1,6 @@
 # Protocols in small, every order of events tried. Change a protocol only together with its model.
 foreach name : [
-  'ahead', 'client_leases', 'client_polls', 'client_writes',
+  'ahead', 'cache_leases', 'client_leases', 'client_polls', 'client_writes',
   'founding', 'genesis', 'grace', 'jobs', 'locks', 'sessions', 'shares', 'voters',
 ]
   model = executable('model_' + name, name + '.cpp', cpp_args: '-w', override_options: ['werror=false', 'optimization=2'])

@@ -91,6 +91,8 @@ result<runtime::driver_options> driver_options_of(const node_options& o, const s
   if (!id) return tl::unexpected(id.error());
   d.engine.gives_up = *id;
   std::error_code ec;
+  if (!o.local_home.empty()) d.engine.data_directory = absolute(o.local_home, ec).string();
+  if (ec) return fail(errc::bad_argument, fmt::format("{}: {}", o.local_home.string(), ec.message()));
   if (!o.shared_home.empty()) d.engine.shared_home = absolute(o.shared_home, ec).string();
   if (ec) return fail(errc::bad_argument, fmt::format("{}: {}", o.shared_home.string(), ec.message()));
   if (const auto a = address::parse(o.http); !a && !o.http.empty()) return tl::unexpected(a.error());

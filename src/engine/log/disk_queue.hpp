@@ -34,6 +34,8 @@ struct cursor_saved {
 
 /// Whether the node is passive after a restart.
 struct activity_saved {};
+/// The next start will know that this node grants cache leases.
+struct grantor_saved {};
 
 struct chunk_saved {
   node_id from;
@@ -46,7 +48,7 @@ struct end_saved {
 };
 
 using write_waiter = std::variant<nobody, raft_persist, genesis_persist, cursor_saved, activity_saved, chunk_saved,
-                                  snapshot_installed, end_saved>;
+                                  snapshot_installed, end_saved, grantor_saved>;
 
 class disk_queue {
  public:

@@ -131,8 +131,8 @@ void keep_what_follows(const disk::image& image, recovered_state& r) {
 constexpr std::array<std::string_view, 5> end_names = {"left", "removed", "outdated", "given up", "forgotten"};
 constexpr std::string_view former_key = "former", others_key = "other_clusters";
 
-// meta keys: identity, node_key, boot_epoch, ended, acceptor, data_groups, level_held, passive, former, other_clusters;
-// of the log hard_state, log_base, applied.
+// meta keys: identity, node_key, boot_epoch, ended, acceptor, data_groups, level_held, passive, former, other_clusters,
+// lease_grantor; of the log hard_state, log_base, applied.
 result<void> load_log(const disk::image& image, recovered_state& r, bool salvage) {
   const auto in_meta = [&](std::string_view what) { return find(image.meta, as_text(log_meta_key(what))); };
   if (const auto* v = in_meta("hard_state")) {
@@ -310,6 +310,7 @@ disk::op mark(std::string_view what, bool there) {
 }  // namespace
 
 disk::op mark_level_held(bool held) { return mark("level_held", held); }
+disk::op mark_lease_grantor() { return mark("lease_grantor", true); }
 bool was_passivated(const disk::image& image) { return find(image.meta, "passive") != nullptr; }
 disk::op mark_passive(bool passive) { return mark("passive", passive); }
 
@@ -438,6 +439,7 @@ result<void> load_living(const disk::image& image, const bytes& identity, recove
   r.self = *id;
   r.boot = boot_epoch(*last + 1);
   r.level_held = find(image.meta, "level_held") != nullptr;
+  r.lease_grantor = find(image.meta, "lease_grantor") != nullptr;
   r.passive = was_passivated(image);
   if (const auto* v = find(image.meta, "node_key")) r.node_key = copy(*v);
   if (const auto* v = find(image.meta, others_key)) r.other_clusters = copy(*v);

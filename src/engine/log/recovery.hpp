@@ -59,6 +59,8 @@ disk::op mark_ended(end_of_identity);
 disk::op keep_node_key(byte_view);
 /// An operator keeps the cluster at its feature level, by this node.
 disk::op mark_level_held(bool);
+/// Records that this node grants leases to client caches.
+disk::op mark_lease_grantor();
 /// Somebody wants the node passive, also after a restart.
 disk::op mark_passive(bool);
 bool was_passivated(const disk::image&);
@@ -94,7 +96,7 @@ struct recovered_state {
   /// Then this is no state to start from before it is healed (healer.hpp): `state` is empty, and the entries are those
   /// that are whole up to the end of the log, without a gap.
   std::optional<damage> damaged;
-  bool level_held = false, passive = false;
+  bool level_held = false, passive = false, lease_grantor = false;
   bytes node_key;        ///< that this identity signs with, as it was drawn; empty = none yet
   std::string left_out;  ///< why salvage() left some entries out
   std::optional<former_cluster> former;

@@ -7,6 +7,7 @@
 
 #include "base/overloaded.hpp"
 #include "engine/node/node.hpp"
+#include "engine/services/jobs/schedule_times.hpp"
 #include "machine/check.hpp"
 
 namespace coterie::engine {
@@ -95,6 +96,9 @@ void node::on_call(call& c) {
                  [&](const wire::get_status&) { ctx.reply(id, report.status()); },
                  [&](const wire::get_members& x) { ctx.reply(id, report.members(x.places)); },
                  [&](const wire::get_services&) { overview.get(id, replica); },
+                 [&](const wire::get_directories&) {
+                   ctx.reply(id, wire::directories{opt.data_directory, opt.shared_home});
+                 },
                  [&](const wire::get_plugins&) { ctx.reply(id, plugins.report()); },
                  [&](const wire::get_replaceable&) { gate.ask(id, deadline); },
                  [&](const wire::wait_members& x) {
@@ -159,6 +163,7 @@ void node::on_call(call& c) {
                    if (local_jobs.has(x.id)) return local_jobs.order(id, x.id, x.what);
                    intake.add(id, for_caller(machine::order_job{x.id, x.what}), timeout);
                  },
+                 [&](const wire::get_schedule_times& x) { answer_with(next_schedule_times(ctx, x)); },
                  [&](const wire::get_successes&) { job_lists.successes(id, replica); },
                  [&](const wire::add_runner& x) { jobs.add_runner(id, x); },
                  [&](const wire::set_places& x) { jobs.set_places(id, x); },
@@ -273,6 +278,7 @@ void node::on_call(call& c) {
                    if (!x.guard) return bus.invalidate(id, x, deadline);
                    with_lock(id, *x.guard, timeout, [this, id, x, deadline](duration) { reads.wait(id, x, deadline); });
                  },
+                 [&](const wire::poll_cache& x) { bus.poll_cache(id, x); },
                  [&](const wire::list_caches&) { ctx.reply(id, wire::cache_list{bus.caches(~0ull)}); },
                  [&](const wire::publish& x) { bus.publish(id, x); },
                  [&](const wire::listen& x) { bus.listen(id, x); },

@@ -144,7 +144,7 @@ struct parts {
   coterie::engine::queue_orders queue_orders{ctx, outbox, replica};
   snapshot_calls snapshots{ctx};
   token_lists tokens{ctx};
-  coterie::engine::bus bus{ctx, links, members, replica};
+  coterie::engine::bus bus{ctx, links, members, replica, disk, initial.lease_grantor};
   coterie::engine::questions questions{ctx, links, members, names};
   cache_agreement cache_settings{ctx, {members, names, bus, events}};
   coterie::engine::overview overview{ctx, {links, members, names, journals, bus, events}};

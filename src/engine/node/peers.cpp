@@ -132,7 +132,7 @@ void node::on_peer(node_id from, wire::peer_message what) {
                  [&](const wire::invalidation_pull& m) { bus.on_pull(from, m); },
                  [&](const wire::invalidation_gone& m) { bus.on_gone(from, m); },
                  [&](const wire::user_message& m) { bus.on_message(from, m); },
-                 [&](wire::user_question& m) { questions.on_question(from, std::move(m)); },
+                 [&](const wire::user_question& m) { questions.on_question(from, m); },
                  [&](wire::user_answer& m) { questions.on_answer(from, std::move(m)); },
              },
              what);

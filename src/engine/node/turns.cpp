@@ -97,6 +97,7 @@ void node::on_written(std::uint64_t sequence) {
                    },
                    [&](const cursor_saved& x) { journals.on_saved(x, *replica); },
                    [&](const activity_saved&) { activity.on_saved(); },
+                   [&](const grantor_saved&) { bus.on_grantor_saved(); },
                    [&](const chunk_saved& x) { healer ? healer->on_chunk_saved(x) : replica->on_chunk_saved(x); },
                    [&](const snapshot_installed&) { healer ? on_healed() : replica->on_state_written(); },
                    [&](const end_saved& x) {

@@ -128,6 +128,13 @@ void remove_token(exchange& x) {
   x.ask(wire::remove_token{x.name}, [&x](const wire::done&) { x.reply(); });
 }
 
+void show_directories(exchange& x) {
+  x.ask(wire::get_directories{}, [&x](const wire::directories& d) {
+    const auto path = [](const std::string& p) { return p.empty() ? json() : json(p); };
+    x.reply({{"data", path(d.data)}, {"shared", path(d.shared)}});
+  });
+}
+
 void describe(exchange& x) { x.reply("application/json", openapi(), ""); }
 
 void explain(exchange& x) {
@@ -145,6 +152,8 @@ std::span<const route> cluster_routes() {
   static constexpr route rows[] = {
       {.method = "GET", .path = "status", .needs = role::read, .serve = show_status,
        .help = "Get the status of this node and its cluster.", .answer = "status"},
+      {.method = "GET", .path = "directories", .needs = role::read, .serve = show_directories,
+       .help = "Get the paths of this node's data directory and shared directory.", .answer = "directories"},
       {.method = "GET", .path = "members", .needs = role::read, .serve = list_members,
        .help = "List the members of the cluster.", .answer = "member_list"},
       {.method = "GET", .path = "events", .needs = role::read, .serve = list_events,

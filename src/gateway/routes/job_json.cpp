@@ -49,6 +49,8 @@ std::vector<calendar::day_off> excluded_days(const arguments& a) {
   return days;
 }
 
+}  // namespace
+
 calendar::schedule schedule_from(const arguments& a) {
   const bool is_cron = a.has("cron"), repeats = a.has("every_ms");
   if (const auto n = int(is_cron) + int(repeats) + int(a.has("at")); n > 1 || (n == 0 && !a.has("after")))
@@ -72,8 +74,6 @@ calendar::schedule schedule_from(const arguments& a) {
   s.dst.overlap = a.word("dst_overlap", {"automatic", "first", "both"}, s.dst.overlap);
   return s;
 }
-
-}  // namespace
 
 machine::job_config job_config_of(const arguments& a) {
   a.need({"runner"});

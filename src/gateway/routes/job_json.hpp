@@ -6,6 +6,8 @@
 
 namespace coterie::gateway {
 
+/// Reads the fields that the shapes job_order and schedule_query share.
+calendar::schedule schedule_from(const arguments&);
 /// Of the shape job_order.
 machine::job_config job_config_of(const arguments&);
 json json_of_params(const machine::job_params&);

@@ -103,6 +103,19 @@ void show_output(exchange& x) {
   });
 }
 
+void list_schedule_times(exchange& x) {
+  const auto a = x.body("schedule_query");
+  a.need({"from"});
+  if (int(a.has("cron")) + int(a.has("every_ms")) + int(a.has("at")) != 1)
+    refuse(errc::bad_argument, "invalid schedule: specify exactly one of 'cron', 'every_ms' and 'at'");
+  x.ask(wire::get_schedule_times{schedule_from(a), *a.time("from"), a.number<std::uint32_t>("count", 1)},
+        [&x](const wire::schedule_times& found) {
+          auto times = json::array();
+          for (const auto t : found.times) times.push_back(rfc3339(t));
+          x.reply({{"times", std::move(times)}});
+        });
+}
+
 void run_job(exchange& x) { start_job(x, machine::job_order::run); }
 void cancel_runs(exchange& x) { order_for_job(x, machine::job_order::cancel); }
 
@@ -132,6 +145,9 @@ std::span<const route> job_routes() {
       {.method = "GET", .path = "output/", .needs = role::read, .serve = show_output,
        .help = "Get the output of a job's latest finished run, or of the run that has the fencing token `fence`.",
        .options = "fence", .answer = "run_output"},
+      {.method = "POST", .path = "schedule", .needs = role::read, .serve = list_schedule_times,
+       .help = "Compute the next times of a schedule, without creating a job.", .body = "schedule_query",
+       .answer = "schedule_times"},
   };
   // clang-format on
   return rows;

@@ -1,5 +1,6 @@
 // What goes from node to node without the log: messages, questions, and invalidations of caches.
 #include <algorithm>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -67,17 +68,29 @@ void publish(exchange& x) {
 
 void listen(exchange& x) { x.start<message_lines>(); }
 
+/// Omits nodes without a handler. An instance that has handlers on several nodes keeps one result, a reply if possible.
+void keep_one_per_instance(std::vector<wire::node_answer>& all) {
+  std::erase_if(all, [](const auto& a) { return a.what == wire::answer_kind::nobody; });
+  std::ranges::sort(all, {}, [](const auto& a) { return std::tie(a.instance, a.what, a.node); });
+  const auto repeated = std::ranges::unique(
+      all, [](const auto& a, const auto& b) { return !a.instance.empty() && a.instance == b.instance; });
+  all.erase(repeated.begin(), repeated.end());
+}
+
 void ask(exchange& x) {
-  x.follow(wire::ask_nodes{x.query.text("node"), x.name, std::move(x.asked.body)},
-           [&x, all = std::vector<wire::node_answer>()](const wire::response& r, bool last) mutable {
+  const bool each_instance = x.query.flag("instances");
+  x.follow(wire::ask_nodes{x.query.text("node"), x.name, std::move(x.asked.body), each_instance},
+           [&x, each_instance, all = std::vector<wire::node_answer>()](const wire::response& r, bool last) mutable {
              if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
              if (const auto* one = std::get_if<wire::node_answer>(&r)) all.push_back(*one);
              if (!last) return;
-             std::ranges::sort(all, {}, &wire::node_answer::node);
+             if (each_instance) keep_one_per_instance(all);
+             std::ranges::sort(all, {}, [](const auto& a) { return std::tie(a.node, a.instance); });
              json items;
              for (const auto& one : all) {
                auto j = render::to_json(one);
                j.erase("body");
+               if (!one.instance.empty()) j["instance"] = one.instance;
                render::put_bytes(j, "body", one.body);
                items.push_back(std::move(j));
              }
@@ -86,6 +99,26 @@ void ask(exchange& x) {
 }
 
 void follow_cache(exchange& x) { x.start<cache_lines>(); }
+
+void renew_cache_lease(exchange& x) {
+  const auto body = x.body("cache_poll");
+  wire::poll_cache request{
+      x.name, {}, body.span("max_staleness_ms").value_or(wire::max_cache_lease), body.flag("release")};
+  for (const auto& one : body.list("leases", "cache_position")) {
+    one.need({"lease", "position"});
+    request.leases.push_back({one.number("lease"), one.number("position")});
+  }
+  x.ask(std::move(request), [&x](const wire::cache_lease& l) {
+    auto changes = json::array();
+    for (const auto& change : l.changes)
+      render::put_bytes(changes.emplace_back(json::object()), change.is_tag ? "mark" : "key", change.name);
+    x.reply({{"lease", l.at.lease == 0 ? json() : json(fmt::to_string(l.at.lease))},
+             {"position", l.at.position},
+             {"valid_ms", l.valid.count()},
+             {"reset", l.reset},
+             {"invalidated", std::move(changes)}});
+  });
+}
 
 void invalidate(exchange& x) {
   if (x.query.has("mark") && x.query.text("mark").empty())
@@ -109,11 +142,14 @@ std::span<const route> message_routes() {
        .options = "remote client", .lines = "message_line omitted_line"},
       // This request waits for an application, so its age says nothing about the load of the node.
       {.method = "POST", .path = "questions/", .needs = role::write, .serve = ask,
-       .help = "Send the body as a request to one node or all nodes, and collect their replies.", .options = "node",
-       .body = "bytes", .answer = "answer_list", .sheddable = false},
+       .help = "Send the body as a request to one node or all nodes, and collect their replies.",
+       .options = "node instances", .body = "bytes", .answer = "answer_list", .sheddable = false},
       {.method = "GET", .path = "caches/", .needs = role::read, .serve = follow_cache,
        .help = "Subscribe to a cache's invalidations. The subscription is active from the first reset line.",
        .lines = "reset_line invalidated_line verified_line"},
+      {.method = "POST", .path = "leases/caches/", .needs = role::read, .serve = renew_cache_lease,
+       .help = "Acknowledge and receive the invalidations of a client cache, and renew its lease.",
+       .body = "cache_poll", .answer = "cache_lease", .most_body = 8u << 10, .sheddable = false},
       {.method = "DELETE", .path = "caches/", .needs = role::write, .serve = invalidate,
        .help = "Invalidate a key, a cache tag or the whole cache on all nodes.", .options = "key mark wait",
        .status = 204},

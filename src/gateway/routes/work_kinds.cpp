@@ -5,6 +5,7 @@
 #include "gateway/routes/job_json.hpp"
 #include "gateway/routes/table.hpp"
 #include "gateway/routes/work.hpp"
+#include "machine/check.hpp"
 #include "render/items.hpp"
 
 namespace coterie::gateway {
@@ -124,7 +125,7 @@ class job_runner final : public work {
 class answerer final : public work {
  public:
   explicit answerer(exchange& of) : work(of, false) {
-    x.follow(wire::take_questions{x.name}, [this](const wire::response& r, bool) {
+    x.follow(registration(), [this](const wire::response& r, bool) {
       if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
       const auto* q = std::get_if<wire::question_out>(&r);
       q != nullptr ? on_question(*q) : say_ready();
@@ -132,6 +133,17 @@ class answerer final : public work {
   }
 
  private:
+  wire::take_questions registration() const {
+    const auto client = x.client_id();
+    if (client.empty()) {
+      if (x.query.has("instance")) refuse(errc::bad_argument, "'instance' can be used only with 'client'");
+      return {x.name};
+    }
+    const auto instance = x.query.text("instance", client);
+    if (const auto ok = machine::check_name("instance", instance); !ok) throw problem_of(ok.error());
+    return {x.name, client, instance};
+  }
+
   void on_question(const wire::question_out& q) {
     constexpr std::size_t most_unanswered = 10'000;
     if (x.is_slow() || is_ended_)
@@ -231,7 +243,8 @@ std::span<const route> worker_routes() {
        .body = "result", .lines = "ready_line work_line stop_line refused_line", .body_goes_on = true},
       {.method = "POST", .path = "work/questions/", .needs = role::write, .serve = work_on_questions,
        .help = "Register as a channel's request/reply handler on this node, and receive its requests.",
-       .body = "result", .lines = "ready_line work_line refused_line", .body_goes_on = true},
+       .options = "client instance", .body = "result", .lines = "ready_line work_line refused_line",
+       .body_goes_on = true},
       {.method = "POST", .path = "work/journals/", .needs = role::write, .serve = work_on_journal,
        .help = "Consume a journal in batches. This node stores the consumer's position.",
        .options = "consumer limit client", .body = "result", .lines = "ready_line work_line gap_line refused_line",

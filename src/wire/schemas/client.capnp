@@ -12,6 +12,7 @@ using import "common.capnp".LockUse;
 using import "common.capnp".CacheInfo;
 using import "common.capnp".CacheCopy;
 using import "command.capnp".JobOrderKind;
+using import "command.capnp".Schedule;
 using import "command.capnp".ScheduleJob;
 using import "command.capnp".FinishRun;
 using import "command.capnp".JournalItem;
@@ -266,9 +267,12 @@ struct Request $C.variant("wire") {
       node @126 :Text $C.name;  # empty = all that are alive
       channel @127 :Text $C.name;
       body @128 :Data;
+      eachInstance @189 :Bool;
     }
     takeQuestions :group {  # this client answers what is asked on the channel
       channel @129 :Text $C.name;
+      clientId @190 :Text $C.name $C.omitEmpty;
+      instance @191 :Text $C.name $C.omitEmpty;
     }
     answerQuestion :group {
       question @130 :UInt64;
@@ -328,6 +332,13 @@ struct Request $C.variant("wire") {
     watchClients @186 :Text $C.name $C.member("application");
     setInstanceState @187 :Sessions.PassivateInstance $C.member("change");
     revokeSession @188 :UInt64 $C.member("session");
+    pollCache @192 :SessionCalls.PollCache;
+    getDirectories @193 :Void;
+    getScheduleTimes :group {
+      when @194 :Schedule;
+      from @195 :Int64;
+      max @196 :UInt32;
+    }
   }
 }
 
@@ -709,6 +720,7 @@ struct Response $C.variant("wire") {
       kind @100 :UInt8 $C.member("what") $C.last("busy");
       body @101 :Data;  # or why there is none
       sent @110 :Bool;  # the question was
+      instance @133 :Text $C.omitEmpty;
     }
     question :group $C.type("question_out") {  # takeQuestions, each; answerQuestion ends it
       id @102 :UInt64 $C.member("question");
@@ -744,5 +756,11 @@ struct Response $C.variant("wire") {
       clients @131 :List(SessionCalls.ClientInfo);
       hasMore @132 :Bool;
     }
+    cacheLease @134 :SessionCalls.CacheLease;
+    directories :group {
+      data @135 :Data;
+      shared @136 :Data;
+    }
+    scheduleTimes @137 :List(Int64) $C.member("times");
   }
 }

@@ -231,11 +231,14 @@ struct Peer {
       channel @89 :Text;
       body @90 :Data;
       patienceMs @91 :Int64;  # so long the sender waits for the answer
+      eachInstance @108 :Bool;
     }
     userAnswer :group {
       id @92 :UInt64;
       kind @93 :UInt8;
       body @94 :Data;  # or why there is none
+      instance @109 :Text;  # If it is null, the answer applies to the whole node.
+      roster @110 :List(Text);  # If it is not empty, the message only lists the instances whose answers follow.
     }
     gateQuestion @96 :UInt64;  # to the leader: whether any one machine may go now. Newer than level 3
     gateReport :group {

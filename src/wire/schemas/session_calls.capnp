@@ -81,3 +81,27 @@ struct ClientInfo {
   entries @12 :UInt64;
   runs @13 :UInt64;
 }
+
+struct CachePosition {
+  lease @0 :UInt64;
+  position @1 :UInt64;
+}
+
+struct PollCache {
+  cache @0 :Text $C.name;
+  leases @1 :List(CachePosition);
+  maxStaleness @2 :Int64;  # milliseconds
+  release @3 :Bool;
+}
+
+struct CacheChange {
+  name @0 :Data;
+  isTag @1 :Bool;
+}
+
+struct CacheLease {
+  at @0 :CachePosition;
+  valid @1 :Int64;  # milliseconds
+  reset @2 :Bool;
+  changes @3 :List(CacheChange);
+}

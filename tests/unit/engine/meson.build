@@ -1,8 +1,10 @@
 sources = files(
   'activity_test.cpp',
   'bus_test.cpp',
+  'cache_leases_test.cpp',
   'calls_test.cpp',
   'clients_test.cpp',
+  'client_queries_test.cpp',
   'clock_test.cpp',
   'clones_test.cpp',
   'cluster_test.cpp',
@@ -12,6 +14,7 @@ sources = files(
   'founding_test.cpp',
   'gate_test.cpp',
   'healer_test.cpp',
+  'instance_questions_test.cpp',
   'job_calls_test.cpp',
   'job_intake_test.cpp',
   'job_outage_test.cpp',

@@ -37,6 +37,12 @@ const std::vector<node_id>& bus::live() {
 
 // ---- caches --------------------------------------------------------------------------------------------------------
 
+bool bus::admit(call_id id, const std::string& cache) {
+  if (caches_.contains(cache) || caches_.size() < max_caches) return true;
+  ctx_.refuse(id, errc::limit, fmt::format("this node has reached its limit of {} registered caches", max_caches));
+  return false;
+}
+
 void bus::register_cache(call_id id, const wire::register_cache& r) {
   if (auto ok = machine::check_name("cache", r.cache); !ok) return ctx_.reply(id, ok.error());
   if (r.unbounded) {
@@ -45,9 +51,7 @@ void bus::register_cache(call_id id, const wire::register_cache& r) {
              fmt::format("cache {} has neither an expiry nor a limit: its memory use can grow without bound", r.cache));
   }
   if (r.local) return ctx_.reply(id, wire::done{});
-  if (!caches_.contains(r.cache) && caches_.size() >= max_caches)
-    return ctx_.refuse(id, errc::limit,
-                       fmt::format("this node has reached its limit of {} registered caches", max_caches));
+  if (!admit(id, r.cache)) return;
   const bool is_told = r.max_staleness > 0ms;
   auto& cache = caches_[r.cache];
   cache.streams.emplace(id, is_told);
@@ -62,6 +66,7 @@ void bus::deliver(const std::string& cache, const std::optional<std::string>& ke
   if (seen_.size() < 10'000) seen_.push_back({cache, key, origin});
   const auto it = caches_.find(cache);
   if (it == caches_.end()) return;
+  leases_.record(cache, key, mark);
   const auto* m = members_.find(origin);
   for (const auto& [id, is_told] : it->second.streams)
     if (id.value != except)
@@ -103,8 +108,12 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
   const auto& others = live();
   for (const auto n : others) links_.send(n, wire::invalidations{ctx_.boot, std::vector(1, v)});
   deliver(i.cache, i.key, ctx_.self, i.except, i.copy, i.mark);
-  if (!i.wait || others.empty()) return ctx_.reply(id, wire::done{});
-  waits_[i.cache].open.emplace(v.seq, waiting{id, {others.begin(), others.end()}, deadline});
+  if (!i.wait) return ctx_.reply(id, wire::done{});
+  std::set<node_id> missing(others.begin(), others.end());
+  for (const auto& [grantor, expiry] : grantors_.departed()) missing.insert(grantor);
+  if (leases_.hold({ctx_.self, {ctx_.boot, i.cache, v.seq}})) missing.insert(ctx_.self);
+  if (missing.empty()) return ctx_.reply(id, wire::done{});
+  waits_[i.cache].open.emplace(v.seq, waiting{id, std::move(missing), deadline});
   wait_of_.emplace(id, std::pair(i.cache, v.seq));
   wait_deadlines_.emplace(deadline, i.cache, v.seq);
   wake_ = std::min(wake_, deadline);
@@ -135,10 +144,15 @@ bus::progress& bus::of(node_id origin, boot_epoch boot, const std::string& cache
 }
 
 void bus::apply(node_id from, boot_epoch boot, const wire::invalidation& v) {
+  if (v.cache.empty()) {  // See lease_grantors::announce().
+    grantors_.add(from);
+    links_.send(from, wire::invalidation_ack{boot, v.cache, v.seq});
+    return;
+  }
   const auto c = caches_.find(v.cache);
   if (c == caches_.end()) {
     if (seen_.size() < 10'000) seen_.push_back({v.cache, v.key, from});
-    if (v.want_ack) links_.send(from, wire::invalidation_ack{boot, v.cache, v.seq});
+    if (v.want_ack) acknowledge(from, {boot, v.cache, v.seq});
     progress_.erase({from, v.cache});
     behind_.erase({from, v.cache});
     return;
@@ -155,7 +169,7 @@ void bus::apply(node_id from, boot_epoch boot, const wire::invalidation& v) {
   if (p.applied < p.known) fall_behind({from, v.cache}, p);
   if (repaired) behind_.erase({from, v.cache}), trust_.hurry();
   // Never beyond a gap: somebody may wait for what is missing.
-  if (v.want_ack || repaired) links_.send(from, wire::invalidation_ack{boot, v.cache, p.applied});
+  if (v.want_ack || repaired) acknowledge(from, {boot, v.cache, p.applied});
 }
 
 void bus::fall_behind(const origin_key& key, progress& p) {
@@ -172,6 +186,7 @@ void bus::on_invalidations(node_id from, const wire::invalidations& list) {
 }
 
 void bus::on_datum(const swim::user_datum& d) {
+  grantors_.on_datum(d);
   if (!d.key.starts_with(digest_prefix) || d.origin == ctx_.self) return;
   const auto cache = d.key.substr(digest_prefix.size());
   if (!caches_.contains(cache)) return;
@@ -212,6 +227,7 @@ void bus::on_gone(node_id from, const wire::invalidation_gone& g) {
 
 void bus::on_ack(node_id from, const wire::invalidation_ack& a) {
   if (a.boot != ctx_.boot) return;
+  if (a.cache.empty()) return grantors_.on_confirmed(from);
   if (const auto w = waits_.find(a.cache); w != waits_.end()) confirm(w, from, std::min(a.seq, own_.at(a.cache).last));
 }
 
@@ -230,6 +246,7 @@ void bus::confirm(waits::iterator w, node_id from, std::uint64_t upto) {
 void bus::on_member(const swim::event& e) {
   const auto who = e.who.info.id;
   if (who == ctx_.self) return;
+  if (grantors_.update(who, is_living(e.who.state))) repeat_awaited(who);
   const auto boot = e.who.inc.epoch;
   const auto [it, first] = lives_.try_emplace(who, life{boot});
   auto& known = it->second;
@@ -247,14 +264,19 @@ void bus::on_member(const swim::event& e) {
     const auto key = *b++;
     give_up(who, key.second, progress_.at(key));
   }
+  if (!grantors_.departed().contains(who)) stop_waiting_for(who);
+  if (e.kind == swim::event_kind::left) lives_.erase(who);
+}
+
+void bus::stop_waiting_for(node_id who) {
   for (auto w = waits_.begin(); w != waits_.end();) {
     const auto last = own_.at(w->first).last;
     confirm(w++, who, last);
   }
-  if (e.kind == swim::event_kind::left) lives_.erase(who);
 }
 
 void bus::on_forgotten(node_id who) {
+  grantors_.forget(who);
   lives_.erase(who);
   auto p = progress_.lower_bound({who, {}});
   while (p != progress_.end() && p->first.first == who) {
@@ -279,7 +301,7 @@ void bus::give_up(node_id origin, const std::string& cache, progress& p) {
   behind_.erase({origin, cache});
   trust_.hurry();
   forget(origin, cache);
-  if (links_.up(origin)) links_.send(origin, wire::invalidation_ack{p.boot, cache, p.applied});
+  if (links_.up(origin)) acknowledge(origin, {p.boot, cache, p.applied});
 }
 
 void bus::forget(node_id origin, const std::string& cache) {
@@ -332,12 +354,15 @@ void bus::tell(const std::vector<cache_trust::verdict>& changed) {
 }
 
 void bus::tick() {
+  if (ctx_.now.steady >= leases_.next_wake()) settle_leases();
+  for (const auto grantor : grantors_.take_expired()) stop_waiting_for(grantor);
   if (ctx_.now.steady >= wake_) run_timers();
   if (ctx_.now.steady >= trust_.next_wake()) tell_verified();
 }
 
 // Who ceases to lead does not know any more when it had contact. A timer of its own would wake an idle node once more.
 void bus::chore() {
+  std::erase_if(caches_, [&](const auto& c) { return c.second.streams.empty() && !leases_.has(c.first); });
   trust_.hurry();
   tell_verified();
 }
@@ -367,6 +392,51 @@ void bus::run_timers() {
     end_wait(late.call, failure{errc::indeterminate,
                                 fmt::format("{} live nodes have not confirmed the invalidation yet, among them {}",
                                             late.missing.size(), m ? m->info.name : "?")});
+  }
+}
+
+// ---- client caches --------------------------------------------------------------------------------------------------
+
+void bus::poll_cache(call_id id, const wire::poll_cache& p) {
+  if (auto ok = machine::check_name("cache", p.cache); !ok) return ctx_.reply(id, ok.error());
+  if (!replica_ || replica_->machine().globals().level < level_with::cache_leases)
+    return ctx_.refuse(id, errc::not_found,
+                       fmt::format("cache leases need a formed cluster at feature level {}: see coterie cluster level",
+                                   level_with::cache_leases));
+  if (!admit(id, p.cache)) return;
+  caches_.try_emplace(p.cache);
+  leases_.poll(id, p);
+}
+
+void bus::acknowledge(node_id origin, const wire::invalidation_ack& a) {
+  if (!leases_.hold({origin, a})) links_.send(origin, a);
+}
+
+void bus::settle_leases() {
+  for (const auto& a : leases_.settle([this](const std::string& cache) { return verified_as_of(cache); })) {
+    if (a.origin == ctx_.self)
+      on_ack(a.origin, a.message);
+    else
+      links_.send(a.origin, a.message);
+  }
+}
+
+instant bus::verified_as_of(const std::string& cache) {
+  if (!replica_ || !grantors_.announce(live())) return instant::min();
+  auto verified = replica_->core().last_leader_contact();
+  for (const auto& key : behind_)
+    if (key.second == cache) verified = std::min(verified, progress_.at(key).behind_since);
+  return verified;
+}
+
+// A grantor that returns must acknowledge what it has missed. The last invalidation makes it fetch any earlier ones.
+void bus::repeat_awaited(node_id grantor) {
+  for (const auto& [cache, awaited] : waits_) {
+    const auto& ring = own_.at(cache).ring;
+    if (ring.empty()) continue;
+    auto last = ring.back();
+    last.want_ack = true;
+    links_.send(grantor, wire::invalidations{ctx_.boot, std::vector(1, last)});
   }
 }
 
@@ -441,7 +511,7 @@ bool bus::cancel(call_id id) {
     const auto it = caches_.find(c.mapped());
     it->second.streams.erase(id);
     trust_.drop(id);
-    if (it->second.streams.empty()) caches_.erase(it);
+    if (it->second.streams.empty() && !leases_.has(it->first)) caches_.erase(it);
     return true;
   }
   if (const auto c = channel_of_.extract(id)) {
@@ -454,7 +524,7 @@ bool bus::cancel(call_id id) {
     while (h != heard_.end() && h->first.first == c.mapped()) h = heard_.erase(h);
     return true;
   }
-  return drop_wait(id);
+  return leases_.cancel(id) || drop_wait(id);
 }
 
 }  // namespace coterie::engine

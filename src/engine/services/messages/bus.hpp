@@ -17,7 +17,9 @@
 #include "engine/context.hpp"
 #include "engine/links.hpp"
 #include "engine/services/fan_out.hpp"
+#include "engine/services/messages/cache_leases.hpp"
 #include "engine/services/messages/cache_trust.hpp"
+#include "engine/services/messages/lease_grantors.hpp"
 #include "swim/membership.hpp"
 #include "wire/peer.hpp"
 
@@ -25,12 +27,21 @@ namespace coterie::engine {
 
 class bus {
  public:
-  bus(context& c, links& l, swim::membership& m, const std::optional<replica>& r)
-      : ctx_(c), links_(l), members_(m), trust_(c, r, m), to_listeners_(c) {}
+  bus(context& c, links& l, swim::membership& m, const std::optional<replica>& r, disk_queue& d, bool was_grantor)
+      : ctx_(c),
+        links_(l),
+        members_(m),
+        replica_(r),
+        trust_(c, r, m),
+        leases_(c, was_grantor),
+        grantors_(c, l, m, d),
+        to_listeners_(c) {}
 
   // caches
   void register_cache(call_id, const wire::register_cache&);
   void invalidate(call_id, const wire::invalidate_cache&, instant deadline);
+  void poll_cache(call_id, const wire::poll_cache&);
+  void on_grantor_saved() { grantors_.on_saved(); }
   /// The first so many.
   std::vector<wire::cache_info> caches(std::size_t max) const;
   /// Calls f(name, digest of its settings) for those whose callers said it.
@@ -63,7 +74,9 @@ class bus {
   void look_back() { tell(trust_.look_back()); }
   void tick();
   void chore();
-  instant next_wake() const { return std::min({wake_, trust_.next_wake(), to_listeners_.next_wake()}); }
+  instant next_wake() const {
+    return std::min({wake_, trust_.next_wake(), leases_.next_wake(), grantors_.next_wake(), to_listeners_.next_wake()});
+  }
   /// When this node had contact with a majority, as its caches go by; while there are any.
   instant heard() const { return trust_.heard(); }
   /// What was invalidated here since the last call: (cache, key, origin), for the event stream.
@@ -122,6 +135,12 @@ class bus {
   void forget(node_id origin, const std::string& cache);  ///< the whole cache, for what that origin may have said
   void fall_behind(const origin_key&, progress&);
   void tell(const std::vector<cache_trust::verdict>&);
+  void acknowledge(node_id origin, const wire::invalidation_ack&);
+  void settle_leases();
+  instant verified_as_of(const std::string& cache);
+  void stop_waiting_for(node_id);
+  void repeat_awaited(node_id);
+  bool admit(call_id, const std::string& cache);
   void tell_verified();
   void run_timers();
   const std::vector<node_id>& live();
@@ -134,7 +153,10 @@ class bus {
   context& ctx_;
   links& links_;
   swim::membership& members_;
+  const std::optional<replica>& replica_;
   cache_trust trust_;
+  cache_leases leases_;
+  lease_grantors grantors_;
   std::map<std::string, local_cache> caches_;
   std::map<call_id, std::string> cache_of_;  // the cache of each caller in caches_
   std::map<std::string, own_ring> own_;

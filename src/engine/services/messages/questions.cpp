@@ -41,7 +41,7 @@ void questions::ask(call_id call, const wire::ask_nodes& a, duration patience) {
 
   const auto id = ctx_.random.next();
   const auto deadline = ctx_.now.steady + patience;
-  const auto q = asked_.emplace(id, question{call, a.channel, a.body, deadline, patience}).first;
+  const auto q = asked_.emplace(id, question{call, a.channel, a.body, deadline, patience, a.each_instance}).first;
   asked_by_.emplace(call, id);
   deadlines_.emplace(deadline, id);
   asked_bytes_ += a.body.size();
@@ -70,7 +70,8 @@ void questions::send(std::uint64_t id, question& q) {
   for (auto& [who, a] : q.open) {
     if (a.sent) continue;
     own |= who == ctx_.self;
-    a.sent = who == ctx_.self || links_.send(who, wire::user_question{id, q.channel, q.body, left});  // else it dials
+    a.sent = who == ctx_.self ||
+             links_.send(who, wire::user_question{id, q.channel, q.body, left, q.each_instance});  // else it dials
     if (!a.sent) ++waiting;
   }
   if (waiting > 0)
@@ -78,13 +79,17 @@ void questions::send(std::uint64_t id, question& q) {
   else
     unsent_.erase(id);
   // It may be answered at once, and over then.
-  if (own) on_question(ctx_.self, {id, q.channel, q.body, left});
+  if (own) on_question(ctx_.self, {id, q.channel, q.body, left, q.each_instance});
 }
 
 void questions::tell(question_map::iterator q, node_id who, wire::answer_kind what, std::string body) {
   const auto told = q->second.open.extract(who);
   if (!told) return ctx_.stats.add("question.late_answer");
-  --open_;
+  const auto& instances = told.mapped().instances;
+  open_ -= 1 + instances.size();
+  for (const auto& instance : instances)
+    ctx_.reply(q->second.call, wire::node_answer{names_.of(who), what, body, true, instance}, false);
+  if (!instances.empty()) return;
   ctx_.reply(q->second.call, wire::node_answer{names_.of(who), what, std::move(body), told.mapped().sent}, false);
 }
 
@@ -96,7 +101,7 @@ void questions::end_if_told(std::uint64_t id) {
 }
 
 void questions::end(question_map::iterator q) {
-  open_ -= q->second.open.size();
+  for (const auto& [who, a] : q->second.open) open_ -= 1 + a.instances.size();
   asked_bytes_ -= q->second.body.size();
   asked_by_.erase(q->second.call);
   deadlines_.erase({q->second.deadline, q->first});
@@ -107,59 +112,100 @@ void questions::end(question_map::iterator q) {
 void questions::on_answer(node_id from, wire::user_answer a) {
   const auto q = asked_.find(a.id);
   if (q == asked_.end()) return ctx_.stats.add("question.late_answer");
-  tell(q, from, a.what, std::move(a.body));
-  end_if_told(a.id);
+  if (a.instance || !a.roster.empty())
+    on_instance_answer(q->second, from, std::move(a));
+  else
+    tell(q, from, a.what, std::move(a.body));
+  end_if_told(q->first);
+}
+
+void questions::on_instance_answer(question& q, node_id from, wire::user_answer a) {
+  const auto found = q.open.find(from);
+  if (found == q.open.end()) return ctx_.stats.add("question.late_answer");
+  auto& instances = found->second.instances;
+  for (auto& instance : a.roster)
+    if (instances.insert(std::move(instance)).second) ++open_;
+  // If the roster was lost, the whole node is reported as late, so that the result does not appear complete.
+  if (!a.instance || instances.erase(*a.instance) == 0) return;
+  --open_;
+  ctx_.reply(q.call, wire::node_answer{names_.of(from), a.what, std::move(a.body), true, *a.instance}, false);
+  if (instances.empty()) open_ -= q.open.erase(from);
 }
 
 // ---- the answering node -------------------------------------------------------------------------------------------
 
 void questions::take(call_id call, const wire::take_questions& t) {
   if (auto ok = check_channel(ctx_.opt->messages, t.channel); !ok) return ctx_.reply(call, ok.error());
-  if (!takers_.emplace(t.channel, call).second)
-    return ctx_.refuse(
-        call, errc::exists,
-        fmt::format("this node already has a request handler for {}: stop that handler first", t.channel));
+  auto& handlers = takers_[t.channel];
+  if (std::ranges::find(handlers, t.client_id, &handler::client_id) != handlers.end())
+    return ctx_.refuse(call, errc::exists,
+                       fmt::format("this {} already has a request handler for {}: stop that handler first",
+                                   t.client_id.empty() ? "node" : "client", t.channel));
+  handlers.push_back({call, t.client_id, t.instance});
   channel_of_.emplace(call, t.channel);
   ctx_.reply(call, wire::done{}, false);
 }
 
-void questions::on_question(node_id from, wire::user_question q) {
-  const auto to = takers_.find(q.channel);
-  if (to == takers_.end())
-    return reply(from, q.id, wire::answer_kind::nobody, fmt::format("it has no request handler for {}", q.channel));
-  if (tasks_.size() >= max_tasks || task_bytes_ + q.body.size() > max_question_bytes) {
+/// Returns the handlers to call, by instance. The newest is preferred, because an older one may be shutting down.
+std::map<std::string, call_id> questions::choose_handlers(const wire::user_question& q) const {
+  std::map<std::string, call_id> chosen;
+  const auto found = takers_.find(q.channel);
+  if (found == takers_.end()) return chosen;
+  const auto& handlers = found->second;
+  if (q.each_instance) {
+    for (const auto& h : handlers) chosen[h.instance] = h.call;
+  } else {
+    const auto anonymous = std::ranges::find_if(handlers, [](const handler& h) { return h.client_id.empty(); });
+    chosen[""] = anonymous != handlers.end() ? anonymous->call : handlers.back().call;
+  }
+  return chosen;
+}
+
+void questions::on_question(node_id from, const wire::user_question& q) {
+  const auto chosen = choose_handlers(q);
+  if (chosen.empty())
+    return reply(from, {q.id, wire::answer_kind::nobody, fmt::format("it has no request handler for {}", q.channel)});
+  if (tasks_.size() + chosen.size() > max_tasks || task_bytes_ + chosen.size() * q.body.size() > max_question_bytes) {
     ctx_.stats.add("question.too_many");
-    return reply(from, q.id, wire::answer_kind::busy, "it has too many pending requests: try again later");
+    return reply(from, {q.id, wire::answer_kind::busy, "it has too many pending requests: try again later"});
   }
   const auto patience = std::clamp<duration>(q.patience, 0ms, std::chrono::hours(24));
-  const auto number = ++last_task_;
   const auto deadline = ctx_.now.steady + patience;
-  tasks_.emplace(number, task{from, q.id, to->second, deadline, q.body.size()});
-  task_deadlines_.emplace(deadline, number);
-  task_bytes_ += q.body.size();
-  ctx_.reply(to->second,
-             wire::question_out{number, std::move(q.channel), std::move(q.body), names_.of(from),
-                                std::chrono::ceil<std::chrono::milliseconds>(patience)},
-             false);
+  std::vector<std::string> roster;
+  for (const auto& [instance, by] : chosen) {
+    const auto number = ++last_task_;
+    tasks_.emplace(number, task{from, q.id, by, deadline, q.body.size(),
+                                q.each_instance ? std::optional(instance) : std::nullopt});
+    task_deadlines_.emplace(deadline, number);
+    task_bytes_ += q.body.size();
+    roster.push_back(instance);
+    ctx_.reply(by,
+               wire::question_out{number, q.channel, q.body, names_.of(from),
+                                  std::chrono::ceil<std::chrono::milliseconds>(patience)},
+               false);
+  }
+  if (q.each_instance) reply(from, {.id = q.id, .body = {}, .roster = std::move(roster)});
 }
 
 void questions::answer(call_id call, wire::answer_question a) {
   ctx_.reply(call, wire::done{});
   const auto t = tasks_.find(a.question);
   if (t == tasks_.end()) return ctx_.stats.add("question.answered_late");
-  const auto [from, id] = std::pair(t->second.from, t->second.id);
+  const auto ended = t->second;
   end(t);
   if (a.failed && a.body.size() > max_reason) a.body.resize(max_reason);
   if (const auto ok = check_body(ctx_.opt->messages, a.body); !ok && !a.failed)
-    return reply(from, id, wire::answer_kind::failed, "its reply is too long: " + ok.error().message);
-  reply(from, id, a.failed ? wire::answer_kind::failed : wire::answer_kind::answered, std::move(a.body));
+    return reply(ended.from,
+                 {ended.id, wire::answer_kind::failed, "its reply is too long: " + ok.error().message, ended.instance});
+  reply(ended.from, {ended.id, a.failed ? wire::answer_kind::failed : wire::answer_kind::answered, std::move(a.body),
+                     ended.instance});
 }
 
-void questions::reply(node_id to, std::uint64_t id, wire::answer_kind what, std::string body) {
+void questions::reply(node_id to, wire::user_answer a) {
   if (to == ctx_.self)
-    on_answer(to, {id, what, std::move(body)});
+    on_answer(to, std::move(a));
   else
-    links_.send(to, wire::user_answer{id, what, std::move(body)});
+    links_.send(to, std::move(a));
 }
 
 questions::task_map::iterator questions::end(task_map::iterator t) {
@@ -193,15 +239,18 @@ bool questions::cancel(call_id call) {
   }
   const auto channel = channel_of_.extract(call);
   if (!channel) return false;
-  takers_.erase(channel.mapped());
+  auto& handlers = takers_.at(channel.mapped());
+  std::erase_if(handlers, [&](const handler& h) { return h.call == call; });
+  if (handlers.empty()) takers_.erase(channel.mapped());
   for (auto t = tasks_.begin(); t != tasks_.end();) {
     if (t->second.by != call) {
       ++t;
       continue;
     }
-    const auto [from, id] = std::pair(t->second.from, t->second.id);
+    const auto ended = t->second;
     t = end(t);
-    reply(from, id, wire::answer_kind::gone, "its request handler stopped before it replied");
+    reply(ended.from,
+          {ended.id, wire::answer_kind::gone, "its request handler stopped before it replied", ended.instance});
   }
   return true;
 }

@@ -5,9 +5,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "engine/context.hpp"
 #include "engine/links.hpp"
@@ -28,7 +30,7 @@ class questions {
 
   // ---- the answering node
   void take(call_id, const wire::take_questions&);
-  void on_question(node_id from, wire::user_question);
+  void on_question(node_id from, const wire::user_question&);
   void answer(call_id, wire::answer_question);
 
   /// Who is gone answers nothing, and waits for nothing.
@@ -43,12 +45,14 @@ class questions {
   struct asked {
     boot_epoch boot;
     bool sent = false;
+    std::set<std::string> instances{};  // These instances of its roster have not answered yet.
   };
   struct question {
     call_id call;
     std::string channel, body;
     instant deadline;
     duration patience{};
+    bool each_instance = false;
     std::map<node_id, asked> open{};
   };
   using question_map = std::map<std::uint64_t, question>;
@@ -59,15 +63,22 @@ class questions {
     call_id by;
     instant deadline;
     std::size_t size = 0;
+    std::optional<std::string> instance{};  // It is set if each instance was asked.
   };
   using task_map = std::map<std::uint64_t, task>;
+  struct handler {
+    call_id call;
+    std::string client_id, instance;
+  };
 
   std::string obstacle(const swim::member&) const;
   void send(std::uint64_t id, question&);
   void tell(question_map::iterator, node_id, wire::answer_kind, std::string body);
   void end_if_told(std::uint64_t id);
   void end(question_map::iterator);
-  void reply(node_id to, std::uint64_t id, wire::answer_kind, std::string body);
+  void on_instance_answer(question&, node_id from, wire::user_answer);
+  std::map<std::string, call_id> choose_handlers(const wire::user_question&) const;
+  void reply(node_id to, wire::user_answer);
   task_map::iterator end(task_map::iterator);
 
   context& ctx_;
@@ -82,7 +93,7 @@ class questions {
   instant next_sending_ = instant::min();                  // the next try for unsent_
   std::size_t open_ = 0, asked_bytes_ = 0;                 // nodes that have not answered, and bodies
 
-  std::map<std::string, call_id> takers_;  // by channel
+  std::map<std::string, std::vector<handler>> takers_;  // by channel, oldest first
   std::map<call_id, std::string> channel_of_;
   task_map tasks_;
   std::set<std::pair<instant, std::uint64_t>> task_deadlines_;

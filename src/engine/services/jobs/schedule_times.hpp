@@ -1,0 +1,10 @@
+// Computes a schedule's next times for clients that run local jobs themselves.
+#pragma once
+
+#include "engine/context.hpp"
+
+namespace coterie::engine {
+
+result<wire::schedule_times> next_schedule_times(const context&, const wire::get_schedule_times&);
+
+}  // namespace coterie::engine

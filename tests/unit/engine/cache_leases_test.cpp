@@ -1,0 +1,156 @@
+// The leases of client caches, and the invalidations that wait for them.
+#include "catch.hpp"
+#include "unit/engine/expect.hpp"
+
+namespace {
+
+using namespace coterie;
+using namespace coterie::test;
+
+struct leased_cluster : active_nodes {
+  explicit leased_cluster(std::size_t n) : active_nodes(n) { run(5s); }
+
+  wire::cache_lease poll(std::size_t i, std::vector<wire::cache_position> leases = {}) {
+    const auto sent = now().steady;
+    auto granted = expect<wire::cache_lease>(ask(i, wire::poll_cache{"c", std::move(leases)}));
+    trusted_until = sent + granted.valid;
+    return granted;
+  }
+  wire::cache_position subscribe(std::size_t i) {
+    const auto granted = poll(i);
+    REQUIRE(granted.reset);
+    REQUIRE(trusted_until > now().steady);
+    return granted.at;
+  }
+  engine::call_id invalidate(std::size_t i) { return call(i, wire::invalidate_cache{"c", "k", true}, 60s); }
+  bool completes(engine::call_id id, duration limit = 30s) {
+    return run_until([&] { return answers(id).over; }, limit) && is<wire::done>(answers(id).list.front());
+  }
+  std::size_t follower() const { return (*leader() + 1) % size(); }
+
+  instant trusted_until;
+};
+
+}  // namespace
+
+TEST_CASE("an invalidation waits for the acknowledgement of a client cache") {
+  leased_cluster w(2);
+  const auto origin = GENERATE(0u, 1u);
+  const auto at = w.subscribe(1);
+  const auto id = w.invalidate(origin);
+  const auto news = w.poll(1, {at});
+  CHECK_FALSE(news.reset);
+  REQUIRE(news.changes.size() == 1);
+  CHECK(news.changes[0].name == "k");
+  CHECK_FALSE(w.completes(id, 200ms));
+  w.call(1, wire::poll_cache{.cache = "c", .leases = {news.at}, .release = GENERATE(false, true)});
+  CHECK(w.completes(id, 20ms));
+}
+
+TEST_CASE("an invalidation waits until the cache lease of a silent client expires") {
+  leased_cluster w(2);
+  const auto at = w.subscribe(1);
+  REQUIRE(w.completes(w.invalidate(0), wire::max_cache_lease));
+  CHECK(w.now().steady >= w.trusted_until);
+  CHECK(w.poll(1, {at}).reset);
+}
+
+TEST_CASE("a client cache that renews without acknowledging delays an invalidation by one lease") {
+  leased_cluster w(1);
+  const auto at = w.subscribe(0);
+  const auto id = w.invalidate(0);
+  for (int i = 0; i < 5; ++i) {
+    CHECK(w.poll(0, {at}).changes.size() == 1);
+    w.run(500ms);
+  }
+  CHECK(w.completes(id, 0ms));
+}
+
+TEST_CASE("an invalidation waits for the cache leases of an unreachable node only if it granted any") {
+  leased_cluster w(3);
+  const auto origin = *w.leader(), other = w.follower();
+  const auto other_id = w.id(other);
+  const bool has_client = GENERATE(false, true);
+  if (has_client) w.subscribe(other);
+  w.kill(other);
+  const auto early = w.invalidate(origin);
+  REQUIRE(w.run_until([&] { return is_gone(w[origin].look().members->find(other_id)->state); }));
+  const auto late = w.invalidate(origin);
+  w.run(wire::max_cache_lease - 100ms);
+  for (const auto id : {early, late}) CHECK(w.answers(id).over != has_client);
+  for (const auto id : {early, late}) CHECK(w.completes(id, 200ms));
+}
+
+TEST_CASE("a restarted node waits for its earlier cache leases only if it granted any") {
+  leased_cluster w(1);
+  const bool has_client = GENERATE(false, true);
+  if (has_client) w.subscribe(0);
+  w.kill(0);
+  w.restart(0);
+  const auto id = w.invalidate(0);
+  CHECK(w.answers(id).over != has_client);
+  CHECK(w.completes(id));
+  CHECK(w.now().steady >= w.trusted_until);
+}
+
+TEST_CASE("a cache lease does not outlast the verification of its node") {
+  leased_cluster w(3);
+  const auto isolated = w.follower();
+  auto at = w.subscribe(isolated);
+  w.cut(isolated);
+  const auto verified_until = w.now().steady + wire::max_cache_lease;
+  while (w.now().steady < verified_until) {
+    at = w.poll(isolated, {at}).at;
+    CHECK(w.trusted_until <= verified_until);
+  }
+  CHECK(w.poll(isolated, {at}).at.lease == 0);
+}
+
+TEST_CASE("a node grants no cache lease before all live nodes know that it does") {
+  leased_cluster w(2);
+  w.lose = [](std::size_t, std::size_t, const wire::peer_message& m) {
+    return std::holds_alternative<wire::invalidations>(m);
+  };
+  CHECK(w.poll(0).at.lease == 0);
+  w.lose = nullptr;
+  w.run(200ms);
+  w.subscribe(0);
+}
+
+TEST_CASE("a client cache keeps its entries when its polls alternate between nodes") {
+  leased_cluster w(2);
+  std::vector leases{w.subscribe(0), w.subscribe(1)};
+  const auto id = w.invalidate(0);
+  for (std::size_t i = 0; i < 20; ++i) {
+    const auto granted = w.poll(i % 2, leases);
+    CHECK_FALSE(granted.reset);
+    CHECK(granted.changes.size() == (i < 2 ? 1u : 0u));
+    CHECK(w.answers(id).over == (i >= 3));
+    leases[i % 2] = granted.at;
+  }
+}
+
+TEST_CASE("a client cache is reset when it is cleared or has missed too much") {
+  leased_cluster w(1);
+  const auto at = w.subscribe(0);
+  SECTION("cleared") { w.call(0, wire::invalidate_cache{"c", {}}); }
+  SECTION("behind") {
+    for (int i = 0; i < 200; ++i) w.call(0, wire::invalidate_cache{"c", std::string(1'000, 'k')});
+  }
+  const auto granted = w.poll(0, {at});
+  CHECK(granted.reset);
+  CHECK(granted.changes.empty());
+  w.run(3s);
+  CHECK(expect<wire::cache_list>(w.ask(0, wire::list_caches{})).caches.empty());
+}
+
+TEST_CASE("cache polls are refused if they are invalid or the feature level is too low") {
+  leased_cluster w(1);
+  CHECK(refusal(w.ask(0, wire::poll_cache{""})) == errc::bad_name);
+  CHECK(refusal(w.ask(0, wire::poll_cache{"c", {}, 499ms})) == errc::bad_argument);
+  CHECK(refusal(w.ask(0, wire::poll_cache{"c", std::vector<wire::cache_position>(65)})) == errc::bad_argument);
+  engine::options o;
+  o.level = level_with::cache_leases - 1;
+  active_nodes released(1, o);
+  CHECK(refusal(released.ask(0, wire::poll_cache{"c"})) == errc::not_found);
+}
