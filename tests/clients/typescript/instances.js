@@ -28,7 +28,7 @@ await test("instances are listed and watched, and their ephemeral keys end", asy
   const held = await web.lock("listed");
   const [info] = await cluster.instances("shop");
   assert.deepEqual([typeof info.session, info.instance, info.address, info.tags, info.locks],
-    ["string", "w", "w:80", tags, ["listed"]]);
+    ["number", "w", "w:80", tags, ["listed"]]);
   await eventually(() => lists.at(-1)?.length === 1);
   await held.release();
   await web.close();
@@ -103,6 +103,18 @@ await test("workers share a queue, and clients share a runner's name", async (us
   await cluster.jobs.run("tagged");
   const message = await eventually(async () => (await cluster.jobs.history("tagged"))[0]?.message);
   assert.equal(message, "y");
+});
+
+await test("an invalid backoff does not end the session", async (use) => {
+  const held = use(await cluster.lock("backoff"));
+  const queue = cluster.queue("backoff");
+  await queue.configure({ pauseMs: 3_600_000 });
+  await queue.addAll(["1e15", "-1", "NaN"]);
+  use(await queue.work(({ message }) => {
+    throw new Retry("not yet", { pauseMs: Number(message) });
+  }));
+  await eventually(async () => (await queue.info()).later === 3);
+  assert(held.valid);
 });
 
 await test("a runner also receives its node's local jobs", async (use) => {

@@ -65,8 +65,8 @@ export class Admin {
   }
 
   /** Revokes a session. Its locks and work are freed when its TTL has run out at the latest. */
-  async endSession(id: string, options: CallOptions = {}): Promise<void> {
-    await this.#send({ method: "DELETE", path: "sessions", name: id }, options);
+  async endSession(id: number, options: CallOptions = {}): Promise<void> {
+    await this.#send({ method: "DELETE", path: "sessions", name: String(id) }, options);
   }
 
   /** Takes a lock from the holder with this fencing token, which may still be working. */

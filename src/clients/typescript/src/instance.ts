@@ -11,14 +11,15 @@ import { pause } from "./waiting.js";
 
 /** One open session of an application's instance. Processes that share a name have one each. */
 export interface InstanceInfo {
-  session: string;
+  session: number;
   application: string;
   instance: string;
   /** The instance's `advertise` option. */
   address: string;
   tags: Record<string, string>;
   state: "active" | "passive" | "revoked";
-  node: string | null;
+  /** The node through which the session was opened. */
+  node: string;
   ttlMs: number;
   opened: string;
   locks: string[];

@@ -12,6 +12,8 @@ import { streamConnector, type Connector, type Report, type WorkLoop } from "./w
 
 /** How long a passivation waits for the handlers that it has asked to stop. */
 export const STOP_MS = 2_000;
+/** The longest duration that a node accepts, which is about ten years. */
+const MAX_PAUSE_MS = 316_224_000_000;
 
 const OUTCOMES = {
   done: "done", again: "retry", failed: "reject", back: "requeue", lost: "lost",
@@ -173,7 +175,9 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     await this.#changed.until(() =>
       isRefused() || (this.#isRunning && this.#lifecycle.state === "active"));
     --this.#deferred;
-    if (!session.isValid() || isRefused()) return { what: "requeue", stopped: isCancelled() };
+    // A cancelled run is not requeued, because another runner would then start it.
+    if (delivery.run && isCancelled()) return { what: "reject", stopped: true };
+    if (!session.isValid() || isRefused()) return { what: "requeue" };
 
     session.started.add(delivery.ticket);
     const result = await perform(this.#trade, delivery as W, stop, this.#report);
@@ -182,9 +186,8 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     if (what === "requeue" && this.#trade.startsOnce) what = stopped ? "reject" : "lost";
     // One invalid field would make the node refuse the results of other handlers in the same batch.
     const message = result.message && Buffer.from(result.message).toString();
-    const { pauseMs = NaN } = result;
-    const isUsable = Number.isSafeInteger(pauseMs) && pauseMs >= 0;
-    return { what, message, stopped, pauseMs: isUsable ? pauseMs : undefined };
+    const pauseMs = Math.min(result.pauseMs ?? NaN, MAX_PAUSE_MS);
+    return { what, message, stopped, pauseMs: pauseMs >= 0 ? pauseMs : undefined };
   }
 
   async #settle(task: Task, outcome: Outcome): Promise<void> {
