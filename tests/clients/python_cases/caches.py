@@ -1,17 +1,27 @@
 """Self-loading caches, against a node whose invalidations the test sends."""
 
 import asyncio
+import queue
 import threading
 import weakref
+from unittest import mock
 
 import coterie
+from coterie._core import cache_feed
 
 from .scripted import STREAM, lines
 from .session_mock import VALID, SessionNode
 from .support import PATIENCE, beside, equal, raises, until
 
 
+def grant(poll, lease="1", position=0, invalidated=(), reset=False):
+    return poll.respond(lease=lease, position=position, valid_ms=VALID * 1000, reset=reset,
+                        invalidated=invalidated)
+
+
 def subscribe(node):
+    """Acts as a node without leases, and returns the socket of the stream."""
+    node.next("POST leases/caches").respond(404, code="not_found")
     stream = node.next("GET caches")
     stream.peer.sendall(STREAM + lines({"type": "reset"}))
     return stream.peer
@@ -29,6 +39,7 @@ def case_a_cache_evicts_the_least_recently_used_entry_and_frees_expired_values(f
         equal((cache.peek(1), cache.peek(3), cache.stats().loads), ({1}, None, 3))
         node.skipped = 2000
         stream.result(PATIENCE).sendall(lines({"type": "beat"}))
+        node.next("POST leases/caches").respond(404, code="not_found")
         until(lambda: value() is None)
         raises(coterie.BadArgument, cache.get, (1, 2))
         raises(coterie.BadArgument, node.cluster.loading_cache, "c", str, max_entries=0)
@@ -51,6 +62,7 @@ def case_a_cache_shares_a_load_and_drops_it_if_it_is_invalidated(folder):
         equal(cache.stats(), coterie.CacheStats(0, misses=4, loads=1, load_failures=1))
 
 
+@mock.patch.object(cache_feed, "RECHECK_SUPPORT", VALID)
 def case_a_cache_keeps_nothing_while_it_may_miss_invalidations(folder):
     with SessionNode(folder) as node:
         subscribing = beside(subscribe, node)
@@ -87,3 +99,55 @@ def case_a_cache_load_is_taken_over_when_its_task_is_cancelled(folder):
     with SessionNode(folder) as node:
         beside(subscribe, node)
         asyncio.run(main(node))
+
+
+def case_a_cache_serves_only_under_a_lease_that_counts_from_sending(folder):
+    def respond(poll, *args, **options):
+        grant(poll, *args, **options)
+        return node.next("POST leases/caches")
+
+    with SessionNode(folder) as node:
+        cache = node.cluster.loading_cache("c", str.upper, max_staleness=1)
+        first = beside(cache.get, "a")
+        poll = respond(node.next("POST leases/caches"))
+        equal((first.result(PATIENCE), cache.get("b")), ("A", "B"))
+        node.skipped = VALID / 2
+        poll = respond(poll, position=4, invalidated=[{"key": "b"}])
+        equal(poll.json, {"leases": [{"lease": "1", "position": 4}], "max_staleness_ms": 1000,
+                          "release": False})
+        equal((cache.peek("a"), cache.peek("b")), ("A", None))
+        node.skipped = VALID
+        equal(cache.peek("a"), None)
+        for lease, reset, cached in (("1", False, None), ("2", False, None), ("1", False, "A"),
+                                     ("2", True, None)):
+            cache.get("a")
+            poll = respond(poll, lease, reset=reset)
+            equal(cache.peek("a"), cached)
+        beside(node.cluster.close)
+        assert node.next("POST leases/caches").json["release"]
+
+
+def case_without_a_lease_callers_share_only_a_load_that_began_after_their_call(folder):
+    values = queue.Queue()
+    with SessionNode(folder) as node:
+        cache = node.cluster.loading_cache("c", lambda key: values.get(timeout=PATIENCE))
+        callers = [beside(cache.get, "k")]
+        grant(node.next("POST leases/caches"))
+        until(lambda: cache.stats().misses == 1)
+        node.skipped = VALID
+        callers += [beside(cache.get, "k") for _ in range(2)]
+        for misses, value in ((3, "old"), (5, "new")):
+            until(lambda: cache.stats().misses == misses)
+            values.put(value)
+        equal([caller.result(PATIENCE) for caller in callers], ["old", "new", "new"])
+
+
+def case_a_cache_switches_to_leases_after_an_upgrade(folder):
+    with SessionNode(folder) as node:
+        stream = beside(subscribe, node)
+        cache = node.cluster.loading_cache("c", str.upper)
+        cache.get("a")
+        node.skipped = VALID
+        stream.result(PATIENCE).sendall(lines({"type": "beat"}))
+        grant(node.next("POST leases/caches"), lease=None)
+        equal((node.next("POST leases/caches").json["release"], cache.peek("a")), (False, None))

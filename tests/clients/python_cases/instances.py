@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import signal
+from datetime import datetime, timedelta, timezone
+from queue import Queue
 
 import coterie
 
@@ -116,6 +118,56 @@ def case_a_listener_excludes_only_its_own_client(nodes):
             for sender, text in ((other, "1"), (one, "own"), (other, "2")):
                 sender.channel("own").publish(text)
             equal([take(heard).text for _ in range(2)], ["1", "2"])
+
+
+def case_every_instance_at_a_node_is_asked(nodes):
+    with nodes.connect(instance="one") as one, nodes.connect(instance="two") as two:
+        workers = [cluster.channel("who").questions() for cluster in (one, two)]
+        asking = beside(one.channel("who").ask_instances, wait=PATIENCE)
+        for worker, reply in zip(workers, "12"):
+            take(worker).done(reply)
+        equal([(answer.instance, answer.text) for answer in asking.result(PATIENCE)],
+              [("default/one", "1"), ("default/two", "2")])
+
+
+def case_a_local_job_survives_failures_and_skips_the_times_of_a_passive_instance(nodes):
+    def handler(run):
+        runs.put(run)
+        run.stop.wait(PATIENCE)
+        raise KeyError("this does not end the job")
+
+    runs, past = Queue(), datetime(2020, 1, 1, tzinfo=timezone.utc)
+    with nodes.connect() as cluster:
+        raises(coterie.BadArgument, cluster.jobs.schedule_local, "sweep", handler, cron="no")
+        cluster.jobs.schedule_local("sweep", handler, every=1)
+        first = runs.get(timeout=PATIENCE)
+        cluster.instance.passivate(0)
+        feed = cluster._inner._client.local_jobs["sweep"]
+        until(lambda: feed._after > first.scheduled + timedelta(seconds=2))
+        assert first.stop.is_set() and runs.empty()
+        cluster.instance.activate()
+        second = runs.get(timeout=PATIENCE)
+        equal((second.job, (second.scheduled - first.scheduled).microseconds), ("sweep", 0))
+        with cluster.jobs.schedule_local("sweep", runs.put, at=past):
+            second.stop.set()
+            equal(runs.get(timeout=PATIENCE).scheduled, past)
+            until(lambda: not cluster._inner._client.local_jobs)
+
+    async def main():
+        ticks = asyncio.Queue()
+        async with coterie.aio.connect(nodes.paths("a"), sessions=False) as cluster:
+            async with await cluster.jobs.schedule_local("tick", ticks.put, cron="* * * * * ?"):
+                equal((await asyncio.wait_for(ticks.get(), PATIENCE)).scheduled.microsecond, 0)
+            equal(await cluster.data_directory(), nodes.folder / "a")
+    asyncio.run(main())
+
+
+def case_directories_of_the_first_node(nodes):
+    with nodes.connect("ba") as cluster:
+        equal(cluster.data_directory("tmp"), nodes.folder / "b/tmp")
+        assert (nodes.folder / "b/tmp").is_dir()
+        raises(coterie.BadArgument, cluster.data_directory, "../a")
+        equal(raises(coterie.NotFound, cluster.shared_directory).code, "no_shared_home")
 
 
 def case_workers_of_one_client_share_a_registration(nodes):

@@ -274,3 +274,13 @@ def case_what_is_no_address_or_token_is_refused_and_not_shown(folder):
         raises(coterie.BadArgument, cluster.lock, "x", wait=-1)
         raises(coterie.BadArgument, cluster.queue("q").add, "m", key="a\r\nX: y")
     raises(coterie.Closed, cluster.status)
+
+
+def case_a_shared_directory_must_be_mounted(folder):
+    shared = pathlib.Path(tempfile.mkdtemp(dir=folder))
+    paths = answer(200, {"data": None, "shared": str(shared)}, "Connection: close\r\n")
+    with script(folder, paths, paths) as node:
+        raises(coterie.Unavailable, node.cluster.shared_directory, "export")
+        equal(list(shared.iterdir()), [])
+        (shared / ".coterie-home").touch()
+        assert node.cluster.shared_directory("export").samefile(shared / "export")

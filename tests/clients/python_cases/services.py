@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import functools
 import logging
 import threading
 from datetime import date, datetime, timedelta, timezone
@@ -265,10 +266,10 @@ def case_bytes_as_keys(nodes):
 def case_another_client_invalidates_a_loading_cache(nodes):
     with nodes.connect("a") as one, nodes.connect("b") as other:
         cache, remote = (cluster.loading_cache("users", hex) for cluster in (one, other))
-        for invalidate in (lambda: remote.invalidate(17), remote.invalidate_all):
+        for invalidate in (functools.partial(remote.invalidate, 17), remote.invalidate_all):
             until(lambda: cache.get(17) == cache.peek(17) == "0x11")
-            invalidate()
-            until(lambda: cache.peek(17) is None)
+            invalidate(wait=True)
+            equal(cache.peek(17), None)
 
 
 def case_job_output_excluded_dates_and_events(nodes):

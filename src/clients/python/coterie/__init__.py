@@ -5,9 +5,10 @@ Use `coterie.aio` with asyncio. All durations are in seconds.
 
 from . import aio
 from ._blocking.caches import CachedReference, LoadingCache
-from ._blocking.cluster import Admin, Cache, Channel, Cluster, Jobs, Journal, Queue, Values, connect
+from ._blocking.cluster import Admin, Cache, Channel, Cluster, Journal, Queue, Values, connect
 from ._blocking.holds import Hold
 from ._blocking.instance import Instance, Subscription
+from ._blocking.jobs import Jobs, LocalJob
 from ._blocking.streams import Watch, Worker
 from ._blocking.work import Batch, Question, Run, Task, Work
 from .errors import (
@@ -26,8 +27,8 @@ __all__ = [
     "CachedReference", "Change", "Channel", "Closed", "Cluster", "Committed", "Consumer", "DueRun",
     "Entries", "Entry", "Error", "Event", "Exists", "Gap", "Guard", "Hold", "Holder",
     "Indeterminate", "Instance", "InstanceInfo", "InstanceState", "Invalidated", "Invalidation",
-    "Job", "Jobs", "Journal", "Leader", "Limit", "Listed", "LoadingCache", "LockInfo", "LockLost",
-    "Member", "Message", "Missed", "NewEntry", "NewTask", "NotAllowed", "NotFound",
+    "Job", "Jobs", "Journal", "Leader", "Limit", "Listed", "LoadingCache", "LocalJob", "LockInfo",
+    "LockLost", "Member", "Message", "Missed", "NewEntry", "NewTask", "NotAllowed", "NotFound",
     "OtherRevision", "Page", "PastRun", "Put", "Question", "Queue", "QueueEntry", "QueueInfo",
     "QueueOptions", "Remove", "RemovePrefix", "Removed", "Reset", "Run", "RunOutput", "Scheduled",
     "Status", "Step", "Subscription", "Task", "Token", "Touch", "Unavailable", "Value", "Values",

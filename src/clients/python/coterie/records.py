@@ -367,16 +367,18 @@ class Asked:
 
 @dataclass(frozen=True)
 class Answer:
-    """One node's reply to `Channel.ask`.
+    """One node's reply to `Channel.ask`, or one instance's reply to `Channel.ask_instances`.
 
     `result` is "answered" (`body` is the reply), "failed" (`body` is the handler's error), "nobody"
     (the node has no handler), "late" (timed out), "gone" (the node or handler went away),
     "outdated" (the node's version does not support requests) or "busy" (too many pending requests).
+    `instance` has the form "APPLICATION/INSTANCE".
     """
 
     node: str
     result: str
     body: bytes
+    instance: Optional[str] = None
 
     @property
     def text(self) -> str:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Callable, Iterable, Mapping
+from pathlib import Path
+from typing import Callable, Iterable, Literal, Mapping
 
 from .. import aio
+from .._core.cache_feed import MAX_STALENESS
 from .._core.cache_store import Bounds, encode_key
+from .._core.directories import DataFolder, SharedFolder, locate
 from .._core.finding import Addresses, Trust
 from ..aio._caches import MAX_ENTRIES, K, V
 from . import lifetime
@@ -13,9 +16,10 @@ from .caches import CachedReference, LoadingCache
 from .facade import Facade, call, listing
 from .holds import holding
 from .instance import Instance
+from .jobs import Jobs
 from .streams import watching, working
 from .thread import LoopThread
-from .work import Question, Run, Task, batch_or_gap
+from .work import Question, Task, batch_or_gap
 
 
 def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = None,
@@ -106,6 +110,7 @@ class Channel(Facade[aio.Channel]):
     publish = call(aio.Channel.publish)
     listen = watching(aio.Channel.listen)
     ask = call(aio.Channel.ask)
+    ask_instances = call(aio.Channel.ask_instances)
     questions = working(aio.Channel.questions, Question)
 
 
@@ -114,21 +119,6 @@ class Cache(Facade[aio.Cache]):
 
     invalidate = call(aio.Cache.invalidate)
     watch = watching(aio.Cache.watch)
-
-
-class Jobs(Facade[aio.Jobs]):
-    __doc__ = aio.Jobs.__doc__
-    put = call(aio.Jobs.put)
-    get = call(aio.Jobs.get)
-    all = listing(aio.Jobs.all)
-    pause = call(aio.Jobs.pause)
-    resume = call(aio.Jobs.resume)
-    run = call(aio.Jobs.run)
-    cancel = call(aio.Jobs.cancel)
-    remove = call(aio.Jobs.remove)
-    history = call(aio.Jobs.history)
-    output = call(aio.Jobs.output)
-    runner = working(aio.Jobs.runner, Run)
 
 
 class Admin(Facade[aio.Admin]):
@@ -196,26 +186,46 @@ class Cluster(Facade[aio.Cluster]):
     def loading_cache(
         self, name: str, loader: Callable[[K], V], *, max_entries: int = MAX_ENTRIES,
         expire_after_write: float | None = None, expire_after_access: float | None = None,
-        encode_key: Callable[[K], str] = encode_key,
+        max_staleness: float = MAX_STALENESS, encode_key: Callable[[K], str] = encode_key,
         tags: Callable[[K, V], Iterable[str]] | None = None,
     ) -> LoadingCache[K, V]:
         """Creates a cache that calls `loader` for missing keys. Create it once and keep it.
 
         Above `max_entries`, the least recently used entry is evicted. An entry expires the given
         number of seconds after its load or its last use. `tags` returns an entry's cache tags.
+        Without contact to the cluster, it serves values for `max_staleness` seconds (0.5 to 2).
 
         Keys may be strings, bytes, integers, UUIDs or enums. For other types, `encode_key` must
         return a string that identifies the key in every process.
         """
-        bounds = Bounds(max_entries, expire_after_write, expire_after_access)
+        bounds = Bounds(max_entries, expire_after_write, expire_after_access, max_staleness)
         return LoadingCache(self, name, loader, bounds, encode_key, tags)
 
     def cached_reference(self, name: str, loader: Callable[[], V], *,
                          expire_after_write: float | None = None,
-                         expire_after_access: float | None = None) -> CachedReference[V]:
+                         expire_after_access: float | None = None,
+                         max_staleness: float = MAX_STALENESS) -> CachedReference[V]:
         """Creates a cache of the one value that `loader` returns. Create it once and keep it."""
-        bounds = Bounds(1, expire_after_write, expire_after_access)
+        bounds = Bounds(1, expire_after_write, expire_after_access, max_staleness)
         return CachedReference(LoadingCache(self, name, lambda _: loader(), bounds, str))
+
+    def data_directory(self, folder: DataFolder | None = None) -> Path:
+        """Returns the first node's data directory, or creates and returns a folder in it.
+
+        Raises Unavailable if this process cannot use the directory, e.g. on another machine.
+        """
+        return self._directory("data", folder)
+
+    def shared_directory(self, folder: SharedFolder | None = None) -> Path:
+        """Returns the directory that all nodes share, or creates and returns a folder in it.
+
+        Raises NotFound with the code "no_shared_home" if the first node has none, and Unavailable
+        if it is not mounted.
+        """
+        return self._directory("shared", folder)
+
+    def _directory(self, kind: Literal["data", "shared"], folder: str | None) -> Path:
+        return self._thread.run(lambda: locate(self._inner._client, kind, folder)).prepare()
 
     def close(self) -> None:
         """Closes all workers and watches, releases all locks, and disconnects.

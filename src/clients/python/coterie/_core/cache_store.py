@@ -39,8 +39,11 @@ class Bounds:
     max_entries: int
     expire_after_write: float | None
     expire_after_access: float | None
+    max_staleness: float
 
     def __post_init__(self) -> None:
+        if not self.max_staleness >= 0.5:
+            raise BadArgument(f"invalid max_staleness {self.max_staleness}: use 0.5 to 2 seconds")
         for name, value in vars(self).items():
             if value is not None and not value > 0:
                 raise BadArgument(f"invalid {name} {value}: use a number above 0")
@@ -100,12 +103,12 @@ class Store(Generic[V]):
         self._by_tag: dict[str, set[str]] = {}
         self._loads: dict[str, Load[V]] = {}  # An invalidation removes the loads that it affects.
         self._counts: Counter[str] = Counter()
-        self._is_trusted = False
+        self._trusted_until = 0.0
 
     def peek(self, key: str) -> Cached[V] | None:
         with self._lock:
             self.expire()
-            return self._by_access.get(key)
+            return self._by_access.get(key) if self.is_trusted() else None
 
     def find(self, key: str) -> tuple[Cached[V] | Load[V], bool]:
         """Returns the key's entry or load, and whether the caller must perform that load."""
@@ -129,8 +132,9 @@ class Store(Generic[V]):
             if self._loads.get(load.key) is not load:
                 return
             del self._loads[load.key]
-            if not load.entry or not self._is_trusted:
+            if not load.entry or not self.is_trusted():
                 return
+            self._remove(load.key)
             load.entry.written = load.entry.accessed = lease_clock()
             self._by_access[load.key] = self._by_write[load.key] = load.entry
             for tag in load.entry.tags:
@@ -149,11 +153,15 @@ class Store(Generic[V]):
             for one in list(self._by_tag.get(tag, ()) if tag else self._by_write):
                 self._remove(one)
 
-    def trust(self, is_trusted: bool) -> None:
+    def is_trusted(self) -> bool:
+        return lease_clock() < self._trusted_until
+
+    def trust_until(self, end: float) -> None:
+        """Sets the time until which entries may be served. No entry outlasts an interruption."""
         with self._lock:
-            if is_trusted != self._is_trusted:
-                self._is_trusted = is_trusted
+            if not self.is_trusted() or end <= lease_clock():
                 self.invalidate()
+            self._trusted_until = end
 
     def expire(self) -> None:
         with self._lock:

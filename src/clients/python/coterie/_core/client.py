@@ -26,6 +26,7 @@ from .waiting import Bell, within
 
 if TYPE_CHECKING:
     from .watches import CacheSubscription
+    from .work import WorkFeed
 
 T = TypeVar("T")
 
@@ -53,6 +54,8 @@ class Client:
         self.owner: Callable[[], object] = lambda: None  # A weak reference to the Owner.
         self.caches: set[CacheSubscription[Any]] = set()
         self.cursor_node: Node | None = None  # The node of the latest request-bound consumer.
+        self.local_jobs: dict[str, WorkFeed] = {}
+        self.identity = {"client": secrets.token_hex(16)} if options.enabled else {}
         # They need the client in order to end. Workers go first, for handlers may hold locks.
         self.workers: set[Callable[[], Awaitable[None]]] = set()
         self.streams: set[Callable[[], Awaitable[None]]] = set()
@@ -66,8 +69,7 @@ class Client:
         self._tasks: set[asyncio.Task[Any]] = set()
         self._busy: set[Connection] = set()
         self._idle: dict[Node, list[tuple[Connection, float]]] = {node: [] for node in nodes}
-        self._id = secrets.token_hex(16)
-        self._omits_id_until = dict.fromkeys(nodes, -math.inf)
+        self._is_old_until = dict.fromkeys(nodes, -math.inf)
         self._responded = dict.fromkeys(nodes, -math.inf)
         self._first_node_checked = -math.inf
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -176,7 +178,7 @@ class Client:
                 self.node = self.nodes[0]
 
         now = time.monotonic()
-        if self.node == self.nodes[0]:
+        if self.node == self.nodes[0] or not self.options.enabled:
             self._first_node_checked = now
         elif now > self._first_node_checked + FIRST_NODE_CHECK and not self._closing:
             self._first_node_checked = now
@@ -206,14 +208,13 @@ class Client:
 
     async def _ask(self, node: Node, request: Request, timeout_ms: int | None,
                    waits: float) -> Connection:
-        if not (request.names_client and self.options.enabled
-                and time.monotonic() > self._omits_id_until[node]):
+        if not request.new_query or time.monotonic() < self._is_old_until[node]:
             return await self._send(node, request, timeout_ms, waits)
-        with contextlib.suppress(BadArgument):  # Nodes before 0.4.0 refuse the parameter.
-            named = replace(request, query={**request.query, "client": self._id})
-            return await self._send(node, named, timeout_ms, waits)
+        with contextlib.suppress(BadArgument):  # Nodes before 0.4.0 refuse these parameters.
+            extended = replace(request, query={**request.query, **request.new_query})
+            return await self._send(node, extended, timeout_ms, waits)
         connection = await self._send(node, request, timeout_ms, waits)
-        self._omits_id_until[node] = time.monotonic() + RECHECK_SUPPORT
+        self._is_old_until[node] = time.monotonic() + RECHECK_SUPPORT
         return connection
 
     async def _send(self, node: Node, request: Request, timeout_ms: int | None,

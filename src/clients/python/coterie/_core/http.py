@@ -56,7 +56,7 @@ class Request:
     key: str | None = None
     is_idempotent: bool = False
     is_key_automatic: bool = False
-    names_client: bool = False  # The client's id is added for nodes that accept it.
+    new_query: Json = field(default_factory=dict)  # It is omitted for nodes before 0.4.0.
 
     @property
     def may_repeat(self) -> bool:

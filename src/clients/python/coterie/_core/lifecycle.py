@@ -32,6 +32,7 @@ class Lifecycle:
         self.was_passivated = False  # This client made the instance passive.
         self.is_restoring = False  # A new session is being made passive like its predecessor.
         self.listeners: set[StateEvents] = set()
+        self.local_runs: set[Piece] = set()
         self.bell = Bell()
         self._client = client
         self._state: InstanceState = "active"
@@ -102,7 +103,8 @@ class Lifecycle:
 
     async def _drain(self, session: Session) -> None:
         def running() -> list[Piece]:
-            return [one for one in session.deliveries.pieces.values() if one not in self._callers]
+            pieces = *session.deliveries.pieces.values(), *self.local_runs
+            return [one for one in pieces if one not in self._callers]
 
         end = time.monotonic() + self._drain_time
         for held in session.holds:

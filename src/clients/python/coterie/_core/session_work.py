@@ -71,11 +71,6 @@ class SessionFeed(WorkFeed):
         """Receives work until the session ends."""
         raise NotImplementedError
 
-    def _on_ready(self) -> None:
-        self._has_begun = True
-        self.client.workers.add(self._drain)
-        self._bell.ring()
-
     async def _read_at(self, node: Node, tries: Tries) -> tuple[bool, Error]:
         if not self.client.options.enabled:
             return await super()._read_at(node, tries)

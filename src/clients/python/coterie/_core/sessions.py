@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from .client import Client
 
 RECHECK_SUPPORT = 30.0  # A missing feature is requested again after this many seconds.
+REOPEN_DELAY = 0.25  # A registered instance waits this long before it replaces an ended session.
 
 
 class Sessions:
@@ -144,7 +145,7 @@ class Sessions:
 
     async def _stay_registered(self) -> None:
         while not self._is_closed:
-            pause = self._client.attempt_time / 4
+            pause = REOPEN_DELAY
             try:
                 if session := await self.current(Tries(self._client, math.inf)):
                     await session.until(lambda: False)

@@ -33,6 +33,10 @@ def rfc3339(time: datetime | None) -> str | None:
     return time.astimezone(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
+def time_of(text: str) -> datetime:
+    return datetime.fromisoformat(text.replace("Z", "+00:00"))
+
+
 def as_bytes(data: bytes | str) -> bytes:
     return data.encode() if isinstance(data, str) else bytes(memoryview(data))
 
@@ -102,7 +106,7 @@ def _converted(hint: Any, value: Any) -> Any:
     if hint is int:
         return int(value)
     if hint is datetime:
-        return datetime.fromisoformat(value.replace("Z", "+00:00"))
+        return time_of(value)
     if get_origin(hint) is list:
         return [_converted(get_args(hint)[0], one) for one in value]
     return parse(hint, value) if dataclasses.is_dataclass(hint) else value

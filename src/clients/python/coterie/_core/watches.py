@@ -91,7 +91,7 @@ class MessageWatch(_Watch[Union[Message, Missed]]):
         # Said when it listens again: what the reader looks up then has all that was missed.
         told: list[Message | Missed] = [Missed()] if self._was_down else []
         self._was_down = False
-        if line.get("type") == "message":
+        if line.get("type") in ("message", "omitted"):
             message = parse(Message, line)
             boot, seq = self._last.pop(message.sender, (None, 0))
             if boot is not None and message.seq > (seq if boot == message.boot else 0) + 1:
@@ -99,7 +99,8 @@ class MessageWatch(_Watch[Union[Message, Missed]]):
             self._last[message.sender] = message.boot, message.seq
             if len(self._last) > MOST_SENDERS:
                 del self._last[next(iter(self._last))]
-            told.append(message)
+            if line["type"] == "message":
+                told.append(message)
         return told
 
     def _on_down(self) -> None:

@@ -235,6 +235,11 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         if self._is_closed:
             self._halt(piece)
 
+    def _on_ready(self) -> None:
+        self._has_begun = True
+        self.client.workers.add(self._drain)
+        self._bell.ring()
+
     async def _on_line(self, line: Json, connection: Connection) -> None:
         kind = line.get("type")
         if kind == "ready":
@@ -242,7 +247,7 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
             self._shifts.append(self._stream)
             if self._stays_at_node:
                 self._only_at = self.client.cursor_node = connection.node
-            self.client.workers.add(self._drain)
+            self._on_ready()
         elif kind == "gap":
             self._items.append(parse(Gap, line))
             self._bell.ring()

@@ -10,7 +10,7 @@ from ._caches import CachedReference, LoadingCache
 from ._cluster import Cluster, connect
 from ._holds import Hold, Opening
 from ._instance import Instance, Subscription
-from ._jobs import Jobs
+from ._jobs import Jobs, LocalJob
 from ._journals import Journal
 from ._messages import Cache, Channel
 from ._queues import Queue
@@ -20,5 +20,5 @@ from ._work import Batch, Question, Run, Task, Work
 
 __all__ = [
     "Admin", "Batch", "Cache", "CachedReference", "Channel", "Cluster", "Hold", "Instance", "Jobs",
-    "Journal", "LoadingCache", "Opening", "Question", "Queue", "Run", "Signal", "Subscription",
-    "Task", "Values", "Watch", "Work", "Worker", "connect"]
+    "Journal", "LoadingCache", "LocalJob", "Opening", "Question", "Queue", "Run", "Signal",
+    "Subscription", "Task", "Values", "Watch", "Work", "Worker", "connect"]

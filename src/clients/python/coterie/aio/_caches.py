@@ -68,6 +68,8 @@ class LoadingCache(LocalCache[K, V]):
         feed, text = self._feeds.get(), self._encode_key(key)
         if not feed.is_ready():
             await feed.prepare()
+        # Without a lease, a load that began before this call may have missed an invalidation.
+        may_share = feed.store.is_trusted()
         while True:
             found, must_load = feed.store.find(text)
             if isinstance(found, Cached):
@@ -78,13 +80,14 @@ class LoadingCache(LocalCache[K, V]):
                     return found.succeed(value, self._tags(key, value))
             finished = found.finished
             await found.bell.until(lambda: finished.is_set)
-            if entry := found.result():
+            if may_share and (entry := found.result()):
                 return entry.value
+            may_share = True
 
     async def invalidate(self, key: K, *, wait: bool = False) -> None:
         """Removes the key from this cache immediately, and then from the other caches of its name.
 
-        With `wait`, returns only after all live nodes have received the invalidation.
+        With `wait`, returns only when no cache with a lease can serve the old value any more.
         """
         await self._invalidations.invalidate(self._encode_key(key), wait=wait)
 
@@ -109,5 +112,5 @@ class CachedReference(Generic[V]):
         return self._cache.peek("")
 
     async def reset(self, *, wait: bool = False) -> None:
-        """Discards the value everywhere. With `wait`, waits until all live nodes know of that."""
+        """Discards the value everywhere. With `wait`, returns only when that is complete."""
         await self._cache.invalidate_all(wait=wait)

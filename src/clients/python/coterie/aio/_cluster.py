@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
-from typing import AsyncIterator, Awaitable, Callable, Iterable, Mapping
+import asyncio
+from pathlib import Path
+from typing import AsyncIterator, Awaitable, Callable, Iterable, Literal, Mapping
 
+from .._core.cache_feed import MAX_STALENESS
 from .._core.cache_store import Bounds, encode_key
+from .._core.directories import DataFolder, SharedFolder, locate
 from .._core.finding import Addresses, Trust, client_for
 from .._core.http import Request
 from .._core.options import session_options
@@ -152,25 +156,27 @@ class Cluster(Service):
     def loading_cache(
         self, name: str, loader: Callable[[K], Awaitable[V]], *, max_entries: int = MAX_ENTRIES,
         expire_after_write: float | None = None, expire_after_access: float | None = None,
-        encode_key: Callable[[K], str] = encode_key,
+        max_staleness: float = MAX_STALENESS, encode_key: Callable[[K], str] = encode_key,
         tags: Callable[[K, V], Iterable[str]] | None = None,
     ) -> LoadingCache[K, V]:
         """Creates a cache that calls `loader` for missing keys. Create it once and keep it.
 
         Above `max_entries`, the least recently used entry is evicted. An entry expires the given
         number of seconds after its load or its last use. `tags` returns an entry's cache tags.
+        Without contact to the cluster, it serves values for `max_staleness` seconds (0.5 to 2).
 
         Keys may be strings, bytes, integers, UUIDs or enums. For other types, `encode_key` must
         return a string that identifies the key in every process.
         """
-        bounds = Bounds(max_entries, expire_after_write, expire_after_access)
+        bounds = Bounds(max_entries, expire_after_write, expire_after_access, max_staleness)
         return LoadingCache(self._owner, name, loader, bounds, encode_key, tags)
 
     def cached_reference(self, name: str, loader: Callable[[], Awaitable[V]], *,
                          expire_after_write: float | None = None,
-                         expire_after_access: float | None = None) -> CachedReference[V]:
+                         expire_after_access: float | None = None,
+                         max_staleness: float = MAX_STALENESS) -> CachedReference[V]:
         """Creates a cache of the one value that `loader` returns. Create it once and keep it."""
-        bounds = Bounds(1, expire_after_write, expire_after_access)
+        bounds = Bounds(1, expire_after_write, expire_after_access, max_staleness)
         return CachedReference(LoadingCache(self._owner, name, lambda _: loader(), bounds, str))
 
     async def instances(self, application: str | None = None) -> list[InstanceInfo]:
@@ -199,6 +205,24 @@ class Cluster(Service):
     async def members(self) -> list[Member]:
         """Returns the cluster's members, as seen by the node that handles the call."""
         return [one async for one in self._client.items(Member, Request("GET", "members"))]
+
+    async def data_directory(self, folder: DataFolder | None = None) -> Path:
+        """Returns the first node's data directory, or creates and returns a folder in it.
+
+        Raises Unavailable if this process cannot use the directory, e.g. on another machine.
+        """
+        return await self._directory("data", folder)
+
+    async def shared_directory(self, folder: SharedFolder | None = None) -> Path:
+        """Returns the directory that all nodes share, or creates and returns a folder in it.
+
+        Raises NotFound with the code "no_shared_home" if the first node has none, and Unavailable
+        if it is not mounted.
+        """
+        return await self._directory("shared", folder)
+
+    async def _directory(self, kind: Literal["data", "shared"], folder: str | None) -> Path:
+        return await asyncio.to_thread((await locate(self._client, kind, folder)).prepare)
 
     async def close(self) -> None:
         """Closes all workers and watches, releases all locks, and disconnects.

@@ -3,17 +3,45 @@
 from __future__ import annotations
 
 from datetime import date, datetime
-from typing import Any, AsyncIterator, Iterable, Literal, Mapping
+from typing import Any, AsyncIterator, Awaitable, Callable, Iterable, Literal, Mapping
 
 from .._core.deliveries import Source
 from .._core.http import Request
+from .._core.local_jobs import LocalJobFeed
 from .._core.owner import Service
 from .._core.session_work import DeliveryFeed
-from .._core.shapes import as_text, encoded, ms, parse, rfc3339
+from .._core.shapes import Json, as_text, encoded, ms, parse, rfc3339
 from ..errors import NotFound
 from ..records import Job, PastRun, RunOutput, Scheduled
 from ._streams import Worker
 from ._work import Run
+
+DstGap = Literal["shift", "skip", "at_transition"]
+DstOverlap = Literal["automatic", "first", "both"]
+
+
+def schedule_of(*, every: float | None, at: datetime | None, begin: datetime | None,
+                end: datetime | None, except_dates: Iterable[date | str],
+                **strings: str | None) -> Json:
+    return {**strings, "every_ms": ms(every), "at": rfc3339(at), "begin": rfc3339(begin),
+            "end": rfc3339(end), "except": [str(day) for day in except_dates] or None}
+
+
+class LocalJob:
+    """A job that runs only in this process, until you close it or the client."""
+
+    def __init__(self, worker: Worker[Run]) -> None:
+        self._worker = worker
+
+    async def close(self) -> None:
+        """Removes the job. Waits for a run in progress, unless that run is the caller."""
+        await self._worker.close()
+
+    async def __aenter__(self) -> LocalJob:
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.close()
 
 
 class Jobs(Service):
@@ -28,8 +56,7 @@ class Jobs(Service):
         at: datetime | None = None, after: str | None = None, zone: str | None = None,
         begin: datetime | None = None, end: datetime | None = None,
         params: Mapping[str, Any] | None = None, tags: Mapping[str, str] | None = None,
-        dst_gap: Literal["shift", "skip", "at_transition"] | None = None,
-        dst_overlap: Literal["automatic", "first", "both"] | None = None,
+        dst_gap: DstGap | None = None, dst_overlap: DstOverlap | None = None,
         on_misfire: Literal["fire_once", "skip", "fire_all"] | None = None,
         on_overlap: Literal["skip", "allow", "queue_one", "cancel_running"] | None = None,
         catch_up: float | None = None, jitter: float | None = None, retries: int | None = None,
@@ -58,14 +85,14 @@ class Jobs(Service):
 
         Durations are in seconds. Raises BadArgument if the schedule is invalid.
         """
+        schedule = schedule_of(cron=cron, every=every, at=at, zone=zone, begin=begin, end=end,
+                               dst_gap=dst_gap, dst_overlap=dst_overlap, except_dates=except_dates)
         body = encoded({
-            "runner": runner, "cron": cron, "every_ms": ms(every), "at": rfc3339(at),
-            "after": after, "zone": zone, "begin": rfc3339(begin), "end": rfc3339(end),
-            "params": dict(params or {}), "tags": dict(tags or {}), "dst_gap": dst_gap,
-            "dst_overlap": dst_overlap, "on_misfire": on_misfire, "on_overlap": on_overlap,
+            **schedule, "runner": runner, "after": after, "params": dict(params or {}),
+            "tags": dict(tags or {}), "on_misfire": on_misfire, "on_overlap": on_overlap,
             "catch_up_ms": ms(catch_up), "jitter_ms": ms(jitter), "retries": retries,
             "retry_pause_ms": ms(retry_pause), "keep_ms": ms(keep), "rerun_if_lost": rerun_if_lost,
-            "on_failure": on_failure, "except": [str(day) for day in except_dates] or None})
+            "on_failure": on_failure})
         headers = {} if replace else {"If-None-Match": "*"}
         request = Request("PUT", "jobs", id, body=body, headers=headers)
         return parse(Scheduled, await self._client.write(request))
@@ -132,3 +159,27 @@ class Jobs(Service):
         """
         request, source = Request("POST", "work/jobs", name), Source("runners", as_text(name))
         return Worker(DeliveryFeed(self._client, request, source, 1), Run)
+
+    async def schedule_local(
+        self, id: str, handler: Callable[[Run], Awaitable[object]], *, cron: str | None = None,
+        every: float | None = None, at: datetime | None = None, zone: str | None = None,
+        begin: datetime | None = None, end: datetime | None = None, dst_gap: DstGap | None = None,
+        dst_overlap: DstOverlap | None = None, except_dates: Iterable[date | str] = (),
+    ) -> LocalJob:
+        """Calls `handler` on a schedule, in a task of this process. See `put` for the schedule.
+
+        The job replaces this client's local job with the same id, and registers the instance. Runs
+        are skipped while the previous run is in progress or the instance is passive. They have no
+        history and no retries, their `fence` is 0, and their exceptions are logged.
+        """
+        async def serve() -> None:
+            async with worker:
+                async for run in worker:
+                    async with run:
+                        await handler(run)
+
+        schedule = schedule_of(cron=cron, every=every, at=at, zone=zone, begin=begin, end=end,
+                               dst_gap=dst_gap, dst_overlap=dst_overlap, except_dates=except_dates)
+        worker = await Worker(LocalJobFeed(self._client, id, schedule), Run)
+        self._client.spawn(serve())
+        return LocalJob(worker)

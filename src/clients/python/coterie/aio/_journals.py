@@ -75,7 +75,8 @@ class Journal(Service):
         that node's clients share it. If the node goes down, the worker waits for it.
         """
         query = {"consumer": consumer, "limit": limit}
-        request = Request("POST", "work/journals", self.name, query, names_client=True)
+        request = Request("POST", "work/journals", self.name, query,
+                          new_query=self._client.identity)
         feed = CursorFeed if self._client.options.instance else WorkFeed
         return Worker(feed(self._client, request, stays_at_node=True),
                       lambda item: item if isinstance(item, Gap) else Batch(item))

@@ -7,6 +7,7 @@ from .._core.owner import Owner, Service
 from .._core.shapes import as_bytes, ms, parse
 from .._core.watches import CacheWatch, MessageWatch
 from .._core.work import WorkFeed
+from ..errors import BadArgument
 from ..records import Answer, Invalidation, Message, Missed
 from ._streams import Watch, Worker
 from ._work import Question
@@ -21,8 +22,8 @@ class Channel(Service):
 
     async def publish(self, body: bytes | str) -> None:
         """Sends a message to the channel's current subscribers, with at-most-once delivery."""
-        await self._client.call(
-            Request("POST", "messages", self.name, body=as_bytes(body), names_client=True))
+        await self._client.call(Request("POST", "messages", self.name, body=as_bytes(body),
+                                        new_query=self._client.identity))
 
     def listen(self, *, remote: bool = False) -> Watch[Message | Missed]:
         """Subscribes to the channel and returns a watch that yields its messages.
@@ -31,7 +32,8 @@ class Channel(Service):
         this client's own messages. With `sessions=False` or a node before 0.4.0, it excludes all
         messages published on the node that the watch is connected to.
         """
-        request = Request("GET", "messages", self.name, {"remote": remote}, names_client=remote)
+        request = Request("GET", "messages", self.name, {"remote": remote},
+                          new_query=self._client.identity if remote else {})
         return Watch(MessageWatch(self._client, request))
 
     async def ask(self, body: bytes | str = b"", *, node: str | None = None,
@@ -45,16 +47,33 @@ class Channel(Service):
         reply = await self._client.call(request, lasts=wait)
         return [parse(Answer, one) for one in reply.json["items"]]
 
+    async def ask_instances(self, body: bytes | str = b"", *, wait: float = 5) -> list[Answer]:
+        """Sends a request to every instance that has a handler, and returns one Answer for each.
+
+        An Answer without `instance` comes from a handler that has no instance name, or describes a
+        node whose instances could not be asked within `wait` seconds.
+        """
+        request = Request("POST", "questions", self.name, {"timeout_ms": ms(wait)}, as_bytes(body),
+                          new_query={"instances": True})
+        reply = await self._client.call(request, lasts=wait)
+        return [parse(Answer, one) for one in reply.json["items"] if one["result"] != "nobody"]
+
     def questions(self) -> Worker[Question]:
         """Returns a worker that yields this channel's incoming requests for you to reply to.
 
-        The worker registers as the request handler of one node, and receives the requests that
-        `ask` sends to that node.
+        The worker registers at one node. `ask` reaches one handler of each node, and
+        `ask_instances` reaches every instance.
 
-        Each node accepts only one request handler per channel. Raises Exists if every node known to
-        the client already has a handler for this channel.
+        A node accepts one handler per client and channel, or only one per channel with
+        `sessions=False` or before 0.4.0. Raises Exists if no known node accepts this one.
         """
-        request = Request("POST", "work/questions", self.name)
+        client = self._client
+        instance = f"{client.options.application}/{client.sessions.instance}"
+        if len(instance.encode()) > 255:
+            raise BadArgument(f"the name {instance} is too long for a request handler: shorten the "
+                              "application or instance name to 254 bytes in total")
+        request = Request("POST", "work/questions", self.name,
+                          new_query=client.identity and {**client.identity, "instance": instance})
         return Worker(WorkFeed(self._client, request), Question)
 
 

@@ -1,0 +1,75 @@
+"""The job scheduler for threads."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import threading
+from datetime import date, datetime
+from typing import Callable, Iterable
+
+from .. import aio
+from .._core.local_jobs import LocalJobFeed
+from ..aio._jobs import DstGap, DstOverlap, schedule_of
+from ..errors import Closed, LockLost
+from .facade import Facade, call, listing
+from .streams import Worker, working
+from .work import Run
+
+
+class LocalJob:
+    __doc__ = aio.LocalJob.__doc__
+
+    def __init__(self, worker: Worker[Run]) -> None:
+        self._worker = worker
+
+    def close(self) -> None:
+        """Removes the job. Waits for a run in progress, unless that run is the caller."""
+        self._worker.close()
+
+    def __enter__(self) -> LocalJob:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
+
+
+class Jobs(Facade[aio.Jobs]):
+    __doc__ = aio.Jobs.__doc__
+    put = call(aio.Jobs.put)
+    get = call(aio.Jobs.get)
+    all = listing(aio.Jobs.all)
+    pause = call(aio.Jobs.pause)
+    resume = call(aio.Jobs.resume)
+    run = call(aio.Jobs.run)
+    cancel = call(aio.Jobs.cancel)
+    remove = call(aio.Jobs.remove)
+    history = call(aio.Jobs.history)
+    output = call(aio.Jobs.output)
+    runner = working(aio.Jobs.runner, Run)
+
+    def schedule_local(
+        self, id: str, handler: Callable[[Run], object], *, cron: str | None = None,
+        every: float | None = None, at: datetime | None = None, zone: str | None = None,
+        begin: datetime | None = None, end: datetime | None = None, dst_gap: DstGap | None = None,
+        dst_overlap: DstOverlap | None = None, except_dates: Iterable[date | str] = (),
+    ) -> LocalJob:
+        """Calls `handler` on a schedule, in a thread of this process. See `put` for the schedule.
+
+        The job replaces this client's local job with the same id, and registers the instance. Runs
+        are skipped while the previous run is in progress or the instance is passive. They have no
+        history and no retries, their `fence` is 0, and their exceptions are logged.
+        """
+        def serve() -> None:
+            # Entering a run raises LockLost if the job has just been closed.
+            with worker, contextlib.suppress(LockLost, Closed):
+                for run in worker:
+                    with run:
+                        handler(run)
+
+        schedule = schedule_of(cron=cron, every=every, at=at, zone=zone, begin=begin, end=end,
+                               dst_gap=dst_gap, dst_overlap=dst_overlap, except_dates=except_dates)
+        worker = Worker(self._thread, LocalJobFeed(self._inner._client, id, schedule),
+                        functools.partial(Run, self._thread))
+        threading.Thread(target=serve, name="coterie-job", daemon=True).start()
+        return LocalJob(worker)

@@ -1,0 +1,114 @@
+"""Jobs that one client keeps and runs itself. A node only computes their times."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import time
+from datetime import datetime, timedelta, timezone
+
+from ..errors import Error, Indeterminate, Unavailable
+from .client import Client
+from .http import Request
+from .retries import Tries, log
+from .shapes import Json, encoded, rfc3339, time_of
+from .work import Outcome, Piece, Shift, WorkFeed
+
+REFRESH = 3000.0  # The times are requested again after this long, since zone rules can change.
+CLOCK_CHECK = 5.0  # The wall clock can jump, so it is read at least this often.
+TIMES_AHEAD = 100
+
+
+def _now() -> datetime:
+    return datetime.now(timezone.utc)
+
+
+class _LocalShift(Shift):
+    """Local runs have no history, so their outcomes are not sent anywhere."""
+
+    def __init__(self, client: Client) -> None:
+        super().__init__()
+        self._sessions = client.sessions
+
+    async def report(self, piece: Piece, outcome: Outcome) -> None:
+        self._sessions.lifecycle.local_runs.discard(piece)
+        if self._sessions.latest:
+            self._sessions.latest.bell.ring()  # A drain may be waiting for this run.
+
+    async def stop_deliveries(self) -> None:
+        """The feed offers no run once it is closed."""
+
+
+class LocalJobFeed(WorkFeed):
+    def __init__(self, client: Client, id: str, schedule: Json) -> None:
+        super().__init__(client, Request("POST", "schedule", id))
+        self._id = id
+        self._schedule = schedule
+        self._after = _now()  # All times up to this one have been run or skipped.
+        self._times: list[datetime] = []
+        self._refresh_at = 0.0
+        if schedule["every_ms"] and not schedule["begin"]:
+            schedule["begin"] = rfc3339(self._after)  # Later requests must keep the phase.
+        if schedule["at"]:
+            self._after = min(self._after, time_of(schedule["at"]) - timedelta(seconds=1))
+
+    async def _keep_reading(self) -> None:
+        await self._fetch_times()
+        jobs, shift = self.client.local_jobs, _LocalShift(self.client)
+        replaced, jobs[self._id] = jobs.get(self._id), self
+        self._shifts.append(shift)
+        self._on_ready()
+        registering = self.client.spawn(self._register())
+        try:
+            if replaced:
+                await replaced._drain()
+            await asyncio.wait([registering], timeout=self.client.attempt_time)
+            while scheduled := await self._next_time():
+                if self.client.sessions.lifecycle.is_active and not self._is_closed:
+                    await self._execute(shift, scheduled)
+                self._after = max(scheduled, _now())
+        finally:
+            registering.cancel()
+            self._retire(shift)
+            self.client.workers.discard(self._drain)
+            if jobs.get(self._id) is self:
+                del jobs[self._id]
+
+    async def _register(self) -> None:
+        """Follows the instance's state if possible. The job also runs without a quorum."""
+        if await self.client.sessions.current(Tries(self.client, math.inf)):
+            await self.client.sessions.register()
+
+    async def _execute(self, shift: Shift, scheduled: datetime) -> None:
+        run: Json = {"job": self._id, "scheduled": rfc3339(scheduled), "attempt": 1, "fence": 0,
+                     "params": {}}
+        piece = Piece(self, shift, {"ticket": "run", "run": run}, None)
+        self.client.sessions.lifecycle.local_runs.add(piece)
+        self.offer(piece)
+        await self._bell.until(lambda: not shift.out)
+
+    async def _next_time(self) -> datetime | None:
+        """Waits until a run is due and returns its time, or None if the schedule has ended."""
+        while True:
+            self._times = [one for one in self._times if one > self._after]
+            if not self._times or time.monotonic() > self._refresh_at:
+                try:
+                    await self._fetch_times()
+                    if not self._times:
+                        return None
+                except Error as error:
+                    log.warning("cannot update the schedule of local job %s: %s", self._id, error)
+            left = (self._times[0] - _now()).total_seconds() if self._times else math.inf
+            if left <= 0:
+                return self._times[0]
+            await self.client.pause(min(left, CLOCK_CHECK))
+
+    async def _fetch_times(self) -> None:
+        self._refresh_at = time.monotonic() + REFRESH
+        body = encoded({**self._schedule, "from": rfc3339(self._after), "count": TIMES_AHEAD})
+        try:
+            reply = await self.client.json(
+                Request("POST", "schedule", body=body, is_idempotent=True))
+        except Indeterminate as error:  # The request changes nothing.
+            raise Unavailable(str(error)) from error
+        self._times = [time_of(text) for text in reply["times"]]
