@@ -489,7 +489,9 @@ void world::arm(std::size_t i) {
   auto& n = *nodes_[i];
   const auto next = n.engine->next_wake();
   if (next == never || n.steady_frozen) return;
-  const auto gone = static_cast<double>(next.time_since_epoch().count() - n.steady_base) / n.rate;
+  // An engine may ask for instant::min(), which means at once.
+  const auto gone =
+      static_cast<double>(std::max(next.time_since_epoch().count(), n.steady_base) - n.steady_base) / n.rate;
   const auto when = std::max(now_, virtual_time(static_cast<std::int64_t>(gone))) + 1us;
   if (when >= n.armed && n.armed > now_) return;
   n.armed = when;
