@@ -656,28 +656,31 @@ void takes_any_arguments() {
 struct one_case {
   const char* name;
   void (*run)();
+  /// A forked child, and an exit from a callback, cannot destroy the node's objects, so the leak check is off.
+  bool abandons_memory = false;
 };
+bool ignores_leaks = false;
 constexpr std::array<one_case, 29> cases{{
     {"waits for a signal", waits_for_a_signal},
     {"reads a signal", reads_a_signal},
     {"starts programs", starts_programs},
     {"handles crashes", handles_crashes},
-    {"forks", forks},
-    {"forks in a visit", forks_in_a_visit},
+    {"forks", forks, true},
+    {"forks in a visit", forks_in_a_visit, true},
     {"stands still", stands_still},
-    {"has workers", has_workers},
+    {"has workers", has_workers, true},
     {"runs programs", runs_programs},
     {"keeps its node in a global", keeps_its_node_in_a_global},
-    {"exits in a callback", exits_in_a_callback},
-    {"exits in a callback of a static node", exits<in_state_callback>},
-    {"exits in a term", exits<in_term>},
-    {"exits on the bound executor", exits<in_bound_executor>},
-    {"exits in a queue handler", exits<in_queue_handler>},
-    {"exits when it is deposed", exits<when_deposed>},
-    {"exits when it withdraws", exits<when_withdrawn>},
-    {"exits during stop", exits<during_stop>},
+    {"exits in a callback", exits_in_a_callback, true},
+    {"exits in a callback of a static node", exits<in_state_callback>, true},
+    {"exits in a term", exits<in_term>, true},
+    {"exits on the bound executor", exits<in_bound_executor>, true},
+    {"exits in a queue handler", exits<in_queue_handler>, true},
+    {"exits when it is deposed", exits<when_deposed>, true},
+    {"exits when it withdraws", exits<when_withdrawn>, true},
+    {"exits during stop", exits<during_stop>, true},
     {"ends threads in callbacks", ends_threads_in_callbacks},
-    {"starts a node in a child", starts_a_node_in_a_child},
+    {"starts a node in a child", starts_a_node_in_a_child, true},
     {"selects among many descriptors", selects_among_many_descriptors},
     {"runs out of descriptors", runs_out_of_descriptors},
     {"throws everywhere", throws_everywhere},
@@ -691,6 +694,10 @@ constexpr std::array<one_case, 29> cases{{
 
 }  // namespace
 
+// NOLINTNEXTLINE(bugprone-reserved-identifier): LeakSanitizer calls it
+extern "C" int __lsan_is_turned_off();
+extern "C" int __lsan_is_turned_off() { return ignores_leaks; }
+
 int main(int argc, char** argv) {
   if (argc < 2) return 2;
   plugin = argv[1];
@@ -701,9 +708,16 @@ int main(int argc, char** argv) {
   int failed = 0;
   for (const auto& c : cases) {
     if (!wanted.empty() && std::find(wanted.begin(), wanted.end(), c.name) == wanted.end()) continue;
+#ifdef __SANITIZE_ADDRESS__
+    if (c.run == runs_out_of_descriptors) {
+      std::printf("skipped a host that %s: UBSan's own checks need descriptors\n", c.name);
+      continue;
+    }
+#endif
     std::fflush(stdout);
     const pid_t child = ::fork();
     if (child == 0) {
+      ignores_leaks = c.abandons_memory;
       c.run();
       return 0;
     }
