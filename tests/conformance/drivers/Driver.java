@@ -1,0 +1,291 @@
+import coterie.Cache;
+import coterie.CacheSettings;
+import coterie.Coterie;
+import coterie.CoterieException;
+import coterie.Election;
+import coterie.Hold;
+import coterie.InstanceInfo;
+import coterie.JobConfig;
+import coterie.Journal;
+import coterie.LockOptions;
+import coterie.Member;
+import coterie.Questions;
+import coterie.QueueItem;
+import coterie.Result;
+import coterie.Signal;
+import coterie.Value;
+import coterie.ValueEvent;
+import coterie.WriteOptions;
+import coterie.internal.Json;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executors;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Collectors;
+
+/** The conformance driver for the Java client. ../README.md describes its protocol. */
+public final class Driver {
+  private static final Map<Long, Object> OBJECTS = new ConcurrentHashMap<>();
+  private static final AtomicLong LAST_WORK_ID = new AtomicLong();
+
+  private final Json r;
+  private final String name;
+  private final String key;
+  private final Object target;
+  private final Coterie c;
+
+  private record Work(Signal stop, CompletableFuture<Json> end) { }
+
+  private Driver(Json request) {
+    r = request;
+    name = r.text("name");
+    key = r.text("key");
+    target = OBJECTS.get(r.number("target"));
+    c = target instanceof Coterie client ? client : null;
+  }
+
+  public static void main(String[] arguments) {
+    var threads = Executors.newCachedThreadPool();
+    new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).lines()
+        .forEach(line -> threads.execute(new Driver(Json.parse(bytes(line)))::execute));
+    threads.shutdownNow();
+  }
+
+  private void execute() {
+    long id = r.number("id");
+    try {
+      send(Map.of("id", id, "result", call(r.text("op"))));
+    } catch (Exception e) {
+      var code = e instanceof CoterieException known ? known.code() : "driver";
+      send(Map.of("id", id, "error", code, "message", e.toString()));
+    }
+  }
+
+  /** Executes an operation and returns its result. */
+  private Object call(String op) throws Exception {
+    return switch (op) {
+      case "connect" -> keep(connect());
+      case "node" -> c.status().node();
+      case "members" -> c.members().stream().map(Member::name).toList();
+
+      case "get" -> orNull(c.values().get(key).map(Value::text));
+      case "put" -> put();
+      case "remove" -> c.values().remove(key);
+      case "keys" -> c.values().keys(r.text("prefix")).toList();
+      case "increment" ->
+          c.values().transaction().guard(guard().guard()).add(key, 1).commit().result();
+      case "transact" -> transact();
+      case "watch" -> keep(c.values().watch(r.text("prefix")).listen(e -> emit(describe(e))));
+
+      case "lock" -> keep(lock());
+      case "waiters" -> c.lockInfo(name).waiters();
+      case "campaign" -> keep(c.election(name).campaign(r.text("label")));
+      case "leader" -> orNull(c.election(name).leader().map(Election.Leader::label));
+      case "held" -> ((Hold) target).isValid();
+
+      case "add" -> c.queue(name).add(queueItem());
+      case "dead_letters" -> c.queue(name).deadLetters()
+          .map(entry -> List.of(entry.message(), orNull(entry.error()))).toList();
+      case "work" -> keep(c.queue(name).work((int) r.number("concurrency"), w -> handle(w.stop(),
+          Map.of("message", w.message(), "attempt", w.entry().attempt(),
+              "fence", Long.toUnsignedString(w.entry().fence())))));
+      case "stopped" -> ((Work) target).stop().isSet();
+
+      case "append" -> c.journal(name).append("entry", r.text("message"));
+      case "read" -> messages(c.journal(name).read(r.number("after"), 100).entries());
+      case "follow" -> keep(c.journal(name).follow(r.number("after"))
+          .listen(event -> emit(((Journal.Entry) event).message())));
+      case "process" -> keep(c.journal(name).process(r.text("consumer"), (int) r.number("limit"),
+          entries -> handle(null, Map.of("messages", messages(entries)))));
+      case "peek" -> messages(c.journal(name).peek(r.text("consumer"), 100));
+      case "count" -> c.journal(name).count(r.text("consumer"));
+
+      case "schedule" -> c.scheduler().putJob(name, JobConfig.forJobRunnerKey(r.text("runner"))
+          .cron(r.text("cron")).withParameters(r.object("params").asMap())
+          .tags(r.object("tags").asTexts()).rerunIfLost());
+      case "history" ->
+          c.scheduler().history(name, 100).stream().flatMap(run -> run.outcome().stream()).toList();
+      case "runner" -> keep(c.scheduler().registerJobRunner(name, run -> handle(run.stop(),
+          Map.of("job", run.job(), "params", run.parameters(),
+              "fence", Long.toUnsignedString(run.fence())))));
+
+      case "listen" -> keep(r.flag("remote")
+          ? c.messaging().registerListener(name, message -> emit(message.text()))
+          : c.messaging().watch(name).listen(message -> emit(message.text())));
+      case "answer" -> keep(c.questions().answer(name, q -> bytes(r.text("prefix") + q.text())));
+      case "ask" -> c.questions().askAll(name, bytes(r.text("message")), seconds("wait").get())
+          .stream().filter(Questions.Answer::isAnswered)
+          .collect(Collectors.toMap(Questions.Answer::node, Questions.Answer::text));
+
+      case "cache" -> keep(openCache());
+      case "load" -> ((Cache<?>) target).get(key);
+      default -> callInstance(op);
+    };
+  }
+
+  private Object callInstance(String op) throws Exception {
+    return switch (op) {
+      case "active" -> c.instance().active();
+      case "on_state" -> keep(c.instance().onState(state -> emit(lowerCase(state))));
+      case "instances" -> describe(c.instances(r.text("application")));
+      case "watch_instances" ->
+          keep(c.watchInstances(r.text("application")).listen(all -> emit(describe(all))));
+      default -> {
+        run(op);
+        yield Json.NULL;
+      }
+    };
+  }
+
+  /** Executes an operation that has no result. */
+  private void run(String op) throws Exception {
+    switch (op) {
+      case "close", "release" -> ((AutoCloseable) target).close();
+      case "await_ending" -> ((Hold) target).ending().await();
+      case "await_lost" -> ((Hold) target).lost().await();
+      case "await_stop" -> ((Work) target).stop().await();
+      case "finish" -> ((Work) target).end().complete(r);
+      case "reset" -> c.journal(name).reset(r.text("consumer"));
+      case "run_job" -> c.scheduler().runNow(name);
+      case "cancel_job" -> c.scheduler().cancelRuns(name);
+      case "publish" -> c.messaging().publish(name, r.text("message"));
+      case "invalidate" -> ((Cache<?>) target).remove(key);
+      case "register" -> c.instance().register();
+      case "activate" -> c.instance().activate();
+      case "passivate" -> c.instance().passivate();
+      case "break_lock" -> c.admin().breakLock(name, r.number("fence"));
+      case "revoke_session" -> c.admin().endSession(r.text("session"));
+      case "activate_instance" ->
+          c.admin().activateInstance(r.text("application"), r.text("instance"));
+      case "passivate_instance" ->
+          c.admin().passivateInstance(r.text("application"), r.text("instance"));
+      default -> throw new UnsupportedOperationException(op);
+    }
+  }
+
+  private Coterie connect() {
+    // The other clients also give handlers 30 seconds when the instance becomes passive.
+    var builder = Coterie.builder().addresses(r.texts("addresses").toArray(String[]::new))
+        .tags(r.object("tags").asTexts()).followNode(r.flag("follow_node"))
+        .drain(Duration.ofSeconds(30));
+    r.optionalText("token").ifPresent(builder::token);
+    r.optionalText("application").ifPresent(builder::application);
+    r.optionalText("instance").ifPresent(builder::instance);
+    r.optionalText("advertise").ifPresent(builder::advertise);
+    seconds("timeout").ifPresent(builder::timeout);
+    seconds("session_ttl").ifPresent(builder::sessionTtl);
+    return builder.connect();
+  }
+
+  private long put() {
+    var options = new WriteOptions();
+    options = r.has("if_revision") ? options.ifRevision(r.number("if_revision")) : options;
+    options = r.has("guard") ? options.guard(guard().guard()) : options;
+    options = r.flag("ephemeral") ? options.ephemeral() : options;
+    return c.values().put(key, r.text("value"), seconds("ttl").map(options::ttl).orElse(options));
+  }
+
+  private long transact() {
+    var transaction = c.values().transaction().ifRevision(key, r.number("if_revision"));
+    r.object("puts").asTexts().forEach(transaction::put);
+    return transaction.commit().revision();
+  }
+
+  private Hold lock() throws InterruptedException {
+    var options = r.flag("shared") ? new LockOptions().shared() : new LockOptions();
+    options = r.has("permits") ? options.permits((int) r.number("permits")) : options;
+    options = seconds("delay").map(options::delay).orElse(options);
+    return c.lock(name, seconds("wait").map(options::waitAtMost).orElse(options));
+  }
+
+  private QueueItem queueItem() {
+    var item = new QueueItem(r.text("message"));
+    return r.has("key") ? item.key(key) : item;
+  }
+
+  private Cache<String> openCache() {
+    var loads = new AtomicLong();
+    return c.caches().getCache(name, missing -> missing + ":" + loads.incrementAndGet(),
+        new CacheSettings().maxEntries((int) r.number("max_entries")));
+  }
+
+  private Result handle(Signal stop, Map<String, Object> fields) throws Exception {
+    var work = new Work(stop, new CompletableFuture<>());
+    long id = LAST_WORK_ID.decrementAndGet();
+    OBJECTS.put(id, work);
+    var event = new HashMap<>(fields);
+    event.put("object", id);
+    emit(event);
+    var end = work.end().get();
+    return switch (end.text("outcome")) {
+      case "retry" -> Result.retry(end.text("reason"), Duration.ofMillis(1));
+      case "reject" -> Result.reject(end.text("reason"));
+      case "partial" -> Result.partial(end.number("last"));
+      default -> Result.done();
+    };
+  }
+
+  private Object keep(Object value) {
+    long id = r.number("id");
+    OBJECTS.put(id, value);
+    return value instanceof Hold hold
+        ? Map.of("object", id, "fence", Long.toUnsignedString(hold.fence())) : Map.of("object", id);
+  }
+
+  private Hold guard() {
+    return (Hold) OBJECTS.get(r.number("guard"));
+  }
+
+  private Optional<Duration> seconds(String field) {
+    return r.has(field) ? Optional.of(Duration.ofSeconds(r.number(field))) : Optional.empty();
+  }
+
+  private void emit(Object event) {
+    send(Map.of("stream", r.number("id"), "event", event));
+  }
+
+  private static synchronized void send(Map<String, Object> line) {
+    System.out.writeBytes(bytes(Json.write(line) + "\n"));
+    System.out.flush();
+  }
+
+  private static Object describe(ValueEvent event) {
+    return switch (event.kind()) {
+      case VALUE, PUT -> List.of("put", event.key(), event.text());
+      case REMOVED -> List.of("removed", event.key());
+      default -> List.of(lowerCase(event.kind()));
+    };
+  }
+
+  private static Object describe(List<InstanceInfo> instances) {
+    return instances.stream().map(one -> Map.of("session", one.session(),
+        "instance", one.instance(), "address", one.address(), "tags", one.tags(),
+        "state", one.state(), "locks", one.locks(), "queues", one.queues(),
+        "runners", one.runners())).toList();
+  }
+
+  private static List<String> messages(List<Journal.Entry> entries) {
+    return entries.stream().map(Journal.Entry::message).toList();
+  }
+
+  private static Object orNull(Optional<?> value) {
+    return value.isPresent() ? value.get() : Json.NULL;
+  }
+
+  private static String lowerCase(Enum<?> value) {
+    return value.name().toLowerCase(Locale.ROOT);
+  }
+
+  private static byte[] bytes(String text) {
+    return text.getBytes(StandardCharsets.UTF_8);
+  }
+}

@@ -1,0 +1,173 @@
+"""The conformance driver for the Python client. ../README.md describes its protocol."""
+
+import itertools
+import json
+import queue
+import sys
+import threading
+import traceback
+import types
+
+import coterie
+
+objects = {}
+work_ids = itertools.count(-1, -1)
+printing = threading.Lock()
+
+
+class Request(types.SimpleNamespace):
+    def __getattr__(self, missing):
+        return None
+
+
+def send(**line):
+    with printing:
+        print(json.dumps(line), flush=True)
+
+
+def spawn(function, *arguments):
+    threading.Thread(target=function, args=arguments, daemon=True).start()
+
+
+def keep(r, value, **fields):
+    objects[r.id] = value
+    return {"object": r.id, **fields}
+
+
+def keep_hold(r, hold):
+    return keep(r, hold, fence=str(hold.fence))
+
+
+def guard(r):
+    return r.guard and objects[r.guard].guard
+
+
+def consume(r, stream, handle):
+    def loop():
+        for item in stream:
+            handle(item)
+
+    stream.__enter__()
+    for _ in range(r.concurrency or 1):
+        spawn(loop)
+    return keep(r, stream)
+
+
+def forward(r, watch, describe):
+    return consume(r, watch, lambda item: send(stream=r.id, event=describe(item)))
+
+
+def work(r, worker, describe):
+    def handle(item):
+        with item:
+            number, outcomes = next(work_ids), queue.SimpleQueue()
+            objects[number] = types.SimpleNamespace(stop=item.stop, outcomes=outcomes)
+            send(stream=r.id, event={"object": number, **describe(item)})
+            end = outcomes.get()
+            {"done": item.done, "retry": lambda: item.retry(end.reason, backoff=0.001), "reject": lambda: item.reject(end.reason),
+             "partial": lambda: item.done_upto(end.last)}[end.outcome]()
+
+    return consume(r, worker, handle)
+
+
+def describe_change(change):
+    if isinstance(change, coterie.Value):
+        return ["put", change.key, change.text]
+    return ["removed", change.key] if isinstance(change, coterie.Removed) else [type(change).__name__.lower()]
+
+
+def describe_instances(instances):
+    fields = ("instance", "address", "tags", "state", "locks", "queues", "runners")
+    return [{"session": str(one.session), **{field: getattr(one, field) for field in fields}} for one in instances]
+
+
+def connect(_, r):
+    names = ("token", "timeout", "application", "instance", "tags", "advertise", "session_ttl", "follow_node")
+    return keep(r, coterie.connect(r.addresses, **{name: getattr(r, name) for name in names if name in vars(r)}))
+
+
+def open_cache(c, r):
+    loads = itertools.count(1)
+    return keep(r, c.loading_cache(r.name, lambda key: f"{key}:{next(loads)}", max_entries=r.max_entries, tags=lambda key, _: [f"tag-{key}"]))
+
+
+OPERATIONS = {
+    "connect": connect,
+    "close": lambda closable, r: closable.close(),
+    "node": lambda c, r: c.status().node,
+    "members": lambda c, r: [member.name for member in c.members()],
+
+    "get": lambda c, r: (value := c.values.get(r.key)) and value.text,
+    "put": lambda c, r: c.values.put(r.key, r.value, if_revision=r.if_revision, ttl=r.ttl, guard=guard(r), ephemeral=bool(r.ephemeral)),
+    "remove": lambda c, r: c.values.remove(r.key),
+    "keys": lambda c, r: list(c.values.keys(r.prefix)),
+    "increment": lambda c, r: c.values.transact(coterie.Add(r.key), guard=guard(r)).result,
+    "transact": lambda c, r: c.values.transact(*itertools.starmap(coterie.Put, r.puts.items()), if_revisions={r.key: r.if_revision}).revision,
+    "watch": lambda c, r: forward(r, c.values.watch(r.prefix), describe_change),
+
+    "lock": lambda c, r: keep_hold(r, c.lock(r.name, wait=r.wait, shared=bool(r.shared), permits=r.permits, delay=r.delay)),
+    "waiters": lambda c, r: c.lock_info(r.name).waiters,
+    "campaign": lambda c, r: keep_hold(r, c.campaign(r.name, label=r.label)),
+    "leader": lambda c, r: c.leader(r.name).label or None,
+    "held": lambda hold, r: not hold.lost.is_set() and hold.valid_for > 0,
+    "await_ending": lambda hold, r: hold.ending.wait(),
+    "await_lost": lambda hold, r: hold.lost.wait(),
+    "release": lambda hold, r: hold.release(),
+
+    "add": lambda c, r: c.queue(r.name).add(r.message, key=r.key),
+    "dead_letters": lambda c, r: [[entry.message, entry.error] for entry in c.queue(r.name).dead_letters()],
+    "work": lambda c, r: work(r, c.queue(r.name).work(r.concurrency), lambda t: {"message": t.message, "attempt": t.attempt, "fence": str(t.fence)}),
+    "stopped": lambda item, r: item.stop.is_set(),
+    "await_stop": lambda item, r: item.stop.wait(),
+    "finish": lambda item, r: item.outcomes.put(r),
+
+    "append": lambda c, r: c.journal(r.name).append(r.message),
+    "read": lambda c, r: [entry.message for entry in c.journal(r.name).read(r.after).entries],
+    "follow": lambda c, r: forward(r, c.journal(r.name).follow(r.after), lambda entry: entry.message),
+    "process": lambda c, r: work(r, c.journal(r.name).process(r.consumer, limit=r.limit), lambda b: {"messages": [e.message for e in b.entries]}),
+    "peek": lambda c, r: [entry.message for entry in c.journal(r.name).peek(r.consumer)],
+    "count": lambda c, r: c.journal(r.name).count(r.consumer),
+    "reset": lambda c, r: c.journal(r.name).reset(r.consumer),
+
+    "schedule": lambda c, r: c.jobs.put(r.name, runner=r.runner, cron=r.cron, params=r.params, tags=r.tags, rerun_if_lost=True).changed,
+    "run_job": lambda c, r: c.jobs.run(r.name),
+    "cancel_job": lambda c, r: c.jobs.cancel(r.name),
+    "history": lambda c, r: [run.outcome for run in c.jobs.history(r.name) if run.outcome],
+    "runner": lambda c, r: work(r, c.jobs.runner(r.name), lambda run: {"job": run.job, "params": run.params, "fence": str(run.fence)}),
+
+    "publish": lambda c, r: c.channel(r.name).publish(r.message),
+    "listen": lambda c, r: forward(r, c.channel(r.name).listen(remote=bool(r.remote)), lambda message: getattr(message, "text", None)),
+    "answer": lambda c, r: consume(r, c.channel(r.name).questions(), lambda question: question.done(r.prefix + question.text)),
+    "ask": lambda c, r: {one.node: one.text for one in c.channel(r.name).ask(r.message, wait=r.wait) if one.result == "answered"},
+
+    "cache": open_cache,
+    "load": lambda cache, r: cache.get(r.key),
+    "invalidate": lambda cache, r: cache.invalidate(r.key),
+    "invalidate_tag": lambda cache, r: cache.invalidate_all(tag=r.tag),
+
+    "register": lambda c, r: c.instance.register(),
+    "active": lambda c, r: c.instance.active,
+    "activate": lambda c, r: c.instance.activate(),
+    "passivate": lambda c, r: c.instance.passivate(),
+    "on_state": lambda c, r: keep(r, c.instance.on_state(lambda state: send(stream=r.id, event=state))),
+    "instances": lambda c, r: describe_instances(c.instances(r.application)),
+    "watch_instances": lambda c, r: forward(r, c.watch_instances(r.application), describe_instances),
+
+    "break_lock": lambda c, r: c.admin.break_lock(r.name, int(r.fence)),
+    "revoke_session": lambda c, r: c.admin.revoke_session(int(r.session)),
+    "activate_instance": lambda c, r: c.admin.activate_instance(r.application, r.instance),
+    "passivate_instance": lambda c, r: c.admin.passivate_instance(r.application, r.instance),
+}
+
+
+def execute(r):
+    try:
+        send(id=r.id, result=OPERATIONS[r.op](objects.get(r.target), r))
+    except coterie.Error as error:
+        send(id=r.id, error=error.code, message=str(error))
+    except Exception:
+        send(id=r.id, error="driver", message=traceback.format_exc())
+
+
+for text in sys.stdin:
+    spawn(execute, Request(**json.loads(text)))

@@ -1,0 +1,13 @@
+# The same scenarios for every client library, against real nodes. Exit 77 means skipped.
+if is_variable('coterie_command')
+  conformance_environment = {'COTERIE': coterie_command.full_path()}
+  foreach language : ['java', 'python', 'typescript']
+    test('conformance_' + language, files('run.py'), args: language, suite: 'integration', env: conformance_environment,
+      depends: coterie_command, timeout: 900, priority: 1)
+  endforeach
+  test('conformance_matrix', files('matrix.py'), suite: 'docs', env: conformance_environment, timeout: 120)
+  foreach route : ['direct', 'haproxy']
+    test('long_clients_' + route, files('trials.py'), args: route, suite: 'long', env: conformance_environment,
+      depends: coterie_command, is_parallel: false, timeout: 1800)
+  endforeach
+endif

@@ -1,0 +1,102 @@
+"""A driver process, and proxies for the objects in it. README.md describes the protocol."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import json
+import pathlib
+import queue
+import subprocess
+import threading
+import time
+from typing import Any
+
+from expect import TIMEOUT, CallError
+
+
+class Inbox:
+    """The response to a request, or the events of a stream. `arrived` is the arrival time of the line that was last taken."""
+
+    def __init__(self, driver: Driver, operation: str) -> None:
+        self.driver, self.operation, self.arrived = driver, operation, 0.0
+        self.lines: queue.SimpleQueue[tuple[float, dict[str, Any]]] = queue.SimpleQueue()
+
+    def empty(self) -> bool:
+        return self.lines.empty()
+
+    def take(self) -> Any:
+        """Waits for the next line, and returns its value or raises its error."""
+        what = f"{self.operation} in {self.driver.language}"
+        try:
+            self.arrived, line = self.lines.get(timeout=TIMEOUT)
+        except queue.Empty:
+            raise AssertionError(f"nothing arrived from {what}; the driver's exit status is {self.driver.process.poll()}") from None
+        if "error" in line:
+            raise CallError(line["error"], f"{what}: {line['message']}")
+        value = line["event" if "stream" in line else "result"]
+        return Remote(self.driver, value) if isinstance(value, dict) and "object" in value else value
+
+
+class Remote:
+    """A client, hold, stream, cache or work item. Its fields are attributes, and any other attribute calls the operation of that name."""
+
+    def __init__(self, driver: Driver, fields: dict[str, Any]) -> None:
+        self.driver = driver
+        self.events = driver.stream(fields["object"])
+        vars(self).update(fields)
+
+    def begin(self, operation: str, **arguments: Any) -> Inbox:
+        """Starts an operation without waiting for its result."""
+        return self.driver.begin(operation, target=self, **arguments)
+
+    def take(self, count: int | None = None) -> Any:
+        """Waits for the stream's next event, or for a list of `count` events."""
+        return self.events.take() if count is None else [self.events.take() for _ in range(count)]
+
+    def __getattr__(self, operation: str) -> Any:
+        return lambda **arguments: self.begin(operation, **arguments).take()
+
+
+class Driver:
+    """An application process, which can contain any number of clients."""
+
+    def __init__(self, language: str, command: list[str], log: pathlib.Path, environment: dict[str, str]) -> None:
+        self.language = language
+        self.ids = itertools.count(1)
+        self.pending: dict[int, Inbox] = {}
+        self.streams: dict[int, Inbox] = {}
+        with open(log, "ab") as errors:
+            self.process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "--", *command], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                            stderr=errors, env=environment, encoding="utf-8")
+        threading.Thread(target=self.read, daemon=True).start()
+
+    def stream(self, number: int) -> Inbox:
+        return self.streams.setdefault(number, Inbox(self, "a stream"))
+
+    def read(self) -> None:
+        assert self.process.stdout
+        with self.process.stdout as output:
+            for line in map(json.loads, output):
+                inbox = self.stream(line["stream"]) if "stream" in line else self.pending.pop(line["id"])
+                inbox.lines.put((time.monotonic(), line))
+        for inbox in [*self.pending.values(), *self.streams.values()]:
+            inbox.lines.put((time.monotonic(), {"error": "driver", "message": "the process has exited"}))
+
+    def begin(self, operation: str, **arguments: Any) -> Inbox:
+        number = next(self.ids)
+        response = self.pending[number] = Inbox(self, operation)
+        request = {"id": number, "op": operation, **{name: value for name, value in arguments.items() if value is not None}}
+        print(json.dumps(request, default=lambda remote: remote.object), file=self.process.stdin, flush=True)
+        return response
+
+    def exit(self) -> int:
+        """Lets the program end without closing its clients, and returns its exit status."""
+        assert self.process.stdin
+        with contextlib.suppress(BrokenPipeError):
+            self.process.stdin.close()
+        return self.process.wait(TIMEOUT)
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.exit()

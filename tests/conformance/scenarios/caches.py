@@ -1,0 +1,54 @@
+"""Self-loading caches. A driver's loader returns KEY:N for its Nth load, with the tag tag-KEY."""
+
+from catalog import scenario
+from expect import becomes, equal
+from remote import Remote
+from testbed import Testbed
+
+
+def cached(cache: Remote, key: str) -> str:
+    """Returns the key's value once the cache keeps it, which it does only while it is sure to receive invalidations."""
+    becomes(lambda: cache.load(key=key) == cache.load(key=key))
+    return str(cache.load(key=key))
+
+
+@scenario("Caches", "Self-loading caches with cluster-wide invalidation")
+def invalidation(bed: Testbed) -> None:
+    caches = [bed.connect(node).cache(name="pages", max_entries=10) for node in "aab"]
+    equal(caches[0].load(key="home"), "home:1")
+    before = [cached(cache, "home") for cache in caches]
+    caches[0].invalidate(key="home")
+    assert caches[0].load(key="home") != before[0]
+    for cache, old in zip(caches, before):
+        becomes(lambda: cache.load(key="home") != old)
+
+
+@scenario("Caches", "Bounded size")
+def eviction(bed: Testbed) -> None:
+    cache = bed.connect().cache(name="small", max_entries=2)
+    before = {key: cached(cache, key) for key in "abcde"}
+    assert sum(cache.load(key=key) == before[key] for key in "edcba") <= 2
+
+
+@scenario("Caches", "Tags on the entries of a self-loading cache", unsupported=("Java",))
+def tags(bed: Testbed) -> None:
+    cache, other = (bed.connect(node).cache(name="tagged", max_entries=10) for node in "ab")
+
+    def evicts_only_tagged() -> bool:
+        tagged, untagged = cached(cache, "a"), cached(cache, "b")
+        other.invalidate_tag(tag="tag-a")
+        becomes(lambda: cache.load(key="a") != tagged)
+        return bool(cache.load(key="b") == untagged)
+
+    becomes(evicts_only_tagged)  # A stall of the machine may clear the whole cache.
+
+
+@scenario("Caches", "Activation of the instance clears its caches")
+def activation(bed: Testbed) -> None:
+    client = bed.connect()
+    cache = client.cache(name="standby", max_entries=10)
+    before = cached(cache, "a")
+    client.passivate()
+    meanwhile = cache.load(key="b")
+    client.activate()
+    assert cache.load(key="a") != before and cache.load(key="b") != meanwhile

@@ -1,0 +1,126 @@
+"""The identity and lifecycle of application instances."""
+
+from catalog import scenario
+from expect import becomes, equal, fails
+from testbed import Testbed
+from workload import trigger_job
+
+CYCLE = ["passivating", "passive", "activating", "active"]
+
+
+@scenario("Instances", "Service discovery by list and watch")
+def discovery(bed: Testbed) -> None:
+    observer = bed.connect("b", application="unrelated")
+    observer.register()
+    watch = observer.watch_instances(application="shop")
+    equal(watch.take(), [])
+    web = bed.connect(tcp=True, application="shop", instance="web-1", advertise="web-1:80", tags={"rack_name": "7"})
+    web.register()
+    [listed] = watch.take()
+    equal(listed, {"session": listed["session"], "instance": "web-1", "address": "web-1:80", "tags": {"rack_name": "7"}, "state": "active",
+                   "locks": [], "queues": [], "runners": []})
+    web.lock(name="shop.lock")
+    web.work(name="shop.queue", concurrency=1)
+    web.runner(name="shop.runner")
+    equal(observer.instances(application="shop"), [listed | {"locks": ["shop.lock"], "queues": ["shop.queue"], "runners": ["shop.runner"]}])
+    web.close()
+    equal(observer.instances(application="shop"), [])
+    becomes(watch.take, [])
+
+
+@scenario("Instances", "Each named instance has its own journal cursors")
+def named_cursors(bed: Testbed) -> None:
+    cursor = {"name": "changes", "consumer": "index"}
+    one, two, twin = bed.connect(instance="one"), bed.connect(instance="two"), bed.connect("b", instance="one")
+    for message in "12":
+        one.append(name="changes", message=message)
+    workers = [client.process(limit=10, **cursor) for client in (one, two)]
+    batches = [worker.take() for worker in workers]
+    standby = twin.process(limit=10, **cursor)
+    equal([batch.messages for batch in batches], [["1", "2"]] * 2)
+    for batch, client in zip(batches, (one, two)):
+        batch.finish(outcome="done")
+        client.close()
+    twin.append(name="changes", message="3")
+    for worker in (standby, bed.connect("c", instance="two").process(limit=10, **cursor)):
+        batch = worker.take()
+        equal(batch.messages, ["3"])
+        batch.finish(outcome="done")
+
+
+@scenario("Instances", "Several runners and workers share a node")
+def several_runners(bed: Testbed) -> None:
+    clients = {site: bed.connect(tags={"site": site}) for site in "xyz"}
+    runners = {site: client.runner(name="common") for site, client in clients.items()}
+    workers = [client.work(name="common", concurrency=1) for client in clients.values()]
+    for site in "zxy":
+        clients["x"].add(name="common", message=site)
+        trigger_job(clients["x"], f"common.{site}", "common", tags={"site": site})
+    runs, tasks = [runner.take() for runner in runners.values()], [worker.take() for worker in workers]
+    equal(([run.job for run in runs], sorted(task.message for task in tasks)), (["common.x", "common.y", "common.z"], ["x", "y", "z"]))
+    for item in runs + tasks:
+        item.finish(outcome="done")
+
+
+@scenario("Instances", "Passivation drains work and releases locks")
+def passivation(bed: Testbed) -> None:
+    client, other = bed.connect(), bed.connect("b")
+    states, hold = client.on_state(), client.lock(name="drained")
+    waiting = client.begin("lock", name="drained")
+    becomes(lambda: other.waiters(name="drained"), 1)
+    for message in "12":
+        other.add(name="drained", message=message)
+    worker = client.work(name="drained", concurrency=1)
+    task = worker.take()
+    passivating = client.begin("passivate")
+    hold.await_ending()
+    equal((states.take(), hold.held(), task.stopped(), passivating.empty()), (CYCLE[0], True, False, True))
+    task.finish(outcome="done")
+    passivating.take()
+    equal((states.take(), client.active(), hold.held()), (CYCLE[1], False, False))
+    for refused in (waiting, client.begin("lock", name="drained.other")):
+        with fails("passive"):
+            refused.take()
+    other.lock(name="drained", wait=0)
+    becomes(lambda: bed.http("a", "GET", "queues/drained")["taken"], 0)
+    assert worker.events.empty()
+    client.activate()
+    task = worker.take()
+    equal((states.take(2), client.active(), task.message, task.attempt), (CYCLE[2:], True, "2", 1))
+    task.finish(outcome="done")
+
+
+@scenario("Instances", "A named instance stays passive across a restart")
+def passive_restart(bed: Testbed) -> None:
+    operator, identity = bed.connect("c"), {"application": "standby", "instance": "one"}
+    first = bed.connect(application="standby", instance="one")
+    states = first.on_state()
+    first.register()
+    operator.passivate_instance(**identity)
+    equal(states.take(2), CYCLE[:2])
+    first.close()
+    second = bed.connect("b", application="standby", instance="one")
+    second.register()
+    equal((second.active(), [one["state"] for one in operator.instances(application="standby")]), (False, ["passive"]))
+    operator.activate_instance(**identity)
+    becomes(second.active)
+    second.lock(name="standby")
+
+
+@scenario("Instances", "An instance can follow the state of its node")
+def follow_node(bed: Testbed) -> None:
+    follower, single, mobile = bed.connect("ab", follow_node=True), bed.connect("a"), bed.connect("ab")
+    states = [client.on_state() for client in (follower, single)]
+    follower.register()
+    lost, kept = single.lock(name="single"), mobile.lock(name="mobile")
+    try:
+        bed.http("a", "PATCH", "node", {"active": False, "drain_ms": 0})
+        equal(([one.take(2) for one in states], follower.active(), single.active(), lost.held()), ([CYCLE[:2]] * 2, False, False, False))
+        worker = single.work(name="paused", concurrency=1)
+        mobile.add(name="paused", message="later")
+        mobile.lock(name="single")
+        assert worker.events.empty()
+    finally:
+        bed.http("a", "PATCH", "node", {"active": True})
+    equal(([one.take(2) for one in states], kept.held()), ([CYCLE[2:]] * 2, True))
+    worker.take().finish(outcome="done")

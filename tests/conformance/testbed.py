@@ -1,0 +1,146 @@
+"""Three real nodes and the driver processes that use them."""
+
+import contextlib
+import os
+import pathlib
+import secrets
+import signal
+import tempfile
+import time
+import traceback
+from collections.abc import Iterator
+from typing import Any
+
+from api import door
+from expect import TIMEOUT, becomes, equal
+from languages import LANGUAGES
+from nodes import check, cluster
+from ports import free_ports
+from remote import Driver, Remote
+
+NODES = "abc"
+FAULTS = {"restart": signal.SIGTERM, "kill": signal.SIGKILL, "freeze": signal.SIGSTOP}
+
+
+class Testbed:
+    def __init__(self, folder: pathlib.Path, languages: list[str]) -> None:
+        self.folder, self.language = folder, languages[0]
+        self.commands = {language: LANGUAGES[language](folder / language) for language in languages}
+        self.nodes = cluster(folder, NODES)
+        self.ports = dict(zip(NODES, free_ports(len(NODES))))
+        self.health_ports = dict(zip(NODES, free_ports(len(NODES))))
+        self.token = ""
+        self.faults: dict[str, str] = {}
+        self.shared: dict[str, Driver] = {}
+        self.drivers: list[Driver] = []
+        self.clients: list[Remote] = []
+
+    def start_node(self, node: str) -> None:
+        self.nodes.start(node, "--gate-delay", "0s", "--api", f"127.0.0.1:{self.ports[node]}", "--http", f"127.0.0.1:{self.health_ports[node]}")
+
+    def http(self, node: str, method: str, path: str, body: object = None) -> Any:
+        """Sends an idempotent request without a client library until it succeeds, and returns the response's body."""
+        bodies = []
+
+        def attempt() -> object:
+            try:
+                response = door(self.folder / node / "api.sock")(method, path, body)
+            except OSError as error:
+                return error
+            bodies.append(response.body)
+            return response.code
+
+        becomes(attempt, None)
+        return bodies[-1]
+
+    def await_nodes(self) -> None:
+        """Waits until the cluster can tolerate the failure of any node."""
+        for node in NODES:
+            self.http(node, "PUT", "values/testbed", "")  # The status of a node that was frozen is outdated until it has caught up.
+            becomes(lambda: self.http(node, "GET", "status")["ready"])
+        becomes(lambda: 1 in [self.http(node, "GET", "status")["may_fail"] for node in NODES])
+
+    def add_token(self, name: str) -> str:
+        token, file = f"cot_{name}_{secrets.token_hex(32)}", self.folder / "token"
+        file.touch(0o600)
+        file.write_text(token + "\n")
+        status, _, errors = self.nodes.run("a", "token", "add", name, "--role", "write", "--from", str(file), "--timeout", "50s")
+        assert status == 0, errors
+        self.await_nodes()
+        return token
+
+    def inject(self, fault: str, node: str) -> None:
+        self.faults[node] = fault
+        self.nodes.signal(node, FAULTS[fault])
+
+    def await_fault(self, node: str) -> None:
+        """Waits until a node that was stopped or killed has exited."""
+        if self.faults[node] != "freeze":
+            self.nodes.nodes[node].wait(TIMEOUT)
+
+    def repair(self, node: str) -> None:
+        self.await_fault(node)
+        if self.faults.pop(node) == "freeze":
+            self.nodes.signal(node, signal.SIGCONT)
+        else:
+            self.start_node(node)
+
+    def spawn(self, language: str | None = None, **variables: str) -> Driver:
+        """Starts a separate application process with these environment variables."""
+        language = language or self.language
+        inherited = {name: value for name, value in os.environ.items() if not name.startswith("COTERIE_")}
+        self.drivers.append(Driver(language, self.commands[language], self.folder / "drivers.log", inherited | variables))
+        return self.drivers[-1]
+
+    def connect(self, nodes: str = "a", *, tcp: bool = False, driver: Driver | None = None, language: str | None = None, **options: Any) -> Remote:
+        """Creates a client, by default in a process that all scenarios share. An option of None selects the library's default.
+
+        The session outlasts every wait of a scenario, so neither load nor expiry can decide a result unless the scenario sets `session_ttl`.
+        """
+        language = language or self.language
+        if not driver and language not in self.shared:
+            self.shared[language] = self.spawn(language)
+        addresses = [f"http://127.0.0.1:{self.ports[node]}" if tcp else str(self.folder / node) for node in nodes]
+        defaults = {"addresses": addresses, "token": self.token if tcp else None, "timeout": TIMEOUT - 10, "session_ttl": 600}
+        self.clients.append((driver or self.shared[language]).begin("connect", **defaults | options).take())
+        return self.clients[-1]
+
+    @contextlib.contextmanager
+    def case(self, title: str) -> Iterator[None]:
+        """Reports the block as one check. Afterwards, closes its clients, ends its processes and repairs the nodes."""
+        began, log = time.monotonic(), self.folder / "drivers.log"
+        log.write_text("")
+        try:
+            yield
+            for closing in [client.begin("close") for client in self.clients if client.driver.process.poll() is None]:
+                closing.take()
+            equal(set(NODES) - set(self.nodes.running()) - set(self.faults), set())
+            check(f"{title} ({time.monotonic() - began:.1f} s)", True)
+        except Exception:
+            check(title, False, f"{traceback.format_exc()} The drivers logged: {log.read_text(errors='replace')[-2000:]}")
+            self.shared.clear()
+        for driver in set(self.drivers) - set(self.shared.values()):
+            driver.kill()
+        self.clients, self.drivers = [], list(self.shared.values())
+        for node in list(self.faults):
+            self.repair(node)
+        for node in set(NODES) - set(self.nodes.running()):
+            check(f"the node {node} keeps running", False, (self.folder / f"{node}.log").read_text(errors="replace")[-3000:])
+            self.start_node(node)
+        self.await_nodes()
+
+
+@contextlib.contextmanager
+def open_testbed(languages: list[str]) -> Iterator[Testbed]:
+    with tempfile.TemporaryDirectory(prefix="coterie-conformance-") as folder:
+        bed = Testbed(pathlib.Path(folder), languages)
+        try:
+            for node in NODES:
+                bed.start_node(node)
+            bed.await_nodes()
+            bed.token = bed.add_token("tests")
+            yield bed
+        finally:
+            for driver in bed.drivers:
+                driver.kill()
+            bed.nodes.end()
