@@ -28,6 +28,7 @@ class stream_group {
  public:
   /// One write call for each stream that was given frames since the last time. Those that were read from wait for more
   /// only then, so that what follows from their frames leaves first: to be called after each turn of the loop.
+  /// The owner also calls it last, because a stream that was read and its group hold each other until then.
   void flush();
 
  private:

@@ -586,7 +586,10 @@ result<std::unique_ptr<transport>> transport::open(asio::io_context& io, const t
 }
 
 transport::transport(std::shared_ptr<impl> i) : impl_(std::move(i)) {}
-transport::~transport() { impl_->stop(false); }
+transport::~transport() {
+  impl_->stop(false);
+  flush();
+}
 void transport::start() { impl_->start(); }
 address transport::bound() const { return impl_->bound_; }
 void transport::send_datagram(const address& to, byte_view data) { impl_->send_datagram(to, data); }

@@ -331,7 +331,10 @@ void control_server::impl::stop() {
 
 control_server::control_server(asio::io_context& io, int listening, handlers h, control_options o)
     : impl_(std::make_shared<impl>(io, listening, std::move(h), std::move(o))) {}
-control_server::~control_server() { impl_->stop(); }
+control_server::~control_server() {
+  impl_->stop();
+  impl_->group_->flush();
+}
 void control_server::use(std::shared_ptr<const secure::keyring> keys) { impl_->use(std::move(keys)); }
 void control_server::start() { impl_->accept(); }
 void control_server::listen(int fd) { impl_->listen(fd); }
