@@ -81,8 +81,8 @@ TEST_CASE("appends of one turn are one command, and each caller gets its own ans
   REQUIRE(w.run_until([&] { return w.answers(calls[6]).over; }));
   CHECK(sent == 4);
   std::map<std::uint64_t, std::string> all;
-  for (const auto& e : std::get<wire::entries>(*w.ask(other, wire::peek_journal{"orders", 100, {}})).list)
-    all[e.id] = e.message;
+  const auto peeked = w.ask(other, wire::peek_journal{"orders", 100, {}});
+  for (const auto& e : std::get<wire::entries>(*peeked).list) all[e.id] = e.message;
   const auto texts = [&](std::size_t call) {
     std::string out;
     for (const auto id : std::get<wire::appended>(w.answers(calls[call]).list.front()).ids) out += all[id];
