@@ -23,7 +23,7 @@ test_packages=(catch2 clang-format flake8 mypy python3 iproute2 iptables openssl
 # Without these some tests are skipped.
 more_test_packages=(buildah checkstyle chromium cmake dpkg-dev fish libfelix-framework-java python3-kubernetes python3-pip
   python3-setuptools python3-wheel python3-yaml zsh libmimalloc-dev libgoogle-perftools-dev mkdocs python3-gevent
-  python3-gunicorn haproxy)
+  python3-gunicorn)
 command -v javac >/dev/null || more_test_packages+=(default-jdk-headless)
 command -v npm >/dev/null || more_test_packages+=(nodejs npm)
 fuzz_packages=(clang libclang-rt-dev)

@@ -8,8 +8,10 @@ import sys
 import tempfile
 import threading
 
+import session_routes
 from api import door
 from nodes import check, cluster, eventually, finish
+from ports import free_ports
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CHUNKED = {"Transfer-Encoding": "chunked"}
@@ -291,13 +293,16 @@ def main():
     with tempfile.TemporaryDirectory() as folder:
         nodes = cluster(folder)
         try:
-            for name in "abc":
+            port, = free_ports(1)
+            nodes.start("a", "--api", f"127.0.0.1:{port}")
+            for name in "bc":
                 nodes.start(name)
             nodes.wait(3, seconds="60s")
-            check("the cluster has its level", eventually(lambda: all(nodes.json(n, "status")["level"] >= 4 for n in "abc"), 30))
+            check("the cluster has its level", eventually(lambda: all(nodes.json(n, "status")["level"] >= 5 for n in "abc"), 30))
             a, b = (door(nodes.folder / n / "api.sock") for n in "ab")
             for part in (locks, elections, values, queues, journals, talk, jobs):
                 part(a, b)
+            session_routes.check_all(a, b, port)
             the_cluster(nodes, a, b)
             described(a)
         finally:

@@ -1,0 +1,141 @@
+"""The routes of docs/reference/session-protocol.md. api_routes.py runs these checks, alternating between two nodes."""
+
+import secrets
+
+from api import door
+from nodes import check
+
+
+def same(what, seen, wanted):
+    return check(what, seen == wanted, seen)
+
+
+class session:
+    def __init__(self, node, **fields):
+        self.opened = node("POST", "sessions", {"key": secrets.token_hex(16), "ttl_ms": 600_000, **fields}).body
+        self.header, self.seq, self.state = {"Coterie-Session": self.opened["handle"]}, 0, {"index": 0, "tickets": []}
+
+    def repeat(self, node, method, path, body=None, **options):
+        return node(method, path, body, {**self.header, "Coterie-Sequence": f"{self.seq} {self.seq - 1} 0"}, **options)
+
+    def write(self, *arguments, **options):
+        self.seq += 1
+        return self.repeat(*arguments, **options)
+
+    def renew(self, node):
+        return node("POST", "session/renew", {}, self.header)
+
+    def poll_until(self, node, condition):
+        for _ in range(60):
+            self.renew(node)
+            body = {"after": self.state["index"], "known": self.state["tickets"], "wait_ms": 1000}
+            self.state = node("POST", "session/poll", body, self.header).body
+            if found := condition(self.state):
+                return found
+        raise AssertionError(f"the session's state stays {self.state}")
+
+    def close(self, node):
+        return node("POST", "session/close", {"started": []}, self.header)
+
+
+def writes_and_locks(a, b):
+    first, second = session(a), session(b)
+    add = ("POST", "transactions", {"then": [{"op": "add", "key": "session/count"}]})
+    responses = [first.write(a, *add), first.repeat(b, *add), first.write(b, *add)]
+    same("a write that is retried at another node counts once", [r.body["result"] for r in responses], [1, 1, 2])
+    fence = first.write(a, "POST", "session/locks/s.lock").body["fence"]
+    same("any node renews, and lists the lock", first.renew(b).body["locks"], [{"request": first.seq, "fence": fence}])
+    refused = second.write(b, "POST", "session/locks/s.lock", **{"try": True})
+    same("a committed refusal has the index", [refused.code, "Coterie-Index" in refused.headers], ["held", True])
+    same("a second request waits", second.write(b, "POST", "session/locks/s.lock").body, {"fence": None})
+    same("the lock is released at another node", first.write(b, "DELETE", "session/locks/s.lock", request=first.seq).body, {"released": True})
+    check("the waiter learns of its grant", int(second.poll_until(a, lambda s: s["locks"][0]["fence"])) > int(fence))
+    second.write(a, "PUT", "values/session/alive", "1", ephemeral=True)
+    same("an ephemeral key ends with its session", [b("GET", "values/session/alive").status, second.close(b).status, a("GET", "values/session/alive").status],
+         [200, 204, 404])
+    same("a closed session is not renewed", second.renew(a).code, "session_ended")
+    guessed = {"Coterie-Session": f"{first.opened['id']}.{'0' * 32}"}
+    same("the public id alone gives no access", a("POST", "session/renew", {}, guessed).code, "session_ended")
+    same("a revoked session is not renewed", [b("DELETE", f"sessions/{first.opened['id']}").status, first.renew(b).code], [204, "session_ended"])
+
+
+def deliveries(a, b):
+    worker, large = session(a), "x" * 500_000
+    b("POST", "queues/session-mail", large)
+    worker.write(a, "PUT", "session/queues/session-mail", concurrency=1)
+    delivery, = worker.poll_until(b, lambda s: s["work"])
+    check("a large entry is delivered by another node", delivery["entry"]["message"] == large)
+    worker.write(a, "POST", "session/entries/session-mail", {"results": [{"ticket": delivery["ticket"], "what": "done"}]})
+    same("its result is committed", b("GET", "queues/session-mail").body["totals"]["done"], 1)
+
+    worker.write(b, "PUT", "session/runners/s.runner")
+    a("PUT", "jobs/s.job", {"runner": "s.runner", "at": "2099-01-01T00:00:00Z"})
+    a("POST", "runs/s.job")
+    delivery, = worker.poll_until(a, lambda s: s["work"])
+    b("DELETE", "runs/s.job")
+    same("a renewal reports a cancelled run", worker.renew(a).body["stop"], [delivery["ticket"]])
+    worker.write(b, "POST", "session/runs", {"ticket": delivery["ticket"], "job": "s.job", "what": "reject", "stopped": True})
+    same("the run is recorded", [r["outcome"] for r in a("GET", "runs/s.job").body["items"]], ["aborted"])
+    worker.write(a, "DELETE", "session/runners/s.runner")
+    same("the runner is unregistered", b("POST", "runs/s.job").code, "no_runner")
+    worker.close(a)
+
+
+def instances(a, b):
+    watch = b("GET", "instances", application="wiki", watch=True)
+    same("a watch starts with the current list", watch.line()["items"], [])
+    names = {"application": "wiki", "instance": "one", "named": True}
+    one = session(a, address="10.0.0.1:80", **names)
+    same("it reports a new instance", [(i["instance"], i["address"]) for i in watch.line()["items"]], [("one", "10.0.0.1:80")])
+    last, = a("POST", "journals/s.pages", "page").body["ids"]
+    same("a new cursor starts at 0", one.write(a, "POST", "session/cursors/s.pages").body["position"], 0)
+    one.write(b, "PUT", "session/cursors/s.pages", position="now")
+    b("PATCH", "instances/wiki/one", {"passive": True})
+    one.close(a)
+    again = session(b, **names)
+    same("the cursor and the passive state outlive the session",
+         [a("GET", "session/cursors/s.pages", None, again.header).body["position"], again.write(a, "POST", "session/locks/s.x").code], [last, "passive"])
+    again.write(a, "PATCH", "session", {"passive": False})
+    same("an instance activates itself", [i["state"] for i in b("GET", "instances", application="wiki").body["items"]], ["active"])
+    again.close(b)
+    watch.close()
+
+
+def without_a_session(a, b):
+    listener = a("GET", "messages/s.news", client="me", remote=True)
+    listener.line(beats=True)
+    for sender in ("me", "neighbour"):
+        a("POST", "messages/s.news", sender, client=sender)
+    same("only the client's own message is omitted", [listener.line()["type"], listener.line()["body"]], ["omitted", "neighbour"])
+    listener.close()
+
+    leases = []
+    for _ in range(100):
+        got = a("POST", "leases/caches/s.users", {"leases": leases}).body
+        if got["invalidated"]:
+            break
+        leases = [{"lease": got["lease"], "position": got["position"]}] if got["lease"] else []
+        b("DELETE", "caches/s.users", key="ann")
+    same("a cache lease brings invalidations", got["invalidated"][:1], [{"key": "ann"}])
+    same("the node names its directories", a("GET", "directories").body, {"data": str(a.at.parent), "shared": None})
+    same("it computes a schedule", a("POST", "schedule", {"cron": "30 2 * * *", "from": "2030-01-01T03:00:00Z", "count": 2}).body["times"],
+         ["2030-01-02T02:30:00Z", "2030-01-03T02:30:00Z"])
+
+
+def tokens(a, port):
+    mine, other = (door(port, a("POST", f"tokens/{name}", {"role": "write", "names": ["shop"]}).body["token"]) for name in ("mine", "other"))
+    own = session(mine, application="shop")
+    same("only the opening token can use a session", [own.renew(mine).status, own.renew(other).code], [200, "session_ended"])
+    same("a token's prefixes limit the application name", mine("POST", "sessions", {"key": "a" * 32, "application": "wiki"}).code, "not_allowed")
+    victim, namesake = session(a, instance="web", named=True), session(other, instance="web")
+    namesake.write(other, "PATCH", "session", {"passive": True})
+    same("an unnamed session passivates only itself", [victim.renew(a).body["active"], namesake.renew(other).body["active"]], [True, False])
+    for name in ("mine", "other"):
+        a("DELETE", f"tokens/{name}")
+    same("removing the token revokes its sessions", [i["state"] for i in a("GET", "instances", application="shop").body["items"]], ["revoked"])
+
+
+def check_all(a, b, port_of_a):
+    for part in (writes_and_locks, deliveries, instances, without_a_session):
+        part(a, b)
+    tokens(a, port_of_a)
