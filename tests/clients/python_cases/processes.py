@@ -18,7 +18,9 @@ from .support import PATIENCE, equal, raises, until, without_sessions
 @contextlib.contextmanager
 def program(nodes, text):
     """It has `cluster`, and writes to the pipe that this gives."""
-    begin = ("import os, signal, sys, threading, time, coterie\n"
+    begin = ("import logging, os, signal, sys, threading, time, coterie\n"
+             # asyncio's debug mode reports callbacks that take 0.1 s, which depends on the load.
+             "logging.getLogger('asyncio').addFilter(lambda r: not r.msg.startswith('Executing'))\n"
              "signal.signal(signal.SIGINT, signal.default_int_handler)\n"
              "cluster = coterie.connect(timeout=90, session_ttl=600)\n")
     with subprocess.Popen([sys.executable, "-u", "-X", "dev", "-W", "ignore::DeprecationWarning",

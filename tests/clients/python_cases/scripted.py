@@ -284,3 +284,13 @@ def case_a_shared_directory_must_be_mounted(folder):
         equal(list(shared.iterdir()), [])
         (shared / ".coterie-home").touch()
         assert node.cluster.shared_directory("export").samefile(shared / "export")
+
+
+def case_a_worker_closes_its_stream_if_another_node_refuses_its_last_ticket(folder):
+    ready = stays_open(STREAM + lines({"type": "ready", "ticket": "w.0"}))
+    with mock.patch.object(client, "SILENCE", 2 * PATIENCE), \
+            script(folder, ready, answer(409, {"code": "lock_lost"})) as node:
+        runner = node.cluster.jobs.runner("r")
+        runner._feed.client.patience = 2 * PATIENCE
+        runner.finish()
+        until(lambda: node.closed == 2)

@@ -69,14 +69,15 @@ class StreamShift(Shift):
     def report(self, piece: Piece, outcome: Outcome) -> Awaitable[None]:
         return self._send(encoded({
             "ticket": piece.ticket, "what": outcome.what, "pause_ms": outcome.pause_ms,
-            "upto": outcome.upto, **bytes_member("message", outcome.message)}))
+            "upto": outcome.upto, **bytes_member("message", outcome.message)}),
+            must_arrive=isinstance(piece.record, DueRun))
 
     async def stop_deliveries(self) -> None:
         with contextlib.suppress(Error):
-            await self._send(encoded({"ticket": self._ticket, "what": "done"}))
+            await self._send(encoded({"ticket": self._ticket, "what": "done"}), must_arrive=True)
         self.forget(self._ticket)
 
-    async def _send(self, body: bytes) -> None:
+    async def _send(self, body: bytes, must_arrive: bool) -> None:
         """Is not retried after a lost answer: the node forgets a ticket with its first result."""
         try:
             if self.is_over:
@@ -84,7 +85,8 @@ class StreamShift(Shift):
             await self._client.call_only(self._connection.node,
                                          Request("POST", "results", body=body))
         except Error as error:
-            if not isinstance(error, LockLost):
+            # Behind a load balancer, LockLost can come from a node that never had the ticket.
+            if must_arrive or not isinstance(error, LockLost):
                 self.is_spoiled = True
             raise
 
