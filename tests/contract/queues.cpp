@@ -87,10 +87,19 @@ work_result until_stopped(const queue_entry&, const std::stop_token& stop) {
 }
 
 bool comes_to(const queue& q, std::uint64_t queue_info::*count, std::uint64_t n) {
-  return eventually([&] {
+  // It keeps waiting while the count approaches n, because thousands of entries take long under a sanitizer.
+  auto distance = ~std::uint64_t{0};
+  const auto approaches = [&] {
     std::error_code ec;
-    return q.info(ec).*count == n && !ec;
-  });
+    const auto now = q.info(ec).*count;
+    const auto left = std::max(now, n) - std::min(now, n);
+    if (ec || left >= distance) return false;
+    distance = left;
+    return true;
+  };
+  while (distance != 0)
+    if (!eventually(approaches)) return false;
+  return true;
 }
 
 /// Their messages are their numbers.
