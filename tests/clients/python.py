@@ -36,6 +36,8 @@ def ends_well(what, process, prints=None):
     except subprocess.TimeoutExpired:
         process.kill()
         out = process.communicate()[0] + " (it did not end)"
+    # On a loaded machine, -X dev reports slow callbacks of asyncio.
+    out = re.sub(r"(?m)^Executing .* took [\d.]+ seconds\n", "", out)
     return check(what, process.returncode == 0 and prints in (None, out), out[-3000:])
 
 
