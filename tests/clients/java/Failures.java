@@ -48,7 +48,7 @@ final class Failures {
     });
   }
 
-  private static void awaitA() throws Exception {
+  static void awaitA() throws Exception {
     try (var a = Kit.withoutSessions("a")) {
       eventually(() -> a.status().ready());
       a.lock("back again").close();

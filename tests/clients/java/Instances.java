@@ -13,7 +13,9 @@ import static coterie.Kit.order;
 import static coterie.Kit.same;
 import static coterie.Kit.test;
 
+import coterie.internal.Request;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -34,6 +36,8 @@ final class Instances {
   static void run() {
     try (var other = at("b")) {
       identity(other);
+      requests(other);
+      localJobs(other);
       revocation(other);
       lifecycle(other);
       passiveNodes(other);
@@ -99,10 +103,67 @@ final class Instances {
       try (var client = at("b")) {
         var heard = new LinkedBlockingQueue<Message>();
         client.messaging().registerListener("neighbours", heard::add);
+        other.messaging().publish("neighbours", "first");
+        long first = next(heard).seq();
         client.messaging().publish("neighbours", "own");
         other.messaging().publish("neighbours", "other");
-        same(next(heard).text(), "other");
+        var second = next(heard);
+        same(List.of(second.text(), second.seq()), List.of("other", first + 1));
       }
+    });
+  }
+
+  private static void requests(Coterie other) {
+    test("every instance at one node answers a request", () -> {
+      try (var one = Kit.builder("a").instance("1").connect();
+          var two = Kit.builder("a").instance("2").connect()) {
+        one.questions().answer("who", question -> Request.utf8("one"));
+        two.questions().answer("who", question -> Request.utf8("two"));
+        same(other.questions().askInstances("who", new byte[0], LONG).stream()
+            .map(reply -> reply.instance().orElseThrow() + " " + reply.answer().text()).toList(),
+            List.of("default/1 one", "default/2 two"));
+      }
+    });
+  }
+
+  private static void localJobs(Coterie other) {
+    test("a local job keeps its interval across pages, and pauses while passive", () -> {
+      try (var client = at("a")) {
+        var times = new LinkedBlockingQueue<Long>();
+        var config = JobConfig.local().every(Duration.ofMillis(100));
+        client.scheduler().scheduleLocal("tick", config, run -> {
+          times.add(run.scheduled().toEpochMilli());
+          return Result.done();
+        });
+        fails("exists", () -> client.scheduler().scheduleLocal("tick", config, r -> Result.done()));
+        long first = next(times);
+        for (long last = first; last - first <= 10_000;) {
+          long time = next(times);
+          holds(time > last && (time - first) % 100 == 0);
+          last = time;
+        }
+        client.instance().passivate();
+        var skipped = new Semaphore(0);
+        holds(client.scheduler().scheduleLocal("once", JobConfig.local().at(Instant.now()), run -> {
+          skipped.release();
+          return Result.done();
+        }).ended().await(LONG));
+        same(skipped.availablePermits(), 0);
+        times.clear();
+        client.instance().activate();
+        next(times);
+      }
+    });
+    test("a local job that is overdue runs once, and invalid ones are refused", () -> {
+      var runs = new LinkedBlockingQueue<Map<String, Object>>();
+      Handler<Scheduler.Run> handler = run -> Result.done("" + runs.add(run.parameters()));
+      var jobs = other.scheduler();
+      var once = JobConfig.local().at(Instant.now().minus(LONG)).withParameters(Map.of("n", 1));
+      holds(jobs.scheduleLocal("once", once, handler).ended().await(LONG));
+      same(List.copyOf(runs), List.of(Map.of("n", 1L)));
+      fails("bad_cron", () -> jobs.scheduleLocal("bad", JobConfig.local().cron("x"), handler));
+      fails(IllegalArgumentException.class,
+          () -> jobs.scheduleLocal("bad", once.rerunIfLost(), handler));
     });
   }
 

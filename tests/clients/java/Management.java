@@ -1,5 +1,6 @@
 package coterie;
 
+import static coterie.Kit.FOLDER;
 import static coterie.Kit.LONG;
 import static coterie.Kit.at;
 import static coterie.Kit.beside;
@@ -8,12 +9,15 @@ import static coterie.Kit.eventually;
 import static coterie.Kit.fails;
 import static coterie.Kit.holds;
 import static coterie.Kit.next;
+import static coterie.Kit.order;
 import static coterie.Kit.same;
 import static coterie.Kit.test;
 
 import java.lang.ref.WeakReference;
+import java.nio.file.Files;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -31,7 +35,9 @@ final class Management {
     try (var a = at("a"); var b = at("b")) {
       services(a);
       caches(a, b);
+      directories(a);
       admin(a);
+      leases(b);
     }
   }
 
@@ -130,6 +136,83 @@ final class Management {
         int concurrentLoads = loads.get();
         mayEnd.release(2);
         same(List.of(concurrentLoads, done(first), next(results)), List.of(1, 1, 2));
+      }
+    });
+  }
+
+  private static void leases(Coterie b) {
+    test("no old value is served after invalidateAndWait, even beside a frozen node", () -> {
+      try (var a = at("a")) {
+        var loads = new AtomicInteger();
+        var cache = a.caches().getCache("leased", key -> loads.incrementAndGet());
+        for (int round = 0; round <= 20; round++) {
+          eventually(() -> cache.get("k").equals(cache.get("k")));
+          if (round == 20) {
+            order("freeze a");
+          }
+          int before = cache.get("k");
+          b.caches().invalidateAndWait("leased", "k");
+          holds(cache.get("k") > before);
+        }
+      } finally {
+        order("thaw a");
+        Failures.awaitA();
+      }
+    });
+    test("a cache acknowledges its lease, is cleared by a new one, and releases it", () -> {
+      try (var mock = new SessionMock(); var client = mock.builder().connect()) {
+        var loads = new AtomicInteger();
+        var made = beside(() -> client.caches().getCache("c", key -> loads.incrementAndGet(),
+            new CacheSettings().maxStaleness(Duration.ofSeconds(1))));
+        var poll = mock.expect("POST", "leases/caches");
+        same(poll.first().json().number("max_staleness_ms"), 1000L);
+        grant(poll, "1", 1, "'valid_ms':600000");
+        var cache = done(made);
+        same(List.of(cache.get("k"), cache.get("other"), cache.get("k")), List.of(1, 2, 1));
+        grant(poll, "1", 2, "'valid_ms':0,'invalidated':[{'key':'k'}]");
+        same(List.of(cache.get("k"), cache.get("other")), List.of(3, 2));
+        grant(poll, "2", 1, "'valid_ms':600000");
+        same(cache.get("other"), 4);
+        client.close();
+        eventually(() -> poll.attempts.stream().anyMatch(one -> one.json().flag("release")));
+        same(cache.get("other"), 5);
+      }
+    });
+  }
+
+  /** Responds to polls with this lease and position until the client acknowledges them. */
+  private static void grant(SessionMock.Call poll, String lease, long position, String fields)
+      throws Exception {
+    var answered = new HashSet<Mock.Asked>();
+    eventually(() -> {
+      var last = poll.attempts.get(poll.attempts.size() - 1);
+      if (last.json().list("leases").contains(Map.of("lease", lease, "position", position))) {
+        return true;
+      }
+      if (answered.add(last)) {
+        var json = "{'lease':'" + lease + "','position':" + position + "," + fields + "}";
+        SessionMock.send(attempt -> attempt.answer(json), last);
+      }
+      return false;
+    });
+  }
+
+  private static void directories(Coterie a) {
+    test("folders are created in the node's directories, unless they are not mounted", () -> {
+      same(a.dataDirectory("logs").toRealPath(), FOLDER.resolve("a/logs").toRealPath());
+      same(a.dataDirectory("logs").getParent(), a.dataDirectory(""));
+      fails(IllegalArgumentException.class, () -> a.dataDirectory("export"));
+      fails("no_shared_home", () -> a.sharedDirectory("export"));
+      try (var mock = new SessionMock(); var client = mock.builder().connect()) {
+        var shared = Files.createDirectory(FOLDER.resolve("shared"));
+        var refused = beside(() -> fails("unavailable", () -> client.sharedDirectory("export")));
+        mock.expect("GET", "directories").reply(one -> one.answer("{'shared':'" + shared + "'}"));
+        done(refused);
+        holds(!Files.exists(shared.resolve("export")));
+        Files.createFile(shared.resolve(".coterie-home"));
+        same(client.sharedDirectory("export"), shared.resolve("export"));
+        holds(Files.isDirectory(shared.resolve("export")));
+        fails("unavailable", () -> client.dataDirectory("logs"));
       }
     });
   }

@@ -231,6 +231,21 @@ final class Protocol {
       same(results(mock.expect("POST", "session/entries")), List.of("e requeue"));
       same(List.copyOf(handled), List.of("b", "c", "d"));
     });
+    test("a stream is closed if its finishing ticket reaches another node", () -> {
+      try (var mock = new SessionMock();
+          var c = mock.builder().drain(LONG.multipliedBy(2)).connect()) {
+        var started = beside(() -> c.questions().answer("q", Questions.Question::bytes));
+        var stream = mock.expect("POST", "work/questions").first()
+            .stream("'type':'ready','ticket':'w.0'");
+        var responder = (Worker) done(started);
+        responder.beginToEnd();
+        mock.expect("POST", "results").reply(a -> a.refuse(409, "lock_lost", "no", ""));
+        eventually(() -> {
+          SessionMock.send(a -> a.say("'type':'beat'"), stream);
+          return responder.ended().isSet();
+        });
+      }
+    });
     scripted("the workers of one queue share a registration", (mock, c) -> {
       var first = beside(() -> c.queue("q").work(2, work -> Result.done()));
       mock.expect("PUT", "session/queues/?name=q&concurrency=2").commit(2, "{}");

@@ -1,9 +1,5 @@
 package coterie;
 
-import coterie.internal.Exchange;
-import coterie.internal.Feed;
-import coterie.internal.Json;
-import coterie.internal.Request;
 import coterie.internal.Transport;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -27,6 +23,7 @@ public final class Cache<V> {
 
   private final Caches caches;
   private final Transport transport;
+  private final CacheCoherence coherence;
   private final String name;
   private final Function<String, ? extends V> loader;
   private final int most;
@@ -37,9 +34,7 @@ public final class Cache<V> {
   private final Map<String, Load> kept = new LinkedHashMap<>(16, 0.75f, true);
   /** An invalidation takes a load out of here: then it is neither joined nor kept. */
   private final Map<String, Load> loading = new HashMap<>();
-  private boolean verified;
   private boolean sweeping;
-  private long heardAt;
 
   private final class Load {
     private final CompletableFuture<Void> done = new CompletableFuture<>();
@@ -51,15 +46,16 @@ public final class Cache<V> {
     private Throwable error;
   }
 
-  Cache(Caches caches, Transport transport, String name, Function<String, ? extends V> loader,
+  Cache(Caches caches, Client client, String name, Function<String, ? extends V> loader,
       CacheSettings settings) {
     this.caches = caches;
-    this.transport = transport;
+    transport = client.transport();
     this.name = name;
     this.loader = Objects.requireNonNull(loader, "loader");
     most = settings.most();
     afterAccess = settings.afterAccess();
     afterWrite = settings.afterWrite();
+    coherence = new CacheCoherence(client, name, settings.staleness(), this::forget);
   }
 
   /**
@@ -84,8 +80,7 @@ public final class Cache<V> {
     boolean isSure;
     synchronized (lock) {
       long now = System.nanoTime();
-      // After a pause of this process the loop may not have looked yet.
-      isSure = verified && now - heardAt < Exchange.SILENCE;
+      isSure = coherence.isTrusted();
       load = isSure ? kept.get(key) : null;
       if (load != null && !isExpired(load, now)) {
         load.used = now;
@@ -141,41 +136,7 @@ public final class Cache<V> {
   }
 
   CompletableFuture<Void> follow() {
-    var source = new InvalidationSource(name);
-    source.request();
-    return new Feed(transport, null, new Feed.Reader() {
-      @Override
-      public Request request() {
-        return source.request();
-      }
-
-      @Override
-      public void onLine(Exchange from, Json line, int length) {
-        synchronized (lock) {
-          heardAt = System.nanoTime();
-          source.onLine(line, Cache.this::apply);
-        }
-      }
-
-      @Override
-      public void onDown() {
-        synchronized (lock) {
-          source.onDown(Cache.this::apply);
-        }
-      }
-
-      @Override
-      public void onFailed(CoterieException why) {
-        transport.threads().warn(
-            "cache " + name + " is disabled because it can no longer receive invalidations", why);
-      }
-    }).start();
-  }
-
-  private void apply(Invalidation told) {
-    forget(told.kind() == Invalidation.Kind.KEY ? told.text() : null);
-    verified = told.kind() == Invalidation.Kind.VERIFIED
-        || verified && told.kind() != Invalidation.Kind.UNVERIFIED;
+    return coherence.start();
   }
 
   private V run(String key, Load load, Function<String, ? extends V> function) {

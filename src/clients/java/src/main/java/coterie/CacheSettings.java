@@ -8,6 +8,9 @@ import java.time.Duration;
  * used entries, without expiry. This builder is not thread-safe.
  */
 public final class CacheSettings {
+  private static final Duration MAX_STALENESS = Duration.ofSeconds(2);
+
+  private Duration staleness = MAX_STALENESS;
   private int most = 10_000;
   private long afterAccess = Long.MAX_VALUE;
   private long afterWrite = Long.MAX_VALUE;
@@ -34,6 +37,23 @@ public final class CacheSettings {
   public CacheSettings expireAfterWrite(Duration span) {
     afterWrite = Threads.nanos(span);
     return this;
+  }
+
+  /**
+   * Sets how long the cache may serve values after it loses contact with the cluster. The minimum
+   * is 500 ms. The default is 2 s, and larger values count as 2 s. With sessions disabled or nodes
+   * before 0.4.0, a silent node is only detected after 15 s.
+   */
+  public CacheSettings maxStaleness(Duration span) {
+    if (span.compareTo(Duration.ofMillis(500)) < 0) {
+      throw new IllegalArgumentException("maxStaleness must be at least 500 ms, but is " + span);
+    }
+    staleness = span.compareTo(MAX_STALENESS) < 0 ? span : MAX_STALENESS;
+    return this;
+  }
+
+  Duration staleness() {
+    return staleness;
   }
 
   int most() {

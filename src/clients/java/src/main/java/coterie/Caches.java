@@ -72,7 +72,7 @@ public final class Caches {
   private <V> Cache<V> open(Class<?> type, String name, Function<String, ? extends V> loader,
       CacheSettings settings) {
     var one = made.computeIfAbsent(name, any -> {
-      var cache = new Cache<V>(this, client.transport(), name, loader, settings);
+      var cache = new Cache<V>(this, client, name, loader, settings);
       return new Made(type, cache, cache.follow());
     });
     if (one.type() != type) {
@@ -97,8 +97,9 @@ public final class Caches {
   }
 
   /**
-   * Invalidates a key and blocks until all live nodes have received the invalidation. Clients of
-   * those nodes may apply it slightly later.
+   * Invalidates a key and blocks until all live nodes and the caches of their clients have applied
+   * the invalidation. Watches, and clients that have sessions disabled or predate 0.4.0, may apply
+   * it slightly later.
    */
   public void invalidateAndWait(String cache, String key) {
     tell(cache, Objects.requireNonNull(key, "key"), null, true);

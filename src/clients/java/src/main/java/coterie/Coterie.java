@@ -37,10 +37,10 @@ public final class Coterie implements AutoCloseable {
   private Coterie(Client client) {
     this.client = client;
     lockService = new LockService(client);
-    scheduler = new Scheduler(client);
     messaging = new Messaging(client);
     caches = new Caches(client);
     instance = new Instance(client, caches);
+    scheduler = new Scheduler(client, instance);
   }
 
   /**
@@ -193,6 +193,29 @@ public final class Coterie implements AutoCloseable {
         }
       }
     });
+  }
+
+  /**
+   * Returns a folder in the first node's data directory, and creates it if necessary.
+   *
+   * @param folder {@code logs}, {@code tmp}, {@code caches}, or empty for the directory itself
+   * @throws CoterieException with the code {@code unavailable} if that directory does not exist on
+   *     this machine or is not writable
+   */
+  public Path dataDirectory(String folder) {
+    return new Directories(client.transport()).data(folder);
+  }
+
+  /**
+   * Returns a folder in the directory that all nodes share, and creates it if necessary.
+   *
+   * @param folder {@code data}, {@code caches}, {@code export}, {@code import}, {@code plugins}, or
+   *     empty for the directory itself
+   * @throws CoterieException with the code {@code no_shared_home} if the first node has no shared
+   *     directory, or {@code unavailable} if it is not mounted or not writable
+   */
+  public Path sharedDirectory(String folder) {
+    return new Directories(client.transport()).shared(folder);
   }
 
   /** Returns the operations for managing instances, nodes and tokens. */

@@ -107,6 +107,10 @@ public final class Instance {
     return subscription;
   }
 
+  void registerInBackground() {
+    presence.start();
+  }
+
   private void setPassive(boolean passive) {
     register();
     var action = "changing the instance's state";

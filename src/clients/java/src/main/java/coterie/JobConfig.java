@@ -48,6 +48,11 @@ public final class JobConfig {
     return new JobConfig().with("runner", runner);
   }
 
+  /** Creates a configuration for {@link Scheduler#scheduleLocal}, which needs no runner. */
+  public static JobConfig local() {
+    return new JobConfig();
+  }
+
   /**
    * Schedules the job with a Quartz cron expression, whose first field is the second, or with an
    * unambiguous five-field expression. Times are in UTC unless {@link #zone} is set.

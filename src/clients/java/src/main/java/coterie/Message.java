@@ -9,12 +9,13 @@ import java.nio.charset.StandardCharsets;
  * @param sender the node on which the message was published
  * @param boot an identifier that changes whenever that node restarts
  * @param seq the message's sequence number, which starts over when the sending node restarts; a
- *     skipped number means that messages were lost, or were this client's own and omitted
+ *     skipped number means that messages were lost, and a listener does not count the omitted
+ *     messages of its own client
  */
 public record Message(String channel, String sender, String boot, long seq, byte[] bytes) {
-  static Message of(Json j) {
-    return new Message(j.text("channel"), j.text("sender"), j.text("boot"), j.number("seq"),
-        j.bytes("body"));
+  static Message of(Json j, long omitted) {
+    return new Message(j.text("channel"), j.text("sender"), j.text("boot"),
+        j.number("seq") - omitted, j.bytes("body"));
   }
 
   /** Returns the body decoded as UTF-8. */

@@ -2,6 +2,8 @@ package coterie;
 
 import coterie.internal.Json;
 import coterie.internal.Request;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.function.Consumer;
 
 /**
@@ -13,6 +15,9 @@ public final class Messaging {
   private final Registry<Listening> listeners = new Registry<>();
 
   private record Listening(String channel, Consumer<Message> listener) { }
+
+  /** How many of this client's own messages a node has sent since it started. */
+  private record Omitted(String boot, long count) { }
 
   Messaging(Client client) {
     this.client = client;
@@ -56,6 +61,8 @@ public final class Messaging {
 
   private Watch<Message> messages(String channel, boolean remote) {
     return new Watch<>(client, () -> new Source<>() {
+      private final Map<String, Omitted> omitted = new HashMap<>();
+
       @Override
       public Request request() {
         return Request.get("messages", channel).option("remote", remote).identified();
@@ -63,8 +70,12 @@ public final class Messaging {
 
       @Override
       public void onLine(Json line, Consumer<Message> out) {
-        if (line.text("type").equals("message")) {
-          out.accept(Message.of(line));
+        var own = omitted.get(line.text("sender"));
+        long count = own != null && own.boot().equals(line.text("boot")) ? own.count() : 0;
+        if (line.text("type").equals("omitted")) {
+          omitted.put(line.text("sender"), new Omitted(line.text("boot"), count + 1));
+        } else if (line.text("type").equals("message")) {
+          out.accept(Message.of(line, count));
         }
       }
     });

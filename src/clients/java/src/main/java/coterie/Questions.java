@@ -1,10 +1,12 @@
 package coterie;
 
+import coterie.internal.Json;
 import coterie.internal.Request;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 
 /**
  * The request/reply service, which sends a request to one node or to all nodes and collects the
@@ -33,6 +35,10 @@ public final class Questions {
    *     {@code busy} (too many pending requests)
    */
   public record Answer(String node, String result, byte[] bytes) {
+    static Answer of(Json j) {
+      return new Answer(j.text("node"), j.text("result"), j.bytes("body"));
+    }
+
     /** Returns whether the node's handler replied successfully. */
     public boolean isAnswered() {
       return result.equals("answered");
@@ -43,6 +49,14 @@ public final class Questions {
       return new String(bytes, StandardCharsets.UTF_8);
     }
   }
+
+  /**
+   * One instance's reply to a request.
+   *
+   * @param instance the name as {@code APPLICATION/INSTANCE}; it is empty for a handler without an
+   *     instance, and for a node whose instances could not be asked
+   */
+  public record InstanceAnswer(Optional<String> instance, Answer answer) { }
 
   /** Handles requests one at a time, on a callback thread of the client. */
   @FunctionalInterface
@@ -77,16 +91,35 @@ public final class Questions {
   }
 
   /**
+   * Sends {@code question} to every instance that has a handler for {@code channel}, and returns
+   * one answer per instance. {@code patience} is the reply timeout. A node before 0.4.0 asks one
+   * handler per node instead.
+   */
+  public List<InstanceAnswer> askInstances(String channel, byte[] question, Duration patience) {
+    var request = request(channel, question, patience).option("instances", true);
+    var response = client.transport().callUnless("bad_argument", request);
+    if (response == null) {
+      response = client.transport().call(request(channel, question, patience));
+    }
+    return response.json()
+        .objects("items", j -> new InstanceAnswer(j.optionalText("instance"), Answer.of(j)))
+        .stream().filter(one -> !one.answer().result().equals("nobody")).toList();
+  }
+
+  /**
    * Registers {@code answerer} with one node, to reply to the requests that the node receives on
    * this channel. Close the returned subscription to unregister it. Each node accepts only one
-   * request handler per channel.
+   * request handler per channel and client or, without sessions, per channel.
    *
    * @throws CoterieException with the code {@code exists} if every node known to the client already
-   *     has a handler for this channel
+   *     has such a handler
    */
   public Subscription answer(String channel, Answerer answerer) {
     Objects.requireNonNull(answerer);
-    return Worker.start(client, new Request("POST", "work/questions", channel), 1,
+    var options = client.transport().options();
+    var request = new Request("POST", "work/questions", channel)
+        .identifiedAs(options.application() + "/" + options.instance());
+    return Worker.start(client, request, 1,
         worker -> new StreamSupply(worker, null, worker.request(), () -> { }),
         (line, stop) -> {
           var j = line.object("question");
@@ -96,9 +129,12 @@ public final class Questions {
   }
 
   private List<Answer> asking(String node, String channel, byte[] question, Duration patience) {
-    var request = new Request("POST", "questions", channel).option("node", node)
-        .option("timeout_ms", patience).taking(patience).body(question);
-    return client.transport().json(request)
-        .objects("items", j -> new Answer(j.text("node"), j.text("result"), j.bytes("body")));
+    return client.transport().json(request(channel, question, patience).option("node", node))
+        .objects("items", Answer::of);
+  }
+
+  private static Request request(String channel, byte[] question, Duration patience) {
+    return new Request("POST", "questions", channel).option("timeout_ms", patience)
+        .taking(patience).body(question);
   }
 }

@@ -23,6 +23,8 @@ public final class Scheduler {
 
   private final Client client;
   private final Transport transport;
+  private final Instance instance;
+  private final Registry<String> localJobs = new Registry<>();
   private final Registry<String> runners = new Registry<>();
 
   /**
@@ -33,7 +35,12 @@ public final class Scheduler {
    *     expiring lease
    */
   public record Run(String job, Instant scheduled, int attempt, long fence,
-      Map<String, Object> parameters, Signal stop) { }
+      Map<String, Object> parameters, Signal stop) {
+    static Run of(Json j, Signal stop) {
+      return new Run(j.text("job"), j.time("scheduled").orElseThrow(), (int) j.number("attempt"),
+          j.number("fence"), j.object("params").asMap(), stop);
+    }
+  }
 
   /**
    * A scheduled job and its state.
@@ -63,7 +70,8 @@ public final class Scheduler {
     }
   }
 
-  Scheduler(Client client) {
+  Scheduler(Client client, Instance instance) {
+    this.instance = instance;
     this.client = client;
     transport = client.transport();
   }
@@ -80,11 +88,28 @@ public final class Scheduler {
     Objects.requireNonNull(runner);
     return runners.add(key, () -> Worker.start(client, new Request("POST", "work/jobs", key),
         MOST_RUNS, worker -> new Registration(worker, new Registration.Target(false, key)),
-        (line, stop) -> {
-          var j = line.object("run");
-          return runner.handle(new Run(j.text("job"), j.time("scheduled").orElseThrow(),
-              (int) j.number("attempt"), j.number("fence"), j.object("params").asMap(), stop));
-        }));
+        (line, stop) -> runner.handle(Run.of(line.object("run"), stop))));
+  }
+
+  /**
+   * Runs the handler in this client on the schedule of a {@link JobConfig#local()} configuration,
+   * until the subscription is closed or the schedule ends. The job needs no quorum. It has no
+   * history and no retries, so the handler's result is ignored, and its fencing token is 0.
+   *
+   * <p>A run is skipped while the previous one is in progress or the instance is passive. Runs that
+   * were missed during a pause of the JVM are combined into one.
+   *
+   * @throws IllegalArgumentException if {@code config} has more than a schedule and parameters
+   * @throws CoterieException with the code {@code exists} if this client already has a local job
+   *     with this id, or {@code not_found} if the node predates 0.4.0
+   */
+  public Subscription scheduleLocal(String id, JobConfig config, Handler<Run> handler) {
+    Objects.requireNonNull(handler);
+    var job = LocalJob.Definition.of(id, config);
+    instance.registerInBackground();
+    return localJobs.add(id, () -> Worker.start(client, new Request("POST", "schedule", id), 1,
+        worker -> new LocalJob(worker, instance, job),
+        (line, stop) -> handler.handle(Run.of(line.object("run"), stop))));
   }
 
   /**

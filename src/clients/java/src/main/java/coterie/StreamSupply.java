@@ -29,6 +29,7 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
     private final Map<String, WorkItem> items = new HashMap<>();
     private String ticket;
     private boolean down;
+    private boolean closesWhenIdle;
 
     Shift(Exchange exchange) {
       this.exchange = exchange;
@@ -50,7 +51,7 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
     }
 
     void closeIfOver() {
-      if (down && items.isEmpty()) {
+      if ((down || closesWhenIdle) && items.isEmpty()) {
         exchange.close();
         shifts.remove(this);
       }
@@ -164,6 +165,10 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
             transport.threads().warn("cannot report the outcome of a work item for " + request
                 + "; it may be redelivered", why);
             abandon(shift, why);
+          } else if (error != null && stopping) {
+            // A load balancer chose another node, so the stream's own node will never end it.
+            shift.closesWhenIdle = true;
+            shift.closeIfOver();
           }
           then.run();
         }));

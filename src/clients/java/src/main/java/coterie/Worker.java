@@ -80,7 +80,7 @@ final class Worker implements Subscription, Client.Part {
     drain = transport.loop().timer(this::onDrained);
   }
 
-  /** Blocks until the worker is registered. `request` opens its stream if it has no session. */
+  /** Blocks until the worker is ready. `request` names it in logs, and opens its stream if any. */
   static Worker start(Client client, Request request, int atATime,
       Function<Worker, Supply> supplies, Task task) {
     var worker = new Worker(client, request, atATime, task);

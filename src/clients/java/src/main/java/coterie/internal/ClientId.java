@@ -12,7 +12,7 @@ final class ClientId {
   private final Map<Address, Long> refusedAt = new HashMap<>();
 
   Request addTo(Request request) {
-    return request.copy().option("client", id);
+    return request.copy().option("client", id).option("instance", request.instance());
   }
 
   boolean isAcceptedBy(Address node) {

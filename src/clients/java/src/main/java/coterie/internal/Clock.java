@@ -12,20 +12,26 @@ final class Clock {
   private static final long JUMP = TimeUnit.MILLISECONDS.toNanos(20);
   private static final Optional<Long> FIRST_UPTIME_OFFSET = uptimeOffset();
 
-  private static long lastWallOffset = wallOffset();
-  private static long suspended;
+  private static volatile long lastWallOffset = wallOffset();
+  private static volatile long suspended;
 
   private Clock() { }
 
   /** Returns the time in nanoseconds. */
-  static synchronized long now() {
-    long jump = wallOffset() - lastWallOffset;
-    if (Math.abs(jump) > JUMP) {
-      lastWallOffset += jump;
-      var measured = FIRST_UPTIME_OFFSET.flatMap(first -> uptimeOffset().map(now -> now - first));
-      suspended = Math.max(suspended, measured.orElse(suspended + jump));
+  static long now() {
+    if (Math.abs(wallOffset() - lastWallOffset) > JUMP) {
+      measureSuspend();
     }
     return System.nanoTime() + suspended;
+  }
+
+  private static synchronized void measureSuspend() {
+    long jump = wallOffset() - lastWallOffset;
+    if (Math.abs(jump) > JUMP) {
+      var measured = FIRST_UPTIME_OFFSET.flatMap(first -> uptimeOffset().map(now -> now - first));
+      suspended = Math.max(suspended, measured.orElse(suspended + jump));
+      lastWallOffset += jump;
+    }
   }
 
   private static long wallOffset() {

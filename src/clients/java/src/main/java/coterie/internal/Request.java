@@ -23,6 +23,7 @@ public final class Request {
   private boolean exactlyOnce;
   private boolean automaticKey;
   private boolean identified;
+  private String instance;
   private String sessionFeature;
   private Address node;
   private Duration timeout;
@@ -165,6 +166,12 @@ public final class Request {
     return this;
   }
 
+  /** Sends the client's id and this instance name to nodes that accept them. */
+  public Request identifiedAs(String name) {
+    instance = name;
+    return identified();
+  }
+
   /** Returns a request with the same content and the default retry policy. */
   public Request copy() {
     var copy = new Request(method, route);
@@ -195,6 +202,10 @@ public final class Request {
 
   boolean isIdentified() {
     return identified;
+  }
+
+  String instance() {
+    return instance;
   }
 
   String sessionFeature() {

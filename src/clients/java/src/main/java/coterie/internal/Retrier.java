@@ -39,7 +39,8 @@ abstract class Retrier implements Exchange.Receiver {
 
   /** Schedules an attempt at the next node, and returns the backoff in nanoseconds. */
   final long retry(Failure failure) {
-    attempts.moveOn(new Failure(failure.error(), Failure.Kind.SAFE, 0));
+    attempts.moveOn(failure.kind() == Failure.Kind.ELSEWHERE ? failure
+        : new Failure(failure.error(), Failure.Kind.SAFE, 0));
     long backoff = attempts.pause(failure);
     // A long backoff would use up the session's validity while the cluster elects a leader.
     if (!failure.is("limit")) {
