@@ -131,6 +131,7 @@ def expect_recovery(application: Application) -> None:
     with fails("lock_lost"):
         application.lock.release()
     client.add(name=name, message="next")
+    becomes(lambda: any(name in one["runners"] for one in client.instances(application="default")))
     trigger_job(client, f"{name}.next", name)
     application.task, application.run = application.worker.take(), application.runner.take()
     equal((application.task.message, application.run.job, client.get(key=f"{name}/alive")), ("next", f"{name}.next", None))
