@@ -60,19 +60,25 @@ await test("what is wrong is said, without the token", async () => {
   await refused("unavailable", folder(), { timeoutMs: 100 });
 });
 
-await test("a token that is removed ends holds, feeds and workers", async (use) => {
+async function removeToken(use, sessions, causes) {
   const made = await order("run", "s", "token", "add", "short", "--role", "write", "--names", "t.");
-  const cluster = use(await open(one.s.url, { token: /cot_\S+/.exec(made)[0] }));
+  const cluster = use(await open(one.s.url, { token: /cot_\S+/.exec(made)[0], sessions }));
   await assert.rejects(cluster.values.put("other", ""), { code: "not_allowed" });
   const held = await cluster.lock("t.lock");
   const feed = cluster.channel("t.news").listen();
   await feed.ready;
   const worker = await cluster.queue("t.work").work(() => {}, { onError() {} });
   await order("run", "s", "token", "remove", "short");
-  assert.equal((await aborted(held.lost)).cause.code, "no_token");
+  assert.match((await aborted(held.lost)).cause.code, causes);
   await assert.rejects(held[Symbol.asyncDispose](), { code: "lock_lost" });
   await assert.rejects(feed.next(), { code: "no_token" });
   await assert.rejects(worker.done, { code: "no_token" });
-});
+}
+
+await test("a token that is removed ends holds, feeds and workers", (use) =>
+  removeToken(use, false, /^no_token$/));
+// An open poll reports the end of the session, whereas a new request is refused for its token.
+await test("a token that is removed ends its session", (use) =>
+  removeToken(use, true, /^(session_ended|no_token)$/));
 
 await finish();

@@ -125,6 +125,42 @@ await test("a runner also receives its node's local jobs", async (use) => {
   await cluster.jobs.remove("tidy");
 });
 
+await test("every instance is asked", async (use) => {
+  for (const instance of ["x", "y"]) {
+    await use(await open(data, { instance })).channel("all").answer(() => instance);
+  }
+  const answers = await cluster.channel("all").askInstances("", { patienceMs: 50_000 });
+  assert.deepEqual(answers.map((one) => `${one.instance} ${one.text}`).sort(),
+    ["default/x x", "default/y y"]);
+});
+
+await test("an invalidation can wait for loading caches", async (use) => {
+  const cache = use(await cluster.loadingCache("waited", String));
+  await eventually(async () => (await cache.get(1)) === cache.peek(1));
+  await cluster.cache("waited").invalidate({ key: "1", wait: true });
+  assert.equal(cache.peek(1), undefined);
+});
+
+await test("directories", async () => {
+  assert.equal(await cluster.dataDirectory("tmp"), `${data}/tmp`);
+  await assert.rejects(cluster.dataDirectory("other"), { code: "bad_argument" });
+  await assert.rejects(cluster.sharedDirectory(), { code: "no_shared_home" });
+});
+
+await test("an instance's local jobs run, replace each other and pause", async (use) => {
+  const { jobs, instance } = use(await open(data));
+  const runs = [];
+  const first = await jobs.scheduleLocal("j", { everyMs: 1_000 }, () => runs.push("every"));
+  await eventually(() => runs.length >= 2);
+  const once = async (name) =>
+    (await jobs.scheduleLocal("j", { at: new Date() }, () => runs.push(name))).done;
+  await Promise.all([once("active"), first.done]);
+  await instance.passivate();
+  await once("passive");
+  assert.deepEqual(runs.slice(-2), ["every", "active"]);
+  await assert.rejects(jobs.scheduleLocal("j", { cron: "x" }, String), { code: "bad_cron" });
+});
+
 await test("passivation drains and releases, and activation clears caches", async (use) => {
   const client = use(await open(data, { instance: "standby" }));
   const events = statesOf(client);
@@ -176,7 +212,11 @@ await test("clients pause while their node is passive", async (use) => {
   assert.equal((await aborted(held.lost)).cause.code, "passive");
   const follower = use(await open(data, { followNode: true }));
   assert(!client.instance.active && !follower.instance.active);
+  const worked = gate();
+  await follower.queue("paused").work(worked.open);
   await admin.updateNode({ active: true });
+  await cluster.queue("paused").add("m");
+  await worked;
   await eventually(() => client.instance.active && follower.instance.active);
   await (await follower.lock("paused")).release();
 });

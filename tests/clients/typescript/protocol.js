@@ -1,5 +1,7 @@
 // The races of the session protocol, against a scripted node.
 import assert from "node:assert/strict";
+import { existsSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { performance } from "node:perf_hooks";
 
 import { aborted, eventually, finish, gate, open, take, test } from "./harness.js";
@@ -240,7 +242,10 @@ await test("an omitted own message is not a gap", async (use) => {
 });
 
 await test("a loading cache is bounded, and discards what may be stale", async (use) => {
-  const node = await mockNode(use, { "GET caches": (call) => call.line({ type: "reset" }) });
+  const node = await mockNode(use, {
+    "POST leases/caches": (call) => call.refuse(404, "not_found", "no"),
+    "GET caches": (call) => call.line({ type: "reset" }),
+  });
   const send = (line) => node.seen("GET caches").at(-1).line(line);
   const slow = gate();
   const limits = { maxEntries: 2, expireAfterWriteMs: 3 * TTL_MS, expireAfterAccessMs: 2 * TTL_MS };
@@ -264,6 +269,33 @@ await test("a loading cache is bounded, and discards what may be stale", async (
   send({ type: "verified", is: false });
   await eventually(() => !cache.peek(5));
   assert.deepEqual([await cache.get(5), cache.peek(5)], [5, undefined]);
+});
+
+await test("a cache is bypassed when its lease ends, and cleared by a late one", async (use) => {
+  const POLL = "POST leases/caches";
+  const grant = (position) => (call) => call.body.leases[0]?.position === position ||
+    call.reply({ lease: "1", position, valid_ms: TTL_MS, reset: false, invalidated: [] });
+  const node = await mockNode(use, { [POLL]: grant(1) });
+  const cache = await (await node.connect()).loadingCache("c", String);
+  await eventually(async () => (await cache.get(1)) === cache.peek(1));
+  skippedMs += TTL_MS;
+  assert.equal(cache.peek(1), undefined);
+  node.routes[POLL] = grant(2);
+  await eventually(async () => (await cache.get(2)) === cache.peek(2));
+  assert.equal(cache.peek(1), undefined);
+  await cache.close();
+  assert.equal(cache.peek(2), undefined);
+});
+
+await test("the shared directory must be mounted", async (use) => {
+  const node = await mockNode(use);
+  const shared = dirname(node.path);
+  node.routes["GET directories"] = (call) => call.reply({ data: null, shared });
+  const cluster = await node.connect();
+  await assert.rejects(cluster.sharedDirectory("export"), { code: "unavailable" });
+  writeFileSync(`${shared}/.coterie-home`, "");
+  assert.equal(await cluster.sharedDirectory("export"), `${shared}/export`);
+  assert(existsSync(`${shared}/export`));
 });
 
 await finish();

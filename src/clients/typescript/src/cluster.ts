@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 
 import { Admin } from "./admin.js";
 import { Cache } from "./caches.js";
+import { directoryOf, type DataFolder, type SharedFolder } from "./directories.js";
 import { controlDirectories, discover } from "./discovery.js";
 import { Door, type Credentials } from "./door.js";
 import { CoterieError, messageOf, unless } from "./errors.js";
@@ -149,8 +150,8 @@ export class Cluster implements AsyncDisposable {
     this.#transport = transport;
     this.values = new Values(sessions);
     this.locks = new Locks(transport);
-    this.jobs = new Jobs(sessions);
     this.instance = new Instance(sessions);
+    this.jobs = new Jobs(sessions, this.instance);
     this.admin = new Admin(transport);
   }
 
@@ -201,8 +202,8 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Creates an in-process cache that calls `loader` for missing values, and resolves once it
-   * receives invalidations. Create it once and share it: each call returns a separate cache.
+   * Creates an in-process cache that calls `loader` for missing values. Create it once and share
+   * it: each call returns a separate cache.
    */
   loadingCache<K, V>(
     name: string,
@@ -220,6 +221,23 @@ export class Cluster implements AsyncDisposable {
   ): Promise<CachedReference<V>> {
     rejectUnknown("cachedReference", options, EXPIRY);
     return new CachedReference(await this.loadingCache<string, V>(name, () => loader(), options));
+  }
+
+  /**
+   * Returns the first node's data directory, or creates and returns a folder in it. Throws a
+   * `CoterieError` with the code `unavailable` if this process cannot access the directory.
+   */
+  dataDirectory(folder?: DataFolder, options: CallOptions = {}): Promise<string> {
+    return directoryOf(this.#transport, "data", folder, options);
+  }
+
+  /**
+   * Returns the directory that all nodes share, or creates and returns a folder in it. Throws a
+   * `CoterieError` with the code `no_shared_home` if the first node has none, and with
+   * `unavailable` if it is not mounted.
+   */
+  sharedDirectory(folder?: SharedFolder, options: CallOptions = {}): Promise<string> {
+    return directoryOf(this.#transport, "shared", folder, options);
   }
 
   /** Returns the statistics and settings of all queues. */

@@ -75,11 +75,11 @@ export class Cursor {
     }
   }
 
-  /** Moves the cursor to the end of the journal. Throws `timeout` if it stays in use. */
+  /** Moves the cursor to the end of the journal. Throws `held` if it stays in use. */
   async reset({ signal, timeoutMs = Infinity }: CallOptions): Promise<void> {
     const scope = new Scope();
     const message = `timed out while resetting the cursor of consumer ${this.#consumer}`;
-    let onTimeout = new CoterieError("timeout", message, { repeat: "safe" });
+    let onTimeout = new CoterieError("held", `${message}, which is in use`);
     const advanced = this.advance(scope.signal, () => {
       onTimeout = new CoterieError("indeterminate", message, { repeat: "same_key" });
       return Promise.resolve("now");

@@ -15,7 +15,7 @@ import { fromJson, MOST_BYTES, targetOf, type Request } from "./wire.js";
 
 /** Well below the two minutes after which a node closes an idle connection. */
 const IDLE_MS = 30_000;
-/** How long the client remembers that a node refuses the parameter `client`. */
+/** How long the client remembers that a node refuses the parameters in `newQuery`. */
 const OUTDATED_MS = 30_000;
 
 export interface Credentials {
@@ -66,7 +66,7 @@ export class Door {
   }
 
   call(request: Request, attempt: Attempt): Promise<Answer> {
-    return this.#identify(request, attempt, async (response) => ({
+    return this.#negotiate(request, attempt, async (response) => ({
       etag: response.headers.etag,
       index: Number(response.headers["coterie-index"]) || undefined,
       body: await bodyOf(response),
@@ -75,7 +75,7 @@ export class Door {
 
   /** The attempt's signal counts until the answer begins. */
   open<L extends Line>(request: Request, attempt: Attempt): Promise<Stream<L>> {
-    return this.#identify(request, attempt, (body, at) => new Stream<L>(body, at, this.address));
+    return this.#negotiate(request, attempt, (body, at) => new Stream<L>(body, at, this.address));
   }
 
   close(): void {
@@ -87,12 +87,13 @@ export class Door {
     for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
   }
 
-  /** Sends the request with its client id, and again without it to a node before 0.4.0. */
-  async #identify<T>(request: Request, attempt: Attempt, take: Take<T>): Promise<T> {
-    const { clientId: client, query } = request;
-    if (!client || now() < this.#outdatedUntil) return this.#exchange(request, attempt, take);
+  /** Sends the request with its `newQuery`, and again without it to a node before 0.4.0. */
+  async #negotiate<T>(request: Request, attempt: Attempt, take: Take<T>): Promise<T> {
+    const { newQuery = {}, query } = request;
+    const isNew = Object.values(newQuery).some((value) => value !== undefined);
+    if (!isNew || now() < this.#outdatedUntil) return this.#exchange(request, attempt, take);
     try {
-      return await this.#exchange({ ...request, query: { ...query, client } }, attempt, take);
+      return await this.#exchange({ ...request, query: { ...query, ...newQuery } }, attempt, take);
     } catch (error) {
       if (!hasCode(error, "bad_argument")) throw error;
     }

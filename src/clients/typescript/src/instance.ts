@@ -108,7 +108,7 @@ export class Instance {
     return unsubscribe;
   }
 
-  /** @internal Opens a session in the background whenever the client has none. */
+  /** @internal Opens a session in the background whenever the client has none, and polls it. */
   keepOpen(): void {
     if (this.#keepsOpen || !this.#sessions.identity.usesSessions) return;
     this.#keepsOpen = true;
@@ -120,7 +120,7 @@ export class Instance {
     for (;;) {
       try {
         const session = await this.#sessions.get({ signal, timeoutMs: Infinity, background: true });
-        await session?.closed;
+        await session?.closed.finally(session.watch({ keepsProcessAlive: false }));
       } catch (error) {
         if (isFinal(error)) {
           process.emitWarning(`cannot register the instance: ${messageOf(error)}`, "Coterie");

@@ -1,5 +1,7 @@
 // Jobs, their history, and the runners that do them.
-import { unless } from "./errors.js";
+import { ignore, unless } from "./errors.js";
+import type { Instance } from "./instance.js";
+import { LocalJob, timesOf, type Schedule } from "./local-job.js";
 import { runnerConnector } from "./local-runs.js";
 import { CALL, READ, rejectUnknown, warnUnknown, WORKER } from "./options.js";
 import type { Sessions } from "./sessions.js";
@@ -154,11 +156,14 @@ export interface DueRun {
  * registering a named handler, called a runner, with `Jobs.runner`.
  */
 export class Jobs {
+  readonly #instance: Instance;
+  readonly #localJobs = new Map<string, LocalJob>();
   readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(sessions: Sessions) {
+  constructor(sessions: Sessions, instance: Instance) {
+    this.#instance = instance;
     this.#sessions = sessions;
     this.#transport = sessions.transport;
   }
@@ -280,6 +285,34 @@ export class Jobs {
       },
     });
     return Worker.start(this.#transport, options, connect);
+  }
+
+  /**
+   * Calls `handler` on a schedule, in this process only. The job replaces this client's local job
+   * with the same id, and registers the instance. Runs are skipped while the previous run is in
+   * progress or the instance is passive. They have no history and no retries, and their `fence` is
+   * "0". Throws a `CoterieError` with the code `not_found` if the node is older than 0.4.0.
+   */
+  async scheduleLocal(
+    id: string,
+    schedule: Schedule,
+    handler: (run: DueRun, context: WorkContext) => unknown,
+    options: WorkerOptions = {},
+  ): Promise<LocalJob> {
+    rejectUnknown("jobs.scheduleLocal", options, WORKER);
+    // A single run whose time has passed starts immediately.
+    const times = await timesOf(this.#sessions, schedule, schedule.at ? 0 : Date.now(), options);
+    // The session says whether the instance starts passive, but the job must work without a quorum.
+    await this.#sessions.get({ signal: options.signal, timeoutMs: 2_000 }).catch(ignore);
+    options.signal?.throwIfAborted();
+    this.#transport.closing.throwIfAborted();
+    this.#instance.keepOpen();
+    const all = this.#localJobs;
+    const definition = { id, schedule, handler, options };
+    const job = new LocalJob(this.#sessions, definition, times, all.get(id));
+    all.set(id, job);
+    void job.done.catch(ignore).then(() => all.get(id) === job && all.delete(id));
+    return job;
   }
 
   async #order(request: Request, options: CallOptions): Promise<void> {

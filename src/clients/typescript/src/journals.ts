@@ -188,9 +188,9 @@ export class Journal {
     warnUnknown("journal.process", options, [...WORKER, "limit", "onGap"]);
     const { limit } = options;
     checkInteger("limit", limit, 1, 10_000);
-    const { clientId } = this.#sessions.identity;
+    const newQuery = { client: this.#sessions.identity.clientId };
     const trade: Trade<{ entries: JournalEntry[] }> = {
-      request: { path: "work/journals", name: this.name, query: { consumer, limit }, clientId },
+      request: { path: "work/journals", name: this.name, query: { consumer, limit }, newQuery },
       stays: true,
       onGap: options.onGap ?? refuseGap,
       async perform({ entries }, { signal }, result) {

@@ -27,17 +27,13 @@ export class Lifecycle {
   drainMs = DRAIN_MS;
   readonly #listeners = new Set<Listener>();
   #wantsActive = true;
-  #session: Session | undefined;
-  #unwatch: (() => void) | undefined;
 
   /** Adds a listener, and returns a function that removes it. */
   listen(listener: Listener): () => void {
     const own: Listener = (state) => listener(state);
     this.#listeners.add(own);
-    this.#pollForListeners();
     return () => {
       this.#listeners.delete(own);
-      this.#pollForListeners();
     };
   }
 
@@ -48,15 +44,7 @@ export class Lifecycle {
       if (!this.isChanging && !this.#isSettled()) void this.#transition();
     };
     session.changed.subscribe(update);
-    this.#session = session;
-    this.#pollForListeners();
     update();
-  }
-
-  #pollForListeners(): void {
-    this.#unwatch?.();
-    const watched = this.#listeners.size > 0 ? this.#session : undefined;
-    this.#unwatch = watched?.watch({ keepsProcessAlive: false });
   }
 
   #isSettled(): boolean {

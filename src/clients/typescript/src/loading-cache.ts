@@ -1,13 +1,18 @@
 // Caches that load their own values and apply the cluster's invalidations.
 import { CacheStore } from "./cache-store.js";
-import { Cache, type CacheEvent } from "./caches.js";
-import { CoterieError, messageOf } from "./errors.js";
-import type { Feed } from "./feed.js";
+import { CacheTrust } from "./cache-trust.js";
+import { Cache } from "./caches.js";
+import { CoterieError } from "./errors.js";
 import { CALL, checkInteger, rejectUnknown } from "./options.js";
 import type { Sessions } from "./sessions.js";
 import type { CallOptions } from "./types.js";
 
 export interface ExpiryOptions {
+  /**
+   * How long the cache may be used without confirmation that it has every invalidation. The minimum
+   * is 500. The default is 2,000, and larger values have the same effect.
+   */
+  maxStalenessMs?: number | undefined;
   /** A value expires this long after it was loaded. By default, it does not. */
   expireAfterWriteMs?: number | undefined;
   /** A value expires this long after it was last read. By default, it does not. */
@@ -27,7 +32,7 @@ export interface LoadingCacheOptions<K, V> extends ExpiryOptions {
 }
 
 export interface EvictOptions extends CallOptions {
-  /** If true, the call resolves only after all live nodes have received the invalidation. */
+  /** If true, the call resolves only after all live nodes and loading caches have applied it. */
   wait?: boolean | undefined;
 }
 
@@ -41,7 +46,7 @@ export interface CacheStats {
 }
 
 /** @internal */
-export const EXPIRY = ["expireAfterWriteMs", "expireAfterAccessMs"];
+export const EXPIRY = ["expireAfterWriteMs", "expireAfterAccessMs", "maxStalenessMs"];
 
 function encodePrimitive(key: unknown): string {
   const isExact = ["string", "bigint", "boolean"].includes(typeof key) || Number.isSafeInteger(key);
@@ -64,9 +69,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
   /** An invalidation removes a load from here, so that its value is neither stored nor shared. */
   readonly #loads = new Map<string, Promise<V>>();
   readonly #counts = { hits: 0, misses: 0, loads: 0, loadFailures: 0 };
-  readonly #feed: Feed<CacheEvent>;
-  readonly #following: Promise<void>;
-  #isVerified = false;
+  readonly #trust: CacheTrust;
 
   private constructor(
     sessions: Sessions,
@@ -75,15 +78,17 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     options: LoadingCacheOptions<K, V>,
   ) {
     const { maxEntries = 10_000, expireAfterWriteMs = Infinity } = options;
-    const { expireAfterAccessMs = Infinity } = options;
+    const { expireAfterAccessMs = Infinity, maxStalenessMs = 2_000 } = options;
     this.name = name;
     this.#cache = new Cache(sessions.transport, name);
     this.#loader = loader;
     this.#encode = options.encodeKey ?? encodePrimitive;
     this.#tags = options.tags;
     this.#store = new CacheStore({ maxEntries, expireAfterWriteMs, expireAfterAccessMs });
-    this.#feed = this.#cache.follow();
-    this.#following = this.#feed.ready.then(() => this.#follow(sessions), () => undefined);
+    this.#trust = new CacheTrust(sessions.transport, name, maxStalenessMs, this.#evict.bind(this));
+    const participant = { activate: (): void => { this.#evict(); } };
+    sessions.lifecycle.participants.add(participant);
+    void this.#trust.done.then(() => sessions.lifecycle.participants.delete(participant));
   }
 
   /** @internal */
@@ -97,10 +102,9 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     for (const limit of ["maxEntries", "expireAfterWriteMs", "expireAfterAccessMs"] as const) {
       checkInteger(limit, options[limit], 1);
     }
+    checkInteger("maxStalenessMs", options.maxStalenessMs, 500);
     const cache = new LoadingCache(sessions, name, loader, options);
-    await cache.#feed.ready;
-    // The feed's initial reset has arrived. Applying it later would discard the first load.
-    await new Promise((resolve) => setImmediate(resolve));
+    await cache.#trust.ready;
     return cache;
   }
 
@@ -110,14 +114,14 @@ export class LoadingCache<K, V> implements AsyncDisposable {
    */
   async get(key: K): Promise<V> {
     const encoded = this.#encode(key);
-    const cached = this.#store.get(encoded);
+    const cached = this.#trust.isValid ? this.#store.get(encoded) : undefined;
     ++this.#counts[cached ? "hits" : "misses"];
     return cached ? cached.value : (this.#loads.get(encoded) ?? this.#load(key, encoded));
   }
 
   /** Returns the key's cached value, or `undefined` if there is none. Never calls the loader. */
   peek(key: K): V | undefined {
-    return this.#store.get(this.#encode(key))?.value;
+    return this.#trust.isValid ? this.#store.get(this.#encode(key))?.value : undefined;
   }
 
   /** Evicts the key from this cache immediately, and then from all caches with the same name. */
@@ -142,8 +146,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
 
   /** Frees the values and stops receiving invalidations. Closing the client does the same. */
   async close(): Promise<void> {
-    await this.#feed.close();
-    await this.#following;
+    await this.#trust.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -157,7 +160,7 @@ export class LoadingCache<K, V> implements AsyncDisposable {
       try {
         const value = await this.#loader(key);
         const tags = this.#tags?.(key, value) ?? [];
-        if (isCurrent() && this.#isVerified) this.#store.set(encoded, value, tags);
+        if (isCurrent() && this.#trust.isValid) this.#store.set(encoded, value, tags);
         return value;
       } catch (error) {
         ++this.#counts.loadFailures;
@@ -186,24 +189,6 @@ export class LoadingCache<K, V> implements AsyncDisposable {
     this.#loads.clear();
     if (mark === undefined) this.#store.clear();
     else this.#store.deleteTagged(mark);
-  }
-
-  async #follow({ lifecycle }: Sessions): Promise<void> {
-    const participant = { activate: (): void => { this.#evict(); } };
-    lifecycle.participants.add(participant);
-    try {
-      for await (const event of this.#feed) {
-        if (event.type === "verified" && event.is === this.#isVerified) continue;
-        if (event.type === "verified") this.#isVerified = event.is;
-        this.#evict(event.type === "invalidated" ? event : {});
-      }
-    } catch (error) {
-      process.emitWarning(`cache ${this.name} is disabled: ${messageOf(error)}`, "CoterieCache");
-    } finally {
-      lifecycle.participants.delete(participant);
-      this.#isVerified = false;
-      this.#evict();
-    }
   }
 }
 

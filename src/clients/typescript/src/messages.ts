@@ -1,7 +1,7 @@
 // Messages and questions: from node to node, at most once, and never stored.
 import { CoterieError } from "./errors.js";
 import { Feed, type Cut } from "./feed.js";
-import { CALL, FEED, warnUnknown, WORKER } from "./options.js";
+import { CALL, FEED, rejectUnknown, warnUnknown, WORKER } from "./options.js";
 import type { Sessions } from "./sessions.js";
 import type { Transport } from "./transport.js";
 import type { CallOptions, Content, Data, FeedOptions } from "./types.js";
@@ -47,6 +47,8 @@ export interface Question extends Content {
 /** One node's reply to `Channel.ask`. */
 export interface Answer extends Content {
   readonly node: string;
+  /** The responder as "APPLICATION/INSTANCE". Only `askInstances` sets it, if it is known. */
+  readonly instance?: string;
   /**
    * The outcome: `answered` (`text` is the reply), `failed` (`text` is the handler's error),
    * `nobody` (the node has no handler), `late` (timed out), `gone` (the node or handler went away),
@@ -92,8 +94,8 @@ export class Channel {
   async publish(body: Data, options: CallOptions = {}): Promise<void> {
     warnUnknown("channel.publish", options, CALL);
     const { name } = this;
-    const { clientId } = this.#sessions.identity;
-    await this.#transport.send({ method: "POST", path: "messages", name, body, clientId }, options);
+    const newQuery = { client: this.#sessions.identity.clientId };
+    await this.#transport.send({ method: "POST", path: "messages", name, body, newQuery }, options);
   }
 
   /**
@@ -102,11 +104,11 @@ export class Channel {
    */
   listen(options: ListenOptions = {}): Feed<MessageEvent> {
     warnUnknown("channel.listen", options, [...FEED, "remote"]);
-    const { clientId } = this.#sessions.identity;
+    const newQuery = { client: this.#sessions.identity.clientId };
     const query = { remote: options.remote };
     const last = new Map<string, { boot: string; seq: number }>();
     return Feed.open(this.#transport, options, {
-      request: () => ({ path: "messages", name: this.name, query, clientId }),
+      request: () => ({ path: "messages", name: this.name, query, newQuery }),
       *hear(line: Sent<Message> | Omitted | Cut): Iterable<MessageEvent> {
         if (line.type === "cut here" || last.size > MOST_SENDERS) last.clear();
         if (line.type === "cut here") yield { type: "gap" };
@@ -123,10 +125,24 @@ export class Channel {
   /** Sends a request to all nodes, or only to `node`, and returns one `Answer` per node. */
   async ask(body: Data = "", options: AskOptions = {}): Promise<Answer[]> {
     warnUnknown("channel.ask", options, [...CALL, "node", "patienceMs"]);
+    return this.#ask(body, options);
+  }
+
+  /**
+   * Sends a request to every instance that has a handler, and returns one `Answer` for each. An
+   * answer without `instance` comes from an older client or an embedded node, or describes a node
+   * whose instances could not be asked.
+   */
+  async askInstances(body: Data = "", options: Omit<AskOptions, "node"> = {}): Promise<Answer[]> {
+    rejectUnknown("channel.askInstances", options, [...CALL, "patienceMs"]);
+    return (await this.#ask(body, options, true)).filter((answer) => answer.result !== "nobody");
+  }
+
+  async #ask(body: Data, options: AskOptions, instances?: true): Promise<Answer[]> {
     const { node, signal, patienceMs = 5_000, timeoutMs = this.#transport.timeoutMs } = options;
     const query = { node, timeoutMs: patienceMs };
     const { items } = await this.#transport.json<{ items: Sent<Answer>[] }>(
-      { method: "POST", path: "questions", name: this.name, query, body },
+      { method: "POST", path: "questions", name: this.name, query, newQuery: { instances }, body },
       { signal, timeoutMs: timeoutMs + patienceMs },
     );
     return items.map(received<Answer>);
@@ -137,16 +153,18 @@ export class Channel {
    * this channel. The handler's return value is the reply, and up to 100 requests are handled
    * concurrently. Close the returned worker to unregister the handler.
    *
-   * Each node accepts only one request handler per channel. Throws a `CoterieError` with the code
-   * `exists` if every node known to the client already has a handler for this channel.
+   * Each node accepts one handler per client and channel, or one per channel without sessions.
+   * Throws a `CoterieError` with the code `exists` if no node known to the client accepts this one.
    */
   answer(
     handler: (question: Question, context: WorkContext) => Data | Promise<Data>,
     options: WorkerOptions = {},
   ): Promise<Worker> {
     warnUnknown("channel.answer", options, WORKER);
+    const { clientId: client, fields } = this.#sessions.identity;
+    const newQuery = client ? { client, instance: `${fields.application}/${fields.instance}` } : {};
     const connect = streamConnector<{ question: Sent<Question> }>(this.#transport, {
-      request: { path: "work/questions", name: this.name },
+      request: { path: "work/questions", name: this.name, newQuery },
       most: 100,
       async perform({ question }, stop, result) {
         const late = later(question.patienceMs, () => {

@@ -38,7 +38,8 @@ export class Registration {
   #reports: Promise<unknown> = Promise.resolve();
   #batch: { results: object[]; sent: Promise<unknown> } | undefined;
   readonly #onUnused: () => void;
-  #pendingUpdates = 0;
+  /** For each pending update, the function to call when passive nodes refuse a change. */
+  readonly #pendingUpdates: ((error: Error) => void)[] = [];
 
   constructor(session: Session, kind: WorkKind, name: string, onUnused: () => void) {
     this.#session = session;
@@ -49,9 +50,10 @@ export class Registration {
 
   /** Sends the combined concurrency of `receivers`, and returns the index of that change. */
   update(onRefusal: (error: Error) => void = ignore): Promise<number> {
-    ++this.#pendingUpdates;
-    const update = this.#updates.then(() => this.#update(onRefusal)).finally(() => {
-      if (--this.#pendingUpdates === 0 && this.receivers.size === 0) this.#onUnused();
+    this.#pendingUpdates.push(onRefusal);
+    const update = this.#updates.then(() => this.#update()).finally(() => {
+      this.#pendingUpdates.shift();
+      if (this.#pendingUpdates.length === 0 && this.receivers.size === 0) this.#onUnused();
     });
     this.#updates = update.catch(ignore);
     return update;
@@ -93,7 +95,7 @@ export class Registration {
     return this.#batch.sent;
   }
 
-  async #update(onRefusal: (error: Error) => void): Promise<number> {
+  async #update(): Promise<number> {
     const { transport, ended } = this.#session;
     for (;;) {
       const concurrency = [...this.receivers].reduce((sum, one) => sum + one.concurrency, 0);
@@ -111,7 +113,7 @@ export class Registration {
         if (hasCode(error, "indeterminate")) delete this.#confirmed.concurrency;
         ended.throwIfAborted();
         if (!hasCode(error, "passive")) throw error;
-        onRefusal(error);
+        for (const onRefusal of this.#pendingUpdates) onRefusal(error);
         await pause(REFUSED_PAUSE_MS, ended);
       }
     }

@@ -49,6 +49,7 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   #deferred = 0;
   /** Deliveries can arrive before the registration is confirmed. They wait for `run`. */
   #isRunning = false;
+  #failure: Error | undefined;
   #leaving: Promise<void> | undefined;
 
   constructor(session: Session, lifecycle: Lifecycle, of: Subscription<W>, report: Report) {
@@ -64,18 +65,27 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     return this.#tasks.size;
   }
 
-  /** Registers the worker. After a failure, the registration is undone in the background. */
+  /**
+   * Registers the worker. If all nodes are passive, it returns and keeps trying in the background.
+   * After a failure, the registration is undone.
+   */
   async register({ signal, timeoutMs = Infinity }: CallOptions): Promise<this> {
-    let refusal: Error | undefined;
     this.#registration.receivers.add(this);
+    const registered = new Promise((resolve, reject) => {
+      this.#registration.update(resolve).then(resolve, (error: unknown) => {
+        this.#failure = error as Error;
+        this.finish();
+        reject(this.#failure);
+      });
+    });
     try {
-      await within(this.#registration.update((error) => (refusal = error)), timeoutMs, signal);
+      await within(registered, timeoutMs, signal);
       return this;
     } catch (error) {
       this.finish();
       if (!(error instanceof Silence)) throw error;
       const message = `cannot register the worker: ${error.message}`;
-      throw refusal ?? new CoterieError("unavailable", message, { repeat: "safe" });
+      throw new CoterieError("unavailable", message, { repeat: "safe" });
     }
   }
 
@@ -94,6 +104,7 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     await this.#leaving;
     for (const cleanup of cleanups) cleanup();
     if (session.ended.aborted) throw lostWork(session);
+    if (this.#failure) throw this.#failure;
   }
 
   finish(): void {

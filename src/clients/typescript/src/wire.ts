@@ -10,8 +10,8 @@ export interface Request {
   isIdempotent?: true;
   /** The library generated all idempotency keys of this queue add. */
   hasAutomaticKey?: boolean;
-  /** The parameter `client`, which is omitted for nodes that do not know it. */
-  clientId?: string | undefined;
+  /** Parameters that are omitted for nodes before 0.4.0, which refuse them. */
+  newQuery?: Request["query"];
   /** How long the node is expected to delay its response. */
   waitMs?: number;
   method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";

@@ -59,7 +59,8 @@ function warn(error: unknown): void {
   process.emitWarning(messageOf(error), "CoterieWorker");
 }
 
-function reporterOf(options: WorkerOptions): Report {
+/** @internal */
+export function reporterOf(options: WorkerOptions): Report {
   return (error) => {
     try {
       (options.onError ?? warn)(error);
