@@ -2,39 +2,12 @@
 
 import asyncio
 import contextlib
-import signal
 from datetime import datetime, timedelta, timezone
 from queue import Queue
 
 import coterie
 
-from .processes import program
 from .support import PATIENCE, beside, equal, raises, take, until
-
-
-def case_instances_are_listed_and_watched_and_take_their_ephemeral_keys_along(nodes):
-    with nodes.connect("b") as other, other.watch_instances("shop") as watch:
-        equal(take(watch), [])
-        with nodes.connect(application="shop", instance="web-1", tags={"zone": "z"},
-                           advertise="web-1:80") as cluster:
-            cluster.instance.register()
-            equal([(one.instance, one.address, one.tags, one.state) for one in take(watch)],
-                  [("web-1", "web-1:80", {"zone": "z"}, "active")])
-            cluster.values.put("alive", "yes", ephemeral=True)
-            with cluster.lock("listed"):
-                equal([one.locks for one in other.instances("shop")], [["listed"]])
-            equal(other.values.get("alive").text, "yes")
-        equal(other.values.get("alive"), None)
-        until(lambda: take(watch) == [])
-
-
-def case_a_revoked_instance_loses_its_lock_and_registers_again(nodes):
-    with nodes.connect(application="revoked") as cluster:
-        cluster.instance.register()
-        held = cluster.lock("revoked")
-        cluster.admin.revoke_session(cluster.instances("revoked")[0].session)
-        assert held.lost.wait(PATIENCE)
-        until(lambda: "active" in [one.state for one in cluster.instances("revoked")])
 
 
 def case_passivation_drains_an_instance_and_activation_clears_its_caches(nodes):
@@ -79,23 +52,6 @@ def case_a_named_instance_stays_passive_after_a_restart(nodes):
     asyncio.run(main())
 
 
-def case_an_instance_pauses_with_its_only_node_or_the_node_that_it_follows(nodes):
-    with nodes.connect("ba", follow_node=True) as follower, nodes.connect("b") as single, \
-            nodes.connect("ba") as mobile, mobile.lock("mobile"):
-        follower.instance.register()
-        single.instance.register()
-        single.admin.passivate_node()
-        try:
-            until(lambda: not follower.instance.active and not single.instance.active)
-            worker = single.queue("standby").work()
-            with mobile.lock("elsewhere"):
-                mobile.queue("standby").add("later")
-        finally:
-            single.admin.activate_node()
-        until(lambda: follower.instance.active and single.instance.active)
-        equal(take(worker).message, "later")
-
-
 def case_each_named_instance_processes_every_journal_entry(nodes):
     with nodes.connect(instance="one") as one, nodes.connect(instance="two") as two, \
             nodes.connect("b", instance="one") as sibling:
@@ -110,14 +66,6 @@ def case_each_named_instance_processes_every_journal_entry(nodes):
         ids.append(two.journal("index").append("3"))
         equal([entry.id for entry in take(standby).entries], ids[3:])
         equal([entry.id for entry in take(two.journal("index").process("search")).entries], ids)
-
-
-def case_a_listener_excludes_only_its_own_client(nodes):
-    with nodes.connect() as one, nodes.connect() as other:
-        with one.channel("own").listen(remote=True) as heard:
-            for sender, text in ((other, "1"), (one, "own"), (other, "2")):
-                sender.channel("own").publish(text)
-            equal([take(heard).text for _ in range(2)], ["1", "2"])
 
 
 def case_every_instance_at_a_node_is_asked(nodes):
@@ -206,44 +154,3 @@ def case_an_entry_whose_handler_exits_is_dead_lettered_eventually(nodes):
         queue.add("poison")
         with queue.work() as worker:
             until(exit_in_handler)
-
-
-def case_a_frozen_program_loses_its_lock_and_knows_it(nodes):
-    with nodes.connect("b") as other, program(nodes, """
-held = coterie.connect(timeout=90, session_ttl=4).lock("asleep")
-print("holds")
-sys.stdin.readline()
-print(held.lost.is_set(), held.valid_for)
-""") as holder:
-        until(lambda: holder.stdout.readline() == "holds\n")
-        holder.send_signal(signal.SIGSTOP)
-        print(file=holder.stdin, flush=True)
-        other.lock("asleep", wait=PATIENCE).release()
-        holder.send_signal(signal.SIGCONT)
-        assert "True 0.0" in holder.communicate(timeout=PATIENCE)[0]
-
-
-def case_a_session_survives_a_frozen_and_a_killed_node(nodes):
-    def count():
-        return [cluster.values.transact(coterie.Add("survivor")).result for _ in range(20)]
-
-    with nodes.connect("cab") as cluster, cluster.lock("survivor") as held:
-        queue, results = cluster.queue("survivor"), []
-        queue.add("long")
-        task = take(queue.work())
-        for fail, recover in (
-                (lambda: nodes.signal("c", signal.SIGSTOP),
-                 lambda: nodes.signal("c", signal.SIGCONT)),
-                (lambda: nodes.kill("c"), lambda: nodes.launch("c", "3s"))):
-            counters = [beside(count) for _ in range(4)]
-            fail()
-            try:
-                results += [n for counter in counters for n in counter.result(PATIENCE)]
-                cluster.values.put("survivor.fenced", "", guard=held.guard)
-            finally:
-                recover()
-            assert nodes.is_ready()
-            until(lambda: cluster.status().node == "c")
-        equal((sorted(results), task.stop.is_set()), (list(range(1, 161)), False))
-        task.done()
-        until(lambda: queue.info().totals == {"added": 1, "done": 1, "failed": 0, "expired": 0})

@@ -189,6 +189,36 @@ def case_a_delivery_after_its_stop_request_or_its_worker_is_requeued(folder):
         equal(outcomes(node.next("POST session/entries")), [("late", "requeue")])
 
 
+def case_a_release_is_retried_when_a_proxy_refuses_it(folder):
+    with SessionNode(folder) as node:
+        releasing = beside(node.lock().release)
+        for status in (429, 404, 408):
+            equal(node.next("DELETE session/locks").respond(status).sequence, "2 1 0")
+        node.next("DELETE session/locks").respond(committed=11, released=True)
+        releasing.result(PATIENCE)
+
+
+def case_only_an_exit_with_a_failure_counts_against_an_entry(folder):
+    def exit_in_handler(status):
+        with take(worker):
+            raise SystemExit(status)
+
+    with SessionNode(folder) as node:
+        worker = node.worker(3)
+        node.next("POST session/poll").state(11, work=entries(*"abc"))
+        for ticket, status, what in (("a", None, "requeue"), ("b", 0, "requeue"), ("c", 1, "lost")):
+            exiting = beside(raises, SystemExit, exit_in_handler, status)
+            result = node.next("POST session/entries").respond(committed=12)
+            equal(outcomes(result), [(ticket, what)])
+            exiting.result(PATIENCE)
+
+
+def case_a_concurrency_of_none_means_one(folder):
+    with SessionNode(folder) as node:
+        node.worker(None)
+        equal([one.query["concurrency"] for one in node.all if "concurrency" in one.query], ["1"])
+
+
 def case_an_old_node_is_asked_once_for_sessions_and_client_ids(folder):
     with SessionNode(folder) as node, mock.patch.object(sessions, "RECHECK_SUPPORT", VALID):
         writing = beside(node.cluster.values.put, "k", "v")

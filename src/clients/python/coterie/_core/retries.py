@@ -9,7 +9,7 @@ import ssl
 import time
 from typing import TYPE_CHECKING
 
-from ..errors import Error, Limit, Unavailable
+from ..errors import BadArgument, Error, Limit, NotAllowed, Unavailable
 from .nodes import Node
 
 if TYPE_CHECKING:
@@ -36,6 +36,12 @@ def is_too_large(error: Error) -> bool:
 def is_committed(error: Error) -> bool:
     """Returns whether the error is the final outcome of a session's write."""
     return "log_index" in error.problem
+
+
+def is_proxy_refusal(error: Error) -> bool:
+    """Returns whether a proxy refused the request for a reason that may be temporary."""
+    return ("status" in error.problem and "code" not in error.problem
+            and not isinstance(error, (BadArgument, NotAllowed)) and not is_too_large(error))
 
 
 class Tries:

@@ -14,7 +14,7 @@ from ..errors import BadArgument, Error, Indeterminate, NotAllowed, Unavailable
 from .deliveries import Deliveries
 from .http import Reply, Request
 from .nodes import Node
-from .retries import Tries, is_committed, log, passes
+from .retries import Tries, is_committed, is_proxy_refusal, log, passes
 from .shapes import Json, encoded, ms
 from .validity import Validity, lease_clock
 from .waiting import Bell
@@ -243,6 +243,8 @@ class Session:
                     if isinstance(error, Indeterminate) or error.code == "session_ended":
                         is_in_doubt = True
                         self.check_valid()
+                    elif is_proxy_refusal(error) and tries.left() == math.inf:
+                        pass  # Without its release or result, the session keeps a lock or work.
                     elif is_committed(error) or not passes(error):
                         raise
                     elif error.code == "passive" and not is_in_doubt:

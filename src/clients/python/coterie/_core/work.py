@@ -34,7 +34,7 @@ class Outcome:
 class Shift:
     """The time during which one connection or session delivers work to a worker."""
 
-    counts_exits = False  # A queue entry whose handler raises SystemExit is reported as lost.
+    counts_exits = False  # An entry whose handler exits with a failure is reported as lost.
     has_epilogue = False  # The shift ends by itself after its last result, and closing waits.
 
     def __init__(self) -> None:
@@ -157,7 +157,7 @@ class Piece:
         try:
             if self.is_settled:
                 pass
-            elif (isinstance(error, SystemExit) and self._shift.counts_exits
+            elif (isinstance(error, SystemExit) and error.code and self._shift.counts_exits
                   and not self.stop.is_set()):
                 await self.settle("lost")
             elif (self.stop.is_set() and (error or self.may_see_stop)) or (

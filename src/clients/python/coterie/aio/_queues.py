@@ -65,6 +65,8 @@ class Queue(Service):
         iterate over it from that many threads or tasks. `at_a_time` is an alias of `concurrency`.
         """
         slots = concurrency if at_a_time is None else at_a_time
+        if slots is None:  # Version 0.3.0 accepts the result of os.getenv() for an unset variable.
+            slots = 1
         if not str(slots).isdecimal() or int(slots) < 1:
             raise BadArgument(f"invalid concurrency {slots}: use a whole number above 0")
         request = Request("POST", "work/queues", self.name, {"at_a_time": slots})
