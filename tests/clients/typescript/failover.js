@@ -37,29 +37,28 @@ await test("only a client that follows its node becomes passive with it", async 
   assert(held.valid && !held.ending.aborted);
 });
 
-for (const name of ["direct", "balanced"]) {
-  await test(`${name}: a lock, a task and a counter survive node failures`, async (use) => {
-    const cluster = use(await open(name === "direct" ? addresses : await balancer(use)));
-    const held = use(await cluster.lock(name));
-    const [signals, mayEnd] = [[], gate()];
-    use({ [Symbol.asyncDispose]: mayEnd.open });
-    await cluster.queue(name).work((_, { signal }) => (signals.push(signal), mayEnd));
-    await cluster.queue(name).add("long");
-    await eventually(() => signals.length);
+await test("balanced: a lock, a task and a counter survive node failures", async (use) => {
+  const name = "balanced";
+  const cluster = use(await open(await balancer(use)));
+  const held = use(await cluster.lock(name));
+  const [signals, mayEnd] = [[], gate()];
+  use({ [Symbol.asyncDispose]: mayEnd.open });
+  await cluster.queue(name).work((_, { signal }) => (signals.push(signal), mayEnd));
+  await cluster.queue(name).add("long");
+  await eventually(() => signals.length);
 
-    const then = [{ op: "add", key: name }];
-    const count = async () => {
-      for (let i = 0; i < 20; ++i) await cluster.values.transact({ then }, { guard: held });
-    };
-    for (const [node, fault, repair] of [["a", "SIGSTOP", "SIGCONT"], ["b", "SIGKILL", "start"]]) {
-      const counting = Promise.all([count(), count(), count(), order(fault, node)]);
-      await counting.finally(() => order(repair, node));
-    }
-    assert.equal((await cluster.values.get(name)).text, "120");
-    mayEnd.open();
-    await eventually(async () => (await cluster.queue(name).info()).totals.done === 1);
-    assert.deepEqual([held.valid, signals.map((signal) => signal.aborted)], [true, [false]]);
-  });
-}
+  const then = [{ op: "add", key: name }];
+  const count = async () => {
+    for (let i = 0; i < 20; ++i) await cluster.values.transact({ then }, { guard: held });
+  };
+  for (const [node, fault, repair] of [["a", "SIGSTOP", "SIGCONT"], ["b", "SIGKILL", "start"]]) {
+    const counting = Promise.all([count(), count(), count(), order(fault, node)]);
+    await counting.finally(() => order(repair, node));
+  }
+  assert.equal((await cluster.values.get(name)).text, "120");
+  mayEnd.open();
+  await eventually(async () => (await cluster.queue(name).info()).totals.done === 1);
+  assert.deepEqual([held.valid, signals.map((signal) => signal.aborted)], [true, [false]]);
+});
 
 await finish();

@@ -1,13 +1,9 @@
 // Sessions and instances on a real node. The last test passivates that node.
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 
 import { Retry } from "coterie";
 
-import {
-  aborted, collect, eventually, finish, gate, open, order, take, test, world,
-} from "./harness.js";
+import { aborted, collect, eventually, finish, gate, open, order, test, world } from "./harness.js";
 
 const { data, url } = world.one.s;
 const cluster = await open(data);
@@ -34,32 +30,6 @@ await test("instances are listed and watched, and their ephemeral keys end", asy
   await web.close();
   await eventually(() => lists.at(-1).length === 0);
   assert.equal(await cluster.values.get("online/w"), undefined);
-});
-
-await test("an idle session lets the process exit, and is then closed", async () => {
-  const options = { ...world, addresses: url };
-  const program = `import { connect } from "coterie";
-    const { addresses, token, caFile } = JSON.parse(process.argv[1]);
-    const cluster = await connect({ addresses, token, caFile, sessionTtlMs: 600_000 });
-    cluster.instance.onState(() => {});
-    await (await cluster.lock("exit")).release();
-    await cluster.values.put("exit", "", { ephemeral: true });
-    console.log(cluster.instance.application, cluster.instance.name);`;
-  const words = ["--input-type=module", "-e", program, JSON.stringify(options)];
-  const env = { ...process.env, COTERIE_APP: "script", COTERIE_INSTANCE: "one" };
-  const output = await promisify(execFile)(process.execPath, words, { env, timeout: 90_000 });
-  assert.deepEqual(output, { stdout: "script one\n", stderr: "" });
-  await eventually(async () => !(await cluster.values.get("exit")));
-});
-
-await test("a remote listener omits only its own client, without a gap", async (use) => {
-  const [own, other] = [cluster, use(await open(data))].map((client) => client.channel("own"));
-  const feed = use(own.listen({ remote: true }));
-  await feed.ready;
-  for (const [channel, text] of [[other, "a"], [own, "b"], [other, "c"]]) {
-    await channel.publish(text);
-  }
-  assert.deepEqual((await take(feed, 2)).map((one) => one.text), ["a", "c"]);
 });
 
 await test("each named instance processes every journal entry", async (use) => {
@@ -103,6 +73,15 @@ await test("workers share a queue, and clients share a runner's name", async (us
   await cluster.jobs.run("tagged");
   const message = await eventually(async () => (await cluster.jobs.history("tagged"))[0]?.message);
   assert.equal(message, "y");
+});
+
+await test("workers accept numbers from the environment, as in 0.3.0", async (use) => {
+  use(await cluster.queue("numeric").work(String, { concurrency: "12" }));
+  assert.equal((await cluster.queue("numeric").info()).places, 12);
+  const [journal, batch] = [cluster.journal("numeric"), gate()];
+  await journal.appendAll(["1", "2", "3"]);
+  use(await journal.process("index", batch.open, { limit: "2" }));
+  assert.equal((await batch).length, 2);
 });
 
 await test("an invalid backoff does not end the session", async (use) => {

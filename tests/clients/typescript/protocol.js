@@ -287,6 +287,22 @@ await test("a cache is bypassed when its lease ends, and cleared by a late one",
   assert.equal(cache.peek(2), undefined);
 });
 
+await test("without a lease, a call does not share a load that began before it", async (use) => {
+  const node = await mockNode(use, { "POST leases/caches": (call) => call.reply({ lease: null }) });
+  const mayEnd = gate();
+  let loads = 0;
+  const cache = await (await node.connect()).loadingCache("c", async () => {
+    const value = ++loads;
+    await mayEnd;
+    return value;
+  });
+  const early = cache.get("k");
+  await eventually(() => loads);
+  const values = Promise.all([early, cache.get("k"), cache.get("k")]);
+  mayEnd.open();
+  assert.deepEqual(await values, [1, 2, 2]);
+});
+
 await test("the shared directory must be mounted", async (use) => {
   const node = await mockNode(use);
   const shared = dirname(node.path);

@@ -5,7 +5,7 @@ import { Cursor, CursorWorker } from "./cursor.js";
 import { CoterieError, namingKey } from "./errors.js";
 import { Feed, type Cut } from "./feed.js";
 import {
-  CALL, checkInteger, FEED, GUARDED, rejectUnknown, warnUnknown, WORKER,
+  CALL, checkInteger, FEED, GUARDED, numberOf, rejectUnknown, warnUnknown, WORKER,
 } from "./options.js";
 import type { Sessions } from "./sessions.js";
 import type { Trade } from "./shift.js";
@@ -186,7 +186,7 @@ export class Journal {
     options: ProcessOptions = {},
   ): Promise<Worker> {
     warnUnknown("journal.process", options, [...WORKER, "limit", "onGap"]);
-    const { limit } = options;
+    const limit = numberOf(options.limit);
     checkInteger("limit", limit, 1, 10_000);
     const newQuery = { client: this.#sessions.identity.clientId };
     const trade: Trade<{ entries: JournalEntry[] }> = {

@@ -2,7 +2,7 @@
 import { CacheStore } from "./cache-store.js";
 import { CacheTrust } from "./cache-trust.js";
 import { Cache } from "./caches.js";
-import { CoterieError } from "./errors.js";
+import { CoterieError, ignore } from "./errors.js";
 import { CALL, checkInteger, rejectUnknown } from "./options.js";
 import type { Sessions } from "./sessions.js";
 import type { CallOptions } from "./types.js";
@@ -114,8 +114,11 @@ export class LoadingCache<K, V> implements AsyncDisposable {
    */
   async get(key: K): Promise<V> {
     const encoded = this.#encode(key);
-    const cached = this.#trust.isValid ? this.#store.get(encoded) : undefined;
+    const { isValid } = this.#trust;
+    const cached = isValid ? this.#store.get(encoded) : undefined;
     ++this.#counts[cached ? "hits" : "misses"];
+    // Without a lease, a load that began before this call may have missed an invalidation.
+    if (!isValid) await this.#loads.get(encoded)?.catch(ignore);
     return cached ? cached.value : (this.#loads.get(encoded) ?? this.#load(key, encoded));
   }
 

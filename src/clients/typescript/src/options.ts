@@ -42,3 +42,8 @@ export function checkInteger(
   const range = max === Infinity ? `of at least ${min}` : `from ${min} to ${max}`;
   throw new CoterieError("bad_argument", `${name} must be an integer ${range}, but is ${value}`);
 }
+
+/** Converts a numeric string, e.g. from the environment, which version 0.3.0 accepts. */
+export function numberOf(value: number | string | undefined): number | undefined {
+  return typeof value === "string" ? Number(value) : value;
+}

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 
 import { CoterieError, namingKey } from "./errors.js";
-import { CALL, checkInteger, warnUnknown, WORKER } from "./options.js";
+import { CALL, checkInteger, numberOf, warnUnknown, WORKER } from "./options.js";
 import { sessionConnector } from "./session-worker.js";
 import type { Sessions } from "./sessions.js";
 import type { Trade } from "./shift.js";
@@ -178,7 +178,7 @@ export class Queue {
     options: QueueWorkerOptions = {},
   ): Promise<Worker> {
     warnUnknown("queue.work", options, [...WORKER, "concurrency", "atATime"]);
-    const atATime = options.concurrency ?? options.atATime;
+    const atATime = numberOf(options.concurrency ?? options.atATime);
     checkInteger("concurrency", atATime, 1);
     const { name } = this;
     const trade: Trade<{ entry: QueueEntry }> = {
