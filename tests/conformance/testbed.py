@@ -26,6 +26,7 @@ class Testbed:
     def __init__(self, folder: pathlib.Path, languages: list[str]) -> None:
         self.folder, self.language = folder, languages[0]
         self.commands = {language: LANGUAGES[language](folder / language) for language in languages}
+        (folder / "shared").mkdir()
         self.nodes = cluster(folder, NODES)
         self.ports = dict(zip(NODES, free_ports(len(NODES))))
         self.health_ports = dict(zip(NODES, free_ports(len(NODES))))
@@ -36,7 +37,8 @@ class Testbed:
         self.clients: list[Remote] = []
 
     def start_node(self, node: str) -> None:
-        self.nodes.start(node, "--gate-delay", "0s", "--api", f"127.0.0.1:{self.ports[node]}", "--http", f"127.0.0.1:{self.health_ports[node]}")
+        self.nodes.start(node, "--gate-delay", "0s", "--api", f"127.0.0.1:{self.ports[node]}", "--http", f"127.0.0.1:{self.health_ports[node]}",
+                         "--shared-home", str(self.folder / "shared"))
 
     def http(self, node: str, method: str, path: str, body: object = None) -> Any:
         """Sends an idempotent request without a client library until it succeeds, and returns the response's body."""

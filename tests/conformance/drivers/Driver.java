@@ -139,6 +139,17 @@ public final class Driver {
       case "instances" -> describe(c.instances(r.text("application")));
       case "watch_instances" ->
           keep(c.watchInstances(r.text("application")).listen(all -> emit(describe(all))));
+      case "ask_instances" ->
+          c.questions().askInstances(name, bytes(r.text("message")), seconds("wait").get()).stream()
+              .map(one -> List.of(orNull(one.instance()), one.answer().node(), one.answer().text()))
+              .toList();
+      case "schedule_local" -> keep(c.scheduler().scheduleLocal(
+          name, JobConfig.local().every(seconds("every").get()), run -> {
+            emit(run.job());
+            return Result.done();
+          }));
+      case "data_directory" -> c.dataDirectory(r.text("folder")).toString();
+      case "shared_directory" -> c.sharedDirectory(r.text("folder")).toString();
       default -> {
         run(op);
         yield Json.NULL;
@@ -159,6 +170,7 @@ public final class Driver {
       case "cancel_job" -> c.scheduler().cancelRuns(name);
       case "publish" -> c.messaging().publish(name, r.text("message"));
       case "invalidate" -> ((Cache<?>) target).remove(key);
+      case "invalidate_and_wait" -> c.caches().invalidateAndWait(name, key);
       case "register" -> c.instance().register();
       case "activate" -> c.instance().activate();
       case "passivate" -> c.instance().passivate();

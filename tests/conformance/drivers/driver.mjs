@@ -69,6 +69,8 @@ const OPERATIONS = {
   close: (closable) => closable.close(),
   node: async (c) => (await c.status()).node,
   members: async (c) => (await c.members()).map((member) => member.name),
+  data_directory: (c, r) => c.dataDirectory(r.folder),
+  shared_directory: (c, r) => c.sharedDirectory(r.folder),
 
   get: async (c, r) => (await c.values.get(r.key))?.text,
   put: (c, r) => c.values.put(r.key, r.value, {
@@ -122,6 +124,8 @@ const OPERATIONS = {
   history: async (c, r) => (await c.jobs.history(r.name)).flatMap((run) => run.outcome ?? []),
   runner: async (c, r) => keep(r, await c.jobs.runner(
     r.name, handler(r, ({ job, params, fence }) => ({ job, params, fence })))),
+  schedule_local: async (c, r) => keep(r, await c.jobs.scheduleLocal(
+    r.name, { everyMs: ms(r.every) }, ({ job }) => send({ stream: r.id, event: job }))),
 
   publish: (c, r) => c.channel(r.name).publish(r.message),
   listen: (c, r) =>
@@ -130,10 +134,14 @@ const OPERATIONS = {
   ask: async (c, r) => Object.fromEntries(
     (await c.channel(r.name).ask(r.message, { patienceMs: ms(r.wait) }))
       .filter((one) => one.result === "answered").map((one) => [one.node, one.text])),
+  ask_instances: async (c, r) =>
+    (await c.channel(r.name).askInstances(r.message, { patienceMs: ms(r.wait) }))
+      .map((one) => [one.instance, one.node, one.text]),
 
   cache: openCache,
   load: (cache, r) => cache.get(r.key),
   invalidate: (cache, r) => cache.invalidate(r.key),
+  invalidate_and_wait: (c, r) => c.cache(r.name).invalidate({ key: r.key, wait: true }),
   invalidate_tag: (cache, r) => cache.invalidateTag(r.tag),
 
   register: (c) => c.instance.register(),

@@ -96,6 +96,8 @@ OPERATIONS = {
     "close": lambda closable, r: closable.close(),
     "node": lambda c, r: c.status().node,
     "members": lambda c, r: [member.name for member in c.members()],
+    "data_directory": lambda c, r: str(c.data_directory(r.folder)),
+    "shared_directory": lambda c, r: str(c.shared_directory(r.folder)),
 
     "get": lambda c, r: (value := c.values.get(r.key)) and value.text,
     "put": lambda c, r: c.values.put(r.key, r.value, if_revision=r.if_revision, ttl=r.ttl, guard=guard(r), ephemeral=bool(r.ephemeral)),
@@ -134,15 +136,18 @@ OPERATIONS = {
     "cancel_job": lambda c, r: c.jobs.cancel(r.name),
     "history": lambda c, r: [run.outcome for run in c.jobs.history(r.name) if run.outcome],
     "runner": lambda c, r: work(r, c.jobs.runner(r.name), lambda run: {"job": run.job, "params": run.params, "fence": str(run.fence)}),
+    "schedule_local": lambda c, r: keep(r, c.jobs.schedule_local(r.name, lambda run: send(stream=r.id, event=run.job), every=r.every)),
 
     "publish": lambda c, r: c.channel(r.name).publish(r.message),
     "listen": lambda c, r: forward(r, c.channel(r.name).listen(remote=bool(r.remote)), lambda message: getattr(message, "text", None)),
     "answer": lambda c, r: consume(r, c.channel(r.name).questions(), lambda question: question.done(r.prefix + question.text)),
     "ask": lambda c, r: {one.node: one.text for one in c.channel(r.name).ask(r.message, wait=r.wait) if one.result == "answered"},
+    "ask_instances": lambda c, r: [[one.instance, one.node, one.text] for one in c.channel(r.name).ask_instances(r.message, wait=r.wait)],
 
     "cache": open_cache,
     "load": lambda cache, r: cache.get(r.key),
     "invalidate": lambda cache, r: cache.invalidate(r.key),
+    "invalidate_and_wait": lambda c, r: c.cache(r.name).invalidate(r.key, wait=True),
     "invalidate_tag": lambda cache, r: cache.invalidate_all(tag=r.tag),
 
     "register": lambda c, r: c.instance.register(),

@@ -1,5 +1,7 @@
 """Self-loading caches. A driver's loader returns KEY:N for its Nth load, with the tag tag-KEY."""
 
+import signal
+
 from catalog import scenario
 from expect import becomes, equal
 from remote import Remote
@@ -21,6 +23,20 @@ def invalidation(bed: Testbed) -> None:
     assert caches[0].load(key="home") != before[0]
     for cache, old in zip(caches, before):
         becomes(lambda: cache.load(key="home") != old)
+
+
+@scenario("Caches", "No stale hit after an invalidation that waits")
+def leases(bed: Testbed) -> None:
+    driver, writer = bed.spawn(), bed.connect("a")
+    caches = [bed.connect(node, driver=driver).cache(name="leased", max_entries=10) for node in "ab"]
+    for is_frozen in (False, True):
+        before = [cached(cache, "a") for cache in caches]
+        if is_frozen:
+            driver.process.send_signal(signal.SIGSTOP)
+        writer.invalidate_and_wait(name="leased", key="a")
+        loads = [cache.begin("load", key="a") for cache in caches]
+        driver.process.send_signal(signal.SIGCONT)
+        equal([load.take() == old for load, old in zip(loads, before)], [False, False])
 
 
 @scenario("Caches", "Bounded size")

@@ -62,6 +62,34 @@ def several_runners(bed: Testbed) -> None:
         item.finish(outcome="done")
 
 
+@scenario("Instances", "A request reaches every instance")
+def ask_instances(bed: Testbed) -> None:
+    for instance, node in zip("xyz", "aab"):
+        bed.connect(node, application="asked", instance=instance).answer(name="everyone", prefix=instance)
+    answers = bed.connect("c").ask_instances(name="everyone", message="?", wait=50)
+    equal(sorted(answers), [["asked/x", "a", "x?"], ["asked/y", "a", "y?"], ["asked/z", "b", "z?"]])
+
+
+@scenario("Instances", "Local jobs run in every active instance")
+def local_jobs(bed: Testbed) -> None:
+    clients = [bed.connect(), bed.connect()]
+    clients[0].passivate()
+    standby, running = (client.schedule_local(name="sweep", every=1) for client in clients)
+    equal((running.take(2), standby.events.empty()), (["sweep"] * 2, True))
+    running.close()
+    while not running.events.empty():
+        running.take()
+    clients[0].activate()
+    equal((standby.take(2), running.events.empty()), (["sweep"] * 2, True))
+
+
+@scenario("Instances", "The first node's data and shared directories")
+def directories(bed: Testbed) -> None:
+    client = bed.connect("ba")
+    assert (bed.folder / "b/tmp").samefile(client.data_directory(folder="tmp"))
+    assert (bed.folder / "shared/export").samefile(client.shared_directory(folder="export"))
+
+
 @scenario("Instances", "Passivation drains work and releases locks")
 def passivation(bed: Testbed) -> None:
     client, other = bed.connect(), bed.connect("b")
