@@ -21,7 +21,30 @@ public final class Exiting {
         cluster.values().put("exiting/hook", "ran", new WriteOptions().guard(held.guard()));
         held.close();
         cluster.close();
-      }));
+      }) {
+        // The JVM may be slow to start this hook after the client's hook.
+        @Override
+        public void start() {
+          try {
+            held.lost().await(Duration.ofMillis(500));
+          } catch (InterruptedException e) {
+            throw new AssertionError(e);
+          }
+          super.start();
+        }
+      });
+    } else if (arguments[0].equals("handler")) {
+      cluster.queue("exiting").add("entry");
+      var registered = new Semaphore(0);
+      var exiting = new Semaphore(0);
+      Runtime.getRuntime().addShutdownHook(new Thread(exiting::release));
+      cluster.queue("exiting").work(1, work -> {
+        registered.acquire();
+        System.exit(0);
+        return Result.done();
+      });
+      registered.release();
+      exiting.acquire();
     }
   }
 }

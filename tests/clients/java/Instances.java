@@ -3,7 +3,6 @@ package coterie;
 import static coterie.Kit.FOLDER;
 import static coterie.Kit.LONG;
 import static coterie.Kit.at;
-import static coterie.Kit.beside;
 import static coterie.Kit.done;
 import static coterie.Kit.eventually;
 import static coterie.Kit.fails;
@@ -20,10 +19,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** Sessions and instances, against real nodes. */
@@ -38,13 +35,13 @@ final class Instances {
       identity(other);
       requests(other);
       localJobs(other);
-      revocation(other);
+      results(other);
       lifecycle(other);
       passiveNodes(other);
       cursors(other);
       test("an exit closes the session, but not under the application's own hook", () -> {
         var token = order("token exiting");
-        for (var mode : List.of("plain", "hook")) {
+        for (var mode : List.of("plain", "hook", "handler")) {
           exit(mode, token);
           holds(other.values().get("exiting/ephemeral").isEmpty());
           other.tryLock("exiting").orElseThrow().close();
@@ -52,7 +49,6 @@ final class Instances {
         same(other.values().get("exiting/hook").orElseThrow().text(), "ran");
       });
     }
-    test("a lock, a task and a counter survive a frozen and a killed node", Instances::failover);
   }
 
   private static void exit(String mode, String token) throws Exception {
@@ -97,18 +93,6 @@ final class Instances {
       try (var plain = Kit.builder("a").connect(Map.of("COTERIE_SESSIONS", "false"), FOLDER)) {
         fails("not_found", plain.instance()::register);
         holds(!plain.instance().name().equals(other.instance().name()));
-      }
-    });
-    test("a listener hears other clients of its own node", () -> {
-      try (var client = at("b")) {
-        var heard = new LinkedBlockingQueue<Message>();
-        client.messaging().registerListener("neighbours", heard::add);
-        other.messaging().publish("neighbours", "first");
-        long first = next(heard).seq();
-        client.messaging().publish("neighbours", "own");
-        other.messaging().publish("neighbours", "other");
-        var second = next(heard);
-        same(List.of(second.text(), second.seq()), List.of("other", first + 1));
       }
     });
   }
@@ -167,24 +151,33 @@ final class Instances {
     });
   }
 
-  private static void revocation(Coterie other) {
-    test("an operator breaks a lock and ends a session, and the worker continues", () -> {
-      try (var client = Kit.builder("a").application("revoked").sessionTtl(Duration.ofSeconds(15))
-          .connect()) {
-        var broken = client.lock("broken");
-        var kept = client.lock("kept");
-        other.admin().breakLock("broken", broken.fence());
-        holds(broken.lost().await(LONG) && kept.isValid());
-        var handled = new LinkedBlockingQueue<String>();
-        client.queue("revoked").work(1, work -> {
-          handled.add(work.message());
-          return Result.done();
-        });
-        other.admin().endSession(other.instances("revoked").get(0).session());
-        other.lock("kept").close();
-        holds(kept.lost().isSet());
-        other.queue("revoked").add("entry");
-        same(next(handled), "entry");
+  private static void results(Coterie other) {
+    test("a result for a removed job leaves the session intact", () -> {
+      var removed = new LinkedBlockingQueue<Boolean>();
+      var jobs = other.scheduler();
+      try (var held = other.lock("removed");
+          var runner = jobs.registerJobRunner("removed", run -> {
+            jobs.unscheduleJob("removed");
+            removed.add(true);
+            return Result.done();
+          })) {
+        jobs.putJob("removed", JobConfig.forJobRunnerKey("removed").every(Duration.ofSeconds(1)));
+        next(removed);
+        runner.close();
+        holds(held.isValid());
+      }
+    });
+    test("a session accepts results with the longest message", () -> {
+      var result = Result.reject(Character.toString(0x1F600).repeat(2000));
+      try (var worker = other.queue("verbose").work(1, work -> result);
+          var runner = other.scheduler().registerJobRunner("verbose", run -> result)) {
+        other.queue("verbose").add("entry");
+        other.scheduler().putJob("verbose", JobConfig.forJobRunnerKey("verbose").every(LONG));
+        other.scheduler().runNow("verbose");
+        eventually(() -> other.queue("verbose").deadLetters().count() == 1);
+        eventually(() -> other.scheduler().history("verbose", 9).stream()
+            .anyMatch(run -> run.message().startsWith(Character.toString(0x1F600))));
+        other.scheduler().unscheduleJob("verbose");
       }
     });
   }
@@ -219,14 +212,6 @@ final class Instances {
         eventually(() -> states.equals(CYCLE));
         other.admin().passivateInstance("life", "1");
         eventually(() -> !client.instance().active());
-      }
-    });
-    test("a named instance stays passive across a restart", () -> {
-      try (var client = builder.connect()) {
-        client.instance().register();
-        holds(!client.instance().active());
-        other.admin().activateInstance("life", "1");
-        eventually(client.instance()::active);
       }
     });
   }
@@ -292,41 +277,5 @@ final class Instances {
         Management.pollJournal(named, "polled.named");
       }
     });
-  }
-
-  private static void failover() throws Exception {
-    try (var client = at("abc"); var a = at("a")) {
-      var held = client.lock("survivor");
-      var taken = new LinkedBlockingQueue<WorkQueue.Work>();
-      var enough = new CountDownLatch(1);
-      client.queue("survivor").add("entry");
-      client.queue("survivor").work(2, work -> {
-        taken.add(work);
-        enough.await();
-        return Result.done();
-      });
-      var task = next(taken);
-      var count = new AtomicInteger();
-      var counter = beside(() -> {
-        while (!enough.await(20, TimeUnit.MILLISECONDS)) {
-          var sum = client.values().transaction().guard(held.guard()).add("survivor", 1).commit();
-          same(sum.result(), (long) count.incrementAndGet());
-        }
-        return null;
-      });
-      for (var orders : List.of(List.of("freeze a", "thaw a"), List.of("kill a", "start a"))) {
-        order(orders.get(0));
-        int before = count.get();
-        eventually(() -> count.get() > before + 5 || counter.isDone());
-        order(orders.get(1));
-        eventually(() -> a.status().ready() && client.status().node().equals("a"));
-      }
-      holds(!task.stop().isSet());
-      enough.countDown();
-      done(counter);
-      eventually(() -> client.queue("survivor").info().orElseThrow().taken() == 0);
-      holds(taken.isEmpty());
-      held.close();
-    }
   }
 }

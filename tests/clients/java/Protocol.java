@@ -32,6 +32,7 @@ final class Protocol {
     windows();
     locks();
     lapses();
+    refusals();
     workers();
     cursors();
     nodes();
@@ -84,7 +85,7 @@ final class Protocol {
   }
 
   private static void windows() {
-    scripted("only a write that was never sent continues in the next session", (mock, c) -> {
+    scripted("only a put that was never sent continues in the next session", (mock, c) -> {
       mock.window = 1;
       var sent = beside(() -> fails("indeterminate", () -> c.values().put("sent", "v")));
       var first = mock.expect("PUT", "values/?name=sent");
@@ -99,6 +100,23 @@ final class Protocol {
       same(second.sequence(), "1 0 0");
       second.commit(9, "{'revision':9}");
       same(next(revisions), 9L);
+    });
+    scripted("an add continues in the next session with its idempotency key", (mock, c) -> {
+      var add = beside(() -> c.queue("q").add("m"));
+      var first = mock.expect("POST", "queues");
+      mock.ended.add(first.session());
+      var second = mock.expect("POST", "queues");
+      same(List.of(second.first().key(), second.sequence()), List.of(first.first().key(), "1 0 0"));
+      same(next(mock.closes).header("Coterie-Sequence"), "0 1 1");
+      second.commit(9, "{'ids':[4]}");
+      same(done(add), 4L);
+    });
+    scripted("a refusal in the next session leaves an append indeterminate", (mock, c) -> {
+      var append = beside(() -> fails("indeterminate", () -> c.journal("j").append("t", "m")));
+      mock.ended.add(mock.expect("POST", "journals").session());
+      mock.expect("POST", "journals")
+          .reply(a -> a.refuse(409, "lock_lost", "no", "Coterie-Index: 5\r\n"));
+      done(append);
     });
   }
 
@@ -132,6 +150,14 @@ final class Protocol {
       mock.setState(9, "'locks':[]");
       holds(held.lost().await(LONG));
       fails("lock_lost", held::close);
+    });
+    scripted("a grant that arrives after a passivation is released", (mock, c) -> {
+      var lock = beside(() -> fails("passive", () -> c.lock("x")));
+      var acquire = mock.expect("POST", "session/locks");
+      mock.awaitState(6, HELD + ",'active':false");
+      acquire.commit(5, "{'fence':'7'}");
+      done(lock);
+      mock.expect("DELETE", "session/locks/?name=x&request=1");
     });
     scripted("an abandoned acquire is voided, however many attempts that takes", (mock, c) -> {
       var lock = beside(() -> c.lock("x"));
@@ -194,6 +220,25 @@ final class Protocol {
       same(next(mock.closes).json().list("started"), List.of("started"));
       holds(!mock.expect("PUT", "session/queues").session().equals(first.session()));
       holds(stops.isEmpty() && mock.calls.isEmpty());
+    });
+  }
+
+  private static void refusals() {
+    scripted("a release that is refused permanently ends the session", (mock, c) -> {
+      beside(() -> {
+        c.lock("x").close();
+        return null;
+      });
+      mock.expect("POST", "session/locks").commit(5, "{'fence':'7'}");
+      mock.expect("DELETE", "session/locks").reply(a -> a.refuse(403, "not_allowed", "no", ""));
+      next(mock.closes);
+    });
+    scripted("a result that is refused permanently ends the session", (mock, c) -> {
+      beside(() -> c.queue("q").work(1, work -> Result.done()));
+      mock.expect("PUT", "session/queues").commit(2, "{}");
+      mock.deliver("a");
+      mock.expect("POST", "session/entries").reply(a -> a.refuse(403, "not_allowed", "no", ""));
+      same(next(mock.closes).json().list("started"), List.of("a"));
     });
   }
 
@@ -270,6 +315,14 @@ final class Protocol {
   }
 
   private static void nodes() {
+    scripted("the client's own messages leave no gap in a listener's numbers", (mock, c) -> {
+      var heard = new LinkedBlockingQueue<Message>();
+      beside(() -> c.messaging().registerListener("m", heard::add));
+      var from = "'sender':'a','boot':'1','body':'',";
+      mock.expect("GET", "messages").reply(a -> a.stream(from + "'type':'message','seq':1",
+          from + "'type':'omitted','seq':2", from + "'type':'message','seq':3"));
+      same(List.of(next(heard).seq(), next(heard).seq()), List.of(1L, 2L));
+    });
     scripted("an older node gets neither session headers nor the client id", (mock, c) -> {
       mock.supported = false;
       fails("not_found", c.instance()::register);

@@ -59,12 +59,21 @@ final class ExitHook {
     boolean isInUse = sessions.hasPendingWrites() || !client.claimedCursors().isEmpty()
         || client.parts(SessionLock.class).stream().anyMatch(SessionLock::isHeld);
     if (isInUse && Thread.getAllStackTraces().entrySet().stream()
-        .anyMatch(other -> !other.getKey().isDaemon() && other.getValue().length > 0
-            && !isExiting(other.getValue()))) {
+        .anyMatch(other -> mayUseClient(other.getKey(), other.getValue()))) {
       return false;
     }
     sessions.end(false);
     return true;
+  }
+
+  private static boolean mayUseClient(Thread other, StackTraceElement[] stack) {
+    if (Arrays.stream(stack)
+        .anyMatch(at -> at.getClassName().equals("java.lang.ApplicationShutdownHooks"))) {
+      // The JVM starts all hooks, in any order, before it joins the first one.
+      return Arrays.stream(stack).noneMatch(at -> at.getClassName().equals("java.lang.Thread")
+          && at.getMethodName().equals("join"));
+    }
+    return !other.isDaemon() && !isExiting(stack) && !other.getName().equals("DestroyJavaVM");
   }
 
   /** Evaluates the condition on the loop until it is true or the time has passed. */

@@ -68,6 +68,7 @@ final class ResultSender {
       } else {
         transport.threads().warn("cannot report the outcome of a work item with " + request
             + "; it may be redelivered", failure.error());
+        session.abandon(request, failure);
       }
       batch.forEach(pending -> pending.then().run());
       then.run();

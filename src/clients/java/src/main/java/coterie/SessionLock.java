@@ -126,6 +126,9 @@ final class SessionLock implements Session.Participant, Client.Part {
     var fence = state.locks().get(write.sequence());
     if (fence == null) {
       onEnded(Failure.error("lock_lost", "an operator broke it"));
+    } else if (fence != 0 && lease == null && !state.active()) {
+      // The passivation may be complete, and then nothing would revoke this lock.
+      fail(Failure.error("passive", "the instance became passive while acquiring lock " + name));
     } else if (fence != 0 && lease == null) {
       grant(fence);
     }
@@ -277,6 +280,7 @@ final class SessionLock implements Session.Participant, Client.Part {
     delayedRelease.cancel();
     released.thenRun(() -> client.remove(this));
     var pending = write;
+    boolean wasAccepted = index != null;
     forgetRequest();
     if (pending != null) {
       pending.abandon();
@@ -290,6 +294,9 @@ final class SessionLock implements Session.Participant, Client.Part {
     var free = new Request("DELETE", "session/locks", name).option("request", pending.sequence());
     session.write(free, null, (response, failure) -> {
       timer.cancel();
+      if (failure != null && !failure.committed() && wasAccepted) {
+        session.abandon(free, failure);
+      }
       released.complete(failure != null || response.json().flag("released"));
     });
   }

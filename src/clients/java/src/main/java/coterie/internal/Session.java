@@ -124,6 +124,12 @@ public final class Session {
     }
   }
 
+  /** Lapses after a release or result has failed, because renewals would keep its hold forever. */
+  public void abandon(Request request, Failure failure) {
+    lapse(new CoterieException("session_ended", "the client ended its session because " + request
+        + " failed: " + failure.error().getMessage(), failure.error()));
+  }
+
   WriteWindow window() {
     return window;
   }

@@ -1,5 +1,6 @@
 package coterie.internal;
 
+import coterie.CoterieException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 
@@ -10,13 +11,15 @@ final class SessionCall {
   private final long deadline;
   private final CompletableFuture<Response> result;
   private volatile Call fallback;
+  /** The unknown outcome in an earlier session, which no later error may hide. */
+  private volatile CoterieException unsure;
 
   SessionCall(Transport transport, Request request) {
     this.transport = transport;
     this.request = request;
     deadline = transport.deadline();
-    result = transport.promise(
-        () -> fallback == null ? Failure.closed() : fallback.verdict(Failure.closed()));
+    result = transport.promise(() -> unsure != null ? unsure
+        : fallback == null ? Failure.closed() : fallback.verdict(Failure.closed()));
   }
 
   CompletableFuture<Response> start() {
@@ -26,26 +29,37 @@ final class SessionCall {
 
   private void onSession(Session session, Failure failure) {
     if (failure != null) {
-      result.completeExceptionally(failure.error());
+      fail(failure.error());
     } else if (session != null) {
-      session.write(request, deadline, this::onOutcome);
+      session.write(request, deadline, (response, error) -> onOutcome(session, response, error));
     } else if (request.sessionFeature() != null) {
-      result.completeExceptionally(Sessions.unsupported(request.sessionFeature()));
+      fail(Sessions.unsupported(request.sessionFeature()));
     } else {
       var remaining = Duration.ofNanos(deadline - System.nanoTime());
       fallback = new Call(transport, request.within(remaining));
       fallback.start().handle((response, error) ->
-          error == null ? result.complete(response) : result.completeExceptionally(error));
+          error == null ? result.complete(response) : fail(error));
     }
   }
 
-  private void onOutcome(Response response, Failure failure) {
+  private void onOutcome(Session session, Response response, Failure failure) {
+    boolean hasTime = deadline - System.nanoTime() > 0;
     if (failure == null) {
       result.complete(response);
-    } else if (failure.is("session_ended") && deadline - System.nanoTime() > 0) {
+    } else if (hasTime && failure.is("session_ended")) {
+      start();
+    } else if (hasTime && failure.is("indeterminate") && !session.isValid()
+        && request.isRepeatable()) {
+      // The idempotency key outlives the session. The cluster must keep it for late attempts.
+      unsure = failure.error();
+      request.automaticKey(false);
       start();
     } else {
-      result.completeExceptionally(failure.error());
+      fail(failure.error());
     }
+  }
+
+  private boolean fail(Throwable error) {
+    return result.completeExceptionally(unsure == null ? error : unsure);
   }
 }
