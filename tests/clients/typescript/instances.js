@@ -176,7 +176,7 @@ await test("an unnamed instance stays passive in its next session", async (use) 
   await admin.passivateInstance("unnamed", client.instance.name);
   await eventually(() => states.length === 2);
   const [{ session }] = await cluster.instances("unnamed");
-  await admin.endSession(session);
+  await admin.revokeSession(session);
   const next = await eventually(async () =>
     (await cluster.instances("unnamed")).find((one) => one.session !== session));
   assert.deepEqual([next.instance, next.state], [client.instance.name, "passive"]);

@@ -175,7 +175,7 @@ public final class Driver {
       case "activate" -> c.instance().activate();
       case "passivate" -> c.instance().passivate();
       case "break_lock" -> c.admin().breakLock(name, r.number("fence"));
-      case "revoke_session" -> c.admin().endSession(r.text("session"));
+      case "revoke_session" -> c.admin().revokeSession(r.text("session"));
       case "activate_instance" ->
           c.admin().activateInstance(r.text("application"), r.text("instance"));
       case "passivate_instance" ->

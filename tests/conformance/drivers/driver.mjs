@@ -154,7 +154,7 @@ const OPERATIONS = {
   watch_instances: (c, r) => forward(r, c.watchInstances(r.application), describeInstances),
 
   break_lock: (c, { name, fence }) => c.admin.breakLock({ name, fence }),
-  revoke_session: (c, r) => c.admin.endSession(Number(r.session)),
+  revoke_session: (c, r) => c.admin.revokeSession(Number(r.session)),
   activate_instance: (c, r) => c.admin.activateInstance(r.application, r.instance),
   passivate_instance: (c, r) => c.admin.passivateInstance(r.application, r.instance),
 };

@@ -65,7 +65,7 @@ export class Admin {
   }
 
   /** Revokes a session. Its locks and work are freed when its TTL has run out at the latest. */
-  async endSession(id: number, options: CallOptions = {}): Promise<void> {
+  async revokeSession(id: number, options: CallOptions = {}): Promise<void> {
     await this.#send({ method: "DELETE", path: "sessions", name: String(id) }, options);
   }
 

@@ -43,7 +43,7 @@ public final class Admin {
    * Revokes the session with this {@link InstanceInfo#session id}. Its locks and work are freed
    * when its client closes it or its TTL has elapsed.
    */
-  public void endSession(String session) {
+  public void revokeSession(String session) {
     transport.call(new Request("DELETE", "sessions", session));
   }
 
