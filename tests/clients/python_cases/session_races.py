@@ -101,6 +101,58 @@ def case_only_unsent_writes_continue_in_the_next_session(folder):
               ("unsent", "h2", "1 0 0", 5))
 
 
+def case_a_write_with_a_key_continues_in_the_next_session(folder):
+    def retry_of(route):
+        first = node.next(route).respond(410, code="session_ended")
+        node.open()
+        retry = node.next(route)
+        equal((retry.headers["Idempotency-Key"], retry.sequence),
+              (first.headers["Idempotency-Key"], "1 0 0"))
+        return retry
+
+    with SessionNode(folder) as node:
+        adding = beside(node.cluster.queue("q").add_all, ["m"])
+        node.open()
+        retry_of("POST queues").respond(committed=5, ids=[3])
+        equal(adding.result(PATIENCE), [3])
+        appending = beside(node.cluster.journal("j").append, "m", key="k")
+        retry_of("POST journals").respond(403, code="not_allowed")
+        equal(raises(coterie.Indeterminate, appending.result, PATIENCE).key, "k")
+
+
+def case_a_grant_that_arrives_after_a_passivation_is_released(folder):
+    with SessionNode(folder) as node:
+        locking = beside(node.cluster.lock, "x")
+        node.open()
+        grant = node.next("POST session/locks")
+        node.next("POST session/renew").state(11, {1: "7"}, active=False)
+        node.next("POST session/renew")
+        grant.respond(committed=10, fence="7")
+        release = node.next("DELETE session/locks").respond(committed=12, released=True)
+        equal(release.query["request"], "1")
+        node.next("POST session/locks").respond(503, committed=13, code="passive", repeat="safe")
+        equal(raises(coterie.Unavailable, locking.result, PATIENCE).code, "passive")
+
+
+def case_a_permanently_refused_release_ends_the_session(folder):
+    with SessionNode(folder) as node:
+        releasing = beside(node.lock().release)
+        node.next("DELETE session/locks").respond(403)
+        equal(node.next("POST session/close").respond().handle, "h1")
+        releasing.result(PATIENCE)
+
+
+def case_a_permanently_refused_result_ends_the_session(folder):
+    with SessionNode(folder) as node:
+        worker = node.worker(1)
+        node.next("POST session/poll").state(11, work=entries("a"))
+        reporting = beside(take(worker).done)
+        for what in ("done", "lost"):
+            equal(outcomes(node.next("POST session/entries").respond(403)), [("a", what)])
+        equal(node.next("POST session/close").respond().json, {"started": ["a"]})
+        raises(coterie.NotAllowed, reporting.result, PATIENCE)
+
+
 def case_an_abandoned_acquire_is_voided_until_that_is_confirmed(folder):
     async def main(node):
         async with coterie.aio.connect(node.path, timeout=PATIENCE, session_ttl=VALID) as cluster:

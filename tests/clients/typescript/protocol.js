@@ -52,6 +52,42 @@ await test("only unsent writes continue in the next session", async (use) => {
   assert.match((await eventually(() => node.seen(CLOSE)[0])).sequence, /^0 \d 1$/);
 });
 
+await test("a write with a key continues in the next session", async (use) => {
+  const endsIn = (handle, otherwise) => (call) =>
+    call.handle === handle ? call.refuse(410, "session_ended", "no") : otherwise(call);
+  const node = await mockNode(use, {
+    "POST queues": endsIn("h1", committed({ ids: [3] })),
+    "POST journals": endsIn("h2", (call) => call.refuse(403, "not_allowed", "no")),
+  });
+  const cluster = await node.connect();
+  assert.equal(await cluster.queue("q").add("m"), 3);
+  assert.deepEqual(distinct(node.seen("POST queues"), "sequence"), ["1 0 0 automatic", "1 0 0"]);
+  assert.equal(distinct(node.seen("POST queues"), "key").length, 1);
+  const appended = cluster.journal("j").append("m", { key: "k" });
+  await assert.rejects(appended, { code: "indeterminate", key: "k" });
+  assert.deepEqual(distinct(node.seen("POST journals"), "handle"), ["h2", "h3"]);
+});
+
+await test("a grant that arrives after a passivation is released", async (use) => {
+  const node = await mockNode(use, { [RELEASE]: LOCKS[RELEASE] });
+  const cluster = await node.connect();
+  cluster.instance.onState(() => {});
+  const acquired = cluster.lock("l");
+  await node.pending(ACQUIRE);
+  await node.publish(20, { active: false, locks: [{ request: 1, fence: "7" }] });
+  node.routes[ACQUIRE] = LOCKS[ACQUIRE];
+  node.seen(ACQUIRE).at(-1).cut();
+  await assert.rejects(acquired, { code: "passive" });
+  assert.equal((await eventually(() => node.seen(RELEASE)[0])).query.request, "1");
+});
+
+await test("a permanently refused release ends the session", async (use) => {
+  const refuse = (call) => call.refuse(403, "not_allowed", "no");
+  const node = await mockNode(use, { ...LOCKS, [RELEASE]: refuse });
+  await assert.rejects((await (await node.connect()).lock("l")).release());
+  assert.equal((await eventually(() => node.seen(CLOSE)[0])).handle, "h1");
+});
+
 await test("reads and writes leave a silent node, and return to it", async (use) => {
   const first = await mockNode(use);
   const second = await mockNode(use, {

@@ -125,9 +125,25 @@ export class Sessions {
   }
 
   /** Executes a write exactly once if sessions are available, and at most once otherwise. */
-  write(request: Request, options: CallOptions): Promise<Answer> {
-    return this.use(options, (session, remaining) =>
-      session ? session.write(request, remaining) : this.transport.send(request, remaining));
+  async write(request: Request, options: CallOptions): Promise<Answer> {
+    const hasKey = request.headers?.["Idempotency-Key"] !== undefined;
+    let doubt: CoterieError | undefined;
+    try {
+      return await this.use(options, (session, remaining) => {
+        if (!session) return this.transport.send(request, remaining);
+        // The key outlives the session. The cluster must keep it for late attempts.
+        const attempt = doubt ? { ...request, hasAutomaticKey: false } : request;
+        return session.write(attempt, remaining).catch((error: unknown) => {
+          if (!hasKey || !hasCode(error, "indeterminate") || session.isValid()) throw error;
+          doubt = error;
+          throw session.ended.reason;
+        });
+      });
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      // A later error says nothing about the attempt in the earlier session.
+      throw doubt ?? error;
+    }
   }
 
   async json<T>(request: Request, options: CallOptions): Promise<T> {

@@ -149,7 +149,9 @@ class Deliveries:
         if error and not is_committed(error):
             # Without a result, the delivery would stay active for as long as the session.
             plain = {**result, "what": "lost", "message": None, "pause_ms": None}
-            await self._send(source, encoded(plain))
+            refusal = await self._send(source, encoded(plain))
+            if refusal and not is_committed(refusal):
+                self._session.lapse(f"the result of a work item was refused: {refusal}")
         if not error or self._session.is_valid():
             self.pieces.pop(result["ticket"], None)
             self._session.bell.ring()

@@ -84,7 +84,7 @@ class Session:
             if task.cancelled():
                 self.end("the client's background tasks were cancelled", LAPSE_GRACE)
             else:
-                self._lapse(str(task.exception()))
+                self.lapse(str(task.exception()))
 
         self._tasks.append(self.client.spawn(duty))
         self._tasks[-1].add_done_callback(on_done)
@@ -105,9 +105,9 @@ class Session:
         self._window_bell.ring()
 
     def _expire(self) -> None:
-        self._lapse(self.end_reason)
+        self.lapse(self.end_reason)
 
-    def _lapse(self, reason: str) -> None:
+    def lapse(self, reason: str) -> None:
         if not self._has_ended:
             log.warning("session %s has ended, and any locks, work items and ephemeral keys that "
                         "it held are lost: %s", self._id, reason)
@@ -174,7 +174,7 @@ class Session:
             return await self.client.attempt(node, request, limit, lasts)
         except Error as error:
             if error.code == "session_ended":
-                self._lapse(str(error))
+                self.lapse(str(error))
             raise
 
     # ---- the state

@@ -41,7 +41,10 @@ class Claim:
         try:
             return bool((await self.session.persist(request)).json["released"])
         except Error as error:
-            if self.session.is_valid():
+            was_accepted = self.index or self.number in self.session.locks
+            if was_accepted and not is_committed(error):  # Renewals would keep the lock forever.
+                self.session.lapse(f"the release of lock {self.name} was refused: {error}")
+            elif self.session.is_valid():
                 log.warning("cannot release lock %s; it will be freed when the session ends: %s",
                             self.name, error)
             return None

@@ -8,6 +8,7 @@ import os
 import secrets
 import socket
 import time
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from ..errors import BadArgument, Closed, Error, Indeterminate, NotFound, Unavailable
@@ -122,15 +123,27 @@ class Sessions:
     async def write(self, request: Request, feature: str | None = None) -> Reply:
         """Executes a write exactly once. It needs no session unless `feature` names a reason."""
         tries = Tries(self._client, self._client.timeout, urgent=True)
-        while session := await (self.required(feature, tries) if feature else self.current(tries)):
-            node = self._client.node
-            try:
-                return await session.write(request, tries)
-            except Error as error:
-                if not passes(error):
-                    raise
-                await tries.after(node, error)
-        return await self._client.call(request, tries=tries)
+        doubt: Indeterminate | None = None
+        try:
+            while session := await (self.required(feature, tries) if feature
+                                    else self.current(tries)):
+                node = self._client.node
+                try:
+                    return await session.write(request, tries)
+                except Indeterminate as error:
+                    if not request.key or session.is_valid() or tries.left() <= 0:
+                        raise
+                    # The key outlives the session. The cluster must keep it for late attempts.
+                    doubt, request = error, replace(request, is_key_automatic=False)
+                except Error as error:
+                    if not passes(error):
+                        raise
+                    await tries.after(node, error)
+            return await self._client.call(request, tries=tries)
+        except Error as error:
+            if doubt:  # A later error says nothing about the attempt in the earlier session.
+                raise doubt from error
+            raise
 
     async def register(self) -> Session:
         """Opens a session, watches its state, and replaces it whenever it ends."""
