@@ -572,6 +572,9 @@ struct cache_manager::impl {
                                      });
       if (!stream) return tl::unexpected(stream.error());
       c->call = stream->id;
+      // A node publishes its contact with a majority only while it has caches, and only at the end of a turn. Another
+      // round trip waits for that, so that its first cache does not discard its first value.
+      if (runtime::contact_page::now() >= c->trusted_until()) std::ignore = node->calls.ask(wire::get_status{});
     } else if (unbounded) {  // for the warning
       node->calls.submit(wire::register_cache{.cache = c->name, .unbounded = true, .local = true});
     }
