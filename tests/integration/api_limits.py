@@ -9,7 +9,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 from api import door
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, skip
 from ports import free_ports
 
 SO_ATTACH_FILTER, BPF_RET = 26, 6
@@ -37,7 +37,12 @@ def slow_readers(own, port):
     page = closing.getresponse()
     holder = port("POST", "locks/a")
     holder.line()
-    make_unreachable(holder.connection.sock)
+    try:
+        make_unreachable(holder.connection.sock)
+    except PermissionError:
+        for connection in (holder, follower, page):
+            connection.close()
+        return skip("slow readers and an unreachable holder", "this kernel lets only root filter a TCP socket")
     # That takes more than 10 s, and neither reader reads meanwhile.
     same("an unreachable holder loses its lock", own("POST", "locks/a", wait_ms=55_000).status, 200)
     same("a slow follower gets every entry", [follower.line()["type"] for _ in range(500)], ["entry"] * 500)
