@@ -72,9 +72,10 @@ void listen(exchange& x) { x.start<message_lines>(); }
 void keep_one_per_instance(std::vector<wire::node_answer>& all) {
   std::erase_if(all, [](const auto& a) { return a.what == wire::answer_kind::nobody; });
   std::ranges::sort(all, {}, [](const auto& a) { return std::tie(a.instance, a.what, a.node); });
-  const auto repeated = std::ranges::unique(
-      all, [](const auto& a, const auto& b) { return !a.instance.empty() && a.instance == b.instance; });
-  all.erase(repeated.begin(), repeated.end());
+  const auto repeated = std::unique(all.begin(), all.end(), [](const auto& a, const auto& b) {
+    return !a.instance.empty() && a.instance == b.instance;
+  });
+  all.erase(repeated, all.end());
 }
 
 void ask(exchange& x) {

@@ -26,7 +26,7 @@ wire::append_journal append(std::string text) { return {"orders", "", {{"created
 TEST_CASE("an answer is read by the command it belongs to, not by its numbers") {
   const machine::machine m;
   const machine::answer a{errc{}, 7, 9, {}};
-  const engine::options defaults;
+  const coterie::engine::options defaults;
   context ctx;
   ctx.opt = &defaults;
   const auto to = [&](const machine::command_body& c) { return response_to(expected_of(c), a, m, ctx); };

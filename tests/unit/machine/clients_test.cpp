@@ -39,7 +39,7 @@ struct client_world : world {
     ++header.seq;
     return send(header, header.seq.value, header.seq.value - 1, std::move(body));
   }
-  void close(const client_header& header, close_client c = {}) { REQUIRE(send(header, 0, 0, std::move(c)).ok()); }
+  void close(const client_header& header, const close_client& c = {}) { REQUIRE(send(header, 0, 0, c).ok()); }
   bool is_active(const client_header& header) const { return m.client_sessions().at(header.session).active; }
   std::string counter() const { return m.kv().all().at("n").value; }
   void restart() {
