@@ -56,7 +56,7 @@ if scripts.length() > 0 and is_variable('coterie_command')
       suite: 'integration',
       env: {'COTERIE': coterie_command.full_path()},
       depends: coterie_command,
-      timeout: 900,
+      timeout: 300,
       priority: script in ['api_holds.py', 'bench.py', 'crontab.py', 'faults.py', 'queues.py', 'replace.py', 'slow_consumer.py', 'upgrade.py', 'web_page.py'] ? 1 : 0, # they take longest
     )
   endforeach

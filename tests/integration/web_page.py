@@ -170,7 +170,7 @@ def incomplete(b, server):
         server.document = d
         b.look(1400)
         b.open(f"{server.address}/given/")
-        if not eventually(lambda: b.run("document.querySelectorAll('h2').length") == 7, 20) or b.complaints():
+        if not eventually(lambda: b.run("document.querySelectorAll('h2').length") == 8, 20) or b.complaints():
             wrong[what] = b.complaints() or text(b, "body")
     check("a document with missing or new parts is shown", not wrong, wrong)
     server.document = None
