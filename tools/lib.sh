@@ -19,9 +19,11 @@ command_packages=(g++ meson ninja-build pkg-config capnproto)
 build_packages=("${command_packages[@]}" libcapnp-dev libfmt-dev libexpected-dev libxxhash-dev librocksdb-dev libasio-dev
   libcli11-dev libtomlplusplus-dev nlohmann-json3-dev libssl-dev prometheus-cpp-dev libjemalloc-dev
   tzdata "$boost_package")
+# Without dpkg-dev, Meson installs to lib64, where Debian does not look.
+! command -v apt-get >/dev/null || build_packages+=(dpkg-dev)
 test_packages=(catch2 clang-format flake8 mypy python3 iproute2 iptables openssl curl git procps)
 # Without these some tests are skipped.
-more_test_packages=(buildah checkstyle chromium cmake dpkg-dev fish libfelix-framework-java python3-kubernetes python3-pip
+more_test_packages=(buildah checkstyle chromium cmake fish libfelix-framework-java python3-kubernetes python3-pip
   python3-setuptools python3-wheel python3-yaml zsh libmimalloc-dev libgoogle-perftools-dev mkdocs python3-gevent
   python3-gunicorn)
 command -v javac >/dev/null || more_test_packages+=(default-jdk-headless)
