@@ -64,7 +64,8 @@ async function removeToken(use, sessions, causes) {
   const made = await order("run", "s", "token", "add", "short", "--role", "write", "--names", "t.");
   const cluster = use(await open(one.s.url, { token: /cot_\S+/.exec(made)[0], sessions }));
   await assert.rejects(cluster.values.put("other", ""), { code: "not_allowed" });
-  const held = await cluster.lock("t.lock");
+  // The lock of a removed token stays taken until its lease ends, so each case has its own.
+  const held = await cluster.lock(`t.lock.${sessions}`);
   const feed = cluster.channel("t.news").listen();
   await feed.ready;
   const worker = await cluster.queue("t.work").work(() => {}, { onError() {} });
