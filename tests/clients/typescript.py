@@ -190,7 +190,8 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
         tasks = [pool.submit(lambda: say("eslint", *run(build, "nice", "npm", "run", "lint", *NPM)))]
         formed = pool.submit(lambda: one.form() and plain.form() and three.form())
         if install(build, user) and say("the clusters form", formed.result(), [p.read_text()[-500:] for p in top.glob("*/?.log")]):
-            suite(user, "finding", world, one)
+            # This suite abandons a lock, which would delay the passivation of `one` in "instances".
+            suite(user, "finding", world | {"one": plain.described()}, plain)
             tasks += [pool.submit(task) for task in (with_mocks, with_faults, without_sessions)]
             services = pool.submit(suite, user, "services", world, one)
             examples(build, user, one.folder / "s")

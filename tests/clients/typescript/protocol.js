@@ -302,6 +302,7 @@ await test("a loading cache is bounded, and discards what may be stale", async (
   assert.deepEqual(await loads, ["old", "old"]);
   assert.deepEqual(cache.stats(), { size: 0, hits: 1, misses: 6, loads: 5, loadFailures: 0 });
   await cache.get(5);
+  node.routes["GET caches"] = () => {}; // The cache may reconnect, and must stay unverified.
   send({ type: "verified", is: false });
   await eventually(() => !cache.peek(5));
   assert.deepEqual([await cache.get(5), cache.peek(5)], [5, undefined]);
