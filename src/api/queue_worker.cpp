@@ -234,7 +234,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
       how.what = work_outcome::handed_back;
     } else if (r.how != work_result::kind::done) {
       how.what = r.how == work_result::kind::failed ? work_outcome::failed : work_outcome::refused;
-      how.error = r.why;
+      how.message = r.why;
       how.pause = r.pause;
     }
     tell(wire::end_entry{name_, std::move(how)});

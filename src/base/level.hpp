@@ -90,6 +90,10 @@ inline constexpr feature_level client_sessions = 5;
 inline constexpr feature_level cache_leases = 5;
 /// Queue names may contain hyphens.
 inline constexpr feature_level queue_hyphens = 5;
+/// Queues have controls, results, bulk changes and handler timeouts, and isolate entries that fail.
+inline constexpr feature_level queue_control = 5;
+/// A transaction may also change queues and journals.
+inline constexpr feature_level cross_service_transactions = 5;
 }  // namespace level_with
 
 }  // namespace coterie

@@ -45,9 +45,11 @@ enum class planted_bug : std::uint8_t {
   skipped_delay,          ///< machine: a lock that its holder did not release is granted again without its delay
   repeated_client_write,  ///< machine: a write that a client retries at another node is executed again
   stale_renewal,  ///< engine: a lagging node confirms a client's renewal without knowing that its lock was broken
+  unfenced_transaction,  ///< machine: a transaction commits although its delivery's fencing token is stale
+  hasty_cancel,          ///< machine: a cancelled entry unblocks its group while its handler is still running
 };
 
-inline constexpr std::array<std::string_view, 35> planted_bug_names{"none",
+inline constexpr std::array<std::string_view, 37> planted_bug_names{"none",
                                                                     "double_vote",
                                                                     "commit_old_term",
                                                                     "early_ack",
@@ -81,6 +83,8 @@ inline constexpr std::array<std::string_view, 35> planted_bug_names{"none",
                                                                     "forgotten_erase",
                                                                     "skipped_delay",
                                                                     "repeated_client_write",
-                                                                    "stale_renewal"};
+                                                                    "stale_renewal",
+                                                                    "unfenced_transaction",
+                                                                    "hasty_cancel"};
 
 }  // namespace coterie

@@ -94,6 +94,8 @@ sources = files(
   'services/messages/lease_grantors.cpp',
   'services/messages/message_rules.cpp',
   'services/messages/questions.cpp',
+  'services/queues/entry_calls.cpp',
+  'services/queues/entry_scan.cpp',
   'services/queues/entry_texts.cpp',
   'services/queues/queue_lists.cpp',
   'services/queues/queue_loader.cpp',

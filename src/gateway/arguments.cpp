@@ -110,6 +110,8 @@ class bounded_json {
 
 }  // namespace
 
+std::optional<std::uint64_t> decimal_in(std::string_view text) { return number_in<std::uint64_t>(text); }
+
 std::string decoded(std::string_view text) {
   std::string out;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -183,11 +185,15 @@ std::optional<std::string> arguments::bytes(const char* name) const {
   const auto other = fmt::format("{}_hex", name);
   if (!has(other.c_str())) return has(name) ? std::optional(text(name)) : std::nullopt;
   if (has(name)) is_not(name, "omitted when its _hex form is specified");
-  const auto digits = text(other.c_str());
+  return from_hex(other.c_str());
+}
+
+std::string arguments::from_hex(const char* name) const {
+  const auto digits = text(name);
   std::string out;
   for (std::size_t i = 0; i < digits.size(); i += 2) {
     const auto byte = byte_at(digits, i);
-    if (!byte) is_not(other, "a string of two hexadecimal digits per byte");
+    if (!byte) is_not(name, "a string of two hexadecimal digits per byte");
     out += *byte;
   }
   return out;
@@ -256,6 +262,11 @@ std::map<std::string, std::optional<std::string>> arguments::pairs(const char* n
     out[key] = value.is_null() ? std::nullopt : std::optional(value.get<std::string>());
   }
   return out;
+}
+
+std::optional<arguments> arguments::object(const char* name, std::string_view shape) const {
+  const auto* v = find(name);
+  return v == nullptr ? std::nullopt : std::optional(of_object(*v, shape));
 }
 
 std::vector<arguments> arguments::list(const char* name, std::string_view shape) const {

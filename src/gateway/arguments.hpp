@@ -27,6 +27,8 @@ using milliseconds = std::chrono::milliseconds;
 
 /// Of a path or a query: %XX is a byte.
 std::string decoded(std::string_view);
+/// Returns the value of a text that consists of decimal digits.
+std::optional<std::uint64_t> decimal_in(std::string_view);
 
 class arguments {
  public:
@@ -42,6 +44,8 @@ class arguments {
   std::string text(const char* name, std::string usual = {}) const;
   /// From `name`, or from the hexadecimal digits of `name_hex`.
   std::optional<std::string> bytes(const char* name) const;
+  /// Returns the bytes that the hexadecimal digits of `name` stand for.
+  std::string from_hex(const char* name) const;
   bool flag(const char* name, bool usual = false) const;
   std::int64_t integer(const char* name, std::int64_t usual) const;
   /// Also from a text, as fences are.
@@ -61,6 +65,7 @@ class arguments {
   std::map<std::string, std::optional<std::string>> pairs(const char* name) const;
   /// A list of objects of that shape.
   std::vector<arguments> list(const char* name, std::string_view shape) const;
+  std::optional<arguments> object(const char* name, std::string_view shape) const;
   const json* find(const char* name) const;
   /// Returns `to` with the fields that the client specified. The other members keep their values.
   template <class Struct, std::size_t N>
@@ -73,6 +78,7 @@ class arguments {
  private:
   void assign(std::string& to, const char* name, std::uint64_t) const { to = text(name); }
   void assign(milliseconds& to, const char* name, std::uint64_t) const { to = span(name).value_or(to); }
+  void assign(bool& to, const char* name, std::uint64_t) const { to = flag(name); }
   template <std::unsigned_integral T>
   void assign(T& to, const char* name, std::uint64_t max) const {
     to = number(name, to, static_cast<T>(std::min<std::uint64_t>(max, std::numeric_limits<T>::max())));

@@ -20,6 +20,7 @@ sources = files(
   'routes/journals.cpp',
   'routes/locks.cpp',
   'routes/messages.cpp',
+  'routes/queue_entries.cpp',
   'routes/queues.cpp',
   'routes/sessions.cpp',
   'routes/table.cpp',

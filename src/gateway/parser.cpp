@@ -59,7 +59,9 @@ struct parser::beast final : bh::basic_parser<true> {
     if (known == bh::field::content_encoding && lowered(said) != "identity")
       wrong = "Content-Encoding is not supported: send the body uncompressed";
     if (known == bh::field::content_range) wrong = "Content-Range is not supported: send the whole body";
-    auto* const place = place_of(lowered({name.data(), name.size()}));
+    const auto field = lowered({name.data(), name.size()});
+    if (field == "traceparent") head.traceparent += said;  // a repeated header becomes invalid, and is then ignored
+    auto* const place = place_of(field);
     if (place == nullptr) return;
     if (*place)
       wrong =

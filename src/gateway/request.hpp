@@ -15,6 +15,7 @@ struct request {
   std::uint64_t length = 0;  ///< of the body, unless it is chunked
   /// The headers that count here. All others are dropped.
   std::optional<std::string> host, origin, authorization, if_match, if_none_match, idempotency_key, session, sequence;
+  std::string traceparent;
   std::string body;
 
   bool has_body() const { return chunked || length > 0; }

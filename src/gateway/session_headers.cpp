@@ -1,20 +1,13 @@
 #include "gateway/session_headers.hpp"
 
-#include <charconv>
-
 #include "base/hash.hpp"
+#include "gateway/arguments.hpp"
 #include "gateway/problems.hpp"
 #include "gateway/shapes.hpp"
 #include "machine/clients.hpp"
 #include "secure/tokens.hpp"
 
 namespace coterie::gateway {
-
-std::optional<std::uint64_t> decimal_in(std::string_view text) {
-  std::uint64_t n = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), n);
-  return error == std::errc() && end == text.data() + text.size() ? std::optional(n) : std::nullopt;
-}
 
 machine::client_credential credential_for(const caller& who, std::string_view key) {
   constexpr std::size_t key_digits = 32;

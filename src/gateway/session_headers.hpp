@@ -13,7 +13,5 @@ namespace coterie::gateway {
 machine::client_credential credential_for(const caller&, std::string_view key);
 /// Returns an empty header if the request has no session. Throws a problem if its headers are malformed.
 machine::client_header session_in(const request&, const caller&);
-/// Returns the value of a text that consists of decimal digits.
-std::optional<std::uint64_t> decimal_in(std::string_view);
 
 }  // namespace coterie::gateway

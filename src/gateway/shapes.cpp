@@ -10,8 +10,18 @@ namespace coterie::gateway {
 
 namespace {
 
+std::vector<shape_member> members_in(std::string_view description) {
+  std::vector<shape_member> out;
+  for (const auto one : parts_of(description, ' ')) {
+    const auto end = one.find_first_of("?:");
+    out.push_back({one.substr(0, end), one.substr(one.find(':') + 1), one[end] == ':'});
+  }
+  return out;
+}
+
 template <class Struct>
 shape_member member_for(const render::field<Struct>& f) {
+  if (std::holds_alternative<bool Struct::*>(f.member)) return {f.key, "boolean", f.required, f.help};
   return {f.key, std::holds_alternative<std::string Struct::*>(f.member) ? "string" : "integer", f.required, f.help};
 }
 
@@ -20,6 +30,21 @@ std::vector<shape_member> members_from() {
   std::vector<shape_member> out;
   for (const auto& f : Fields) out.push_back(member_for(f));
   return out;
+}
+
+std::vector<shape_member> transaction_entry_members() {
+  auto all = members_from<render::queue_item_fields>();
+  all.insert(all.begin(), {"queue", "string", true, "the name of the queue"});
+  return all;
+}
+
+std::vector<shape_member> entry_status_members() {
+  auto all = members_of("queue_entry");
+  const auto more = members_in(
+      "state:(ready|blocked|delayed|active|dead|completed|cancelled|expired) stopping:boolean losses:integer due:time? "
+      "started:time? finished:time? worker:string? progress:string? result?:string result_hex?:string");
+  all.insert(all.end(), more.begin(), more.end());
+  return all;
 }
 
 constexpr auto all_shapes = std::to_array<shape>({
@@ -70,14 +95,23 @@ constexpr auto all_shapes = std::to_array<shape>({
      "a key's TTL.",
      "op:(put|remove|remove_prefix|add|touch) key:string value?:string value_hex?:string amount?:integer "
      "ttl_ms?:integer"},
+    {.name = "transaction_entry",
+     .help = "A queue entry that a transaction adds.",
+     .fields = transaction_entry_members},
+    {"transaction_append", "A journal entry that a transaction appends.", "journal:string message:string type?:string"},
+    {"transaction_delivery",
+     "The delivery that a transaction depends on. The transaction fails with `lock_lost` unless the fencing token is "
+     "current. With `complete`, it also completes the entry.",
+     "queue:string id:integer fence:fence complete?:boolean result?:string result_hex?:string"},
     {"transaction",
      "A transaction. If all conditions in `if` are met, the operations in `then` are applied atomically under one "
-     "revision.",
-     "if?:[condition] then:[change]"},
+     "revision, together with the changes to queues and journals.",
+     "if?:[condition] then?:[change] enqueue?:[transaction_entry] append?:[transaction_append] "
+     "delivery?:transaction_delivery"},
     {"transaction_done",
      "A committed transaction. `result` comes from the last operation: a counter's new value, or the number of "
-     "affected keys.",
-     "revision:integer result:integer"},
+     "affected keys. `enqueued` and `appended` are the IDs of its entries.",
+     "revision:integer result:integer enqueued?:[integer] appended?:[integer]"},
     {"reset_line", "The client must discard its local copy of the watched keys or the cache.", "type:(reset)"},
     {"value_line", "The current value of a key, sent between the `reset` and `listed` lines.",
      "type:(value) key:string revision:integer value?:string value_hex?:string"},
@@ -93,16 +127,34 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"queue_batch", "Entries to add atomically.", "entries:[new_queue_entry]"},
     {"added", "The IDs of the entries, in request order.", "ids:[integer]"},
     {.name = "queue_options", .help = "A queue's options.", .fields = members_from<render::queue_option_fields>},
+    {.name = "queue_controls",
+     .help = "A queue's controls. A request changes only those that it names, and 0 switches a limit off.",
+     .fields = members_from<render::queue_control_fields>},
+    {"queue_worker",
+     "A node or client session that works on a queue. `stopping` counts handlers that were cancelled or have timed "
+     "out, and have not returned.",
+     "name:string concurrency:integer active:integer stopping:integer"},
     {"queue",
      "A queue's statistics. Entries are ready (`due`), blocked by their group (`behind`), delayed (`later`), active "
      "(`taken`) or dead-lettered (`aside`). `length` is the sum of the first three, and `places` is the combined "
-     "concurrency of all workers.",
+     "concurrency of all workers. `finished` counts the entries that are kept for the result TTL.",
      "name:string length:integer due:integer behind:integer later:integer taken:integer aside:integer bytes:integer "
-     "places:integer oldest_ms:integer done_per_s:number totals:object warning:string? options:queue_options"},
+     "places:integer oldest_ms:integer done_per_s:number totals:object warning:string? options:queue_options "
+     "finished:integer controls:queue_controls workers?:[queue_worker]"},
     {"queue_list", "All queues.", "items:[queue] next:string?"},
-    {"queue_entry", "An entry of a queue.",
+    {"queue_entry", "An entry of a queue. If `binary` is true, `message` consists of hexadecimal digits.",
      "id:integer queue:string created:time type:string message:string key:string? group:string? priority:integer "
-     "attempt:integer fence:fence? error:string?"},
+     "attempt:integer fence:fence? error:string? binary?:boolean traceparent?:string handler_timeout_ms?:integer"},
+    {.name = "entry_status",
+     .help = "An entry in any state. `stopping` means that an active entry was cancelled or has timed out. `losses` "
+             "counts crashes of its workers, and `due` is when it became or becomes ready. `started`, `worker` and "
+             "`progress` describe its last delivery.",
+     .fields = entry_status_members},
+    {"entry_list", "A page of entries, which may be short or empty. Only a null `next` ends the list.",
+     "items:[entry_status] next:string?"},
+    {"entries_changed",
+     "The number of entries that were changed. Repeat the request with `next` as `after` until it is null.",
+     "count:integer next:string?"},
     {"aside_list", "A page of dead-lettered entries.", "items:[queue_entry] next:integer?"},
     {"counted", "The number of items that the request affected.", "count:integer"},
     {"new_journal_entry", "An entry to append.", "message:string type?:string"},
@@ -212,7 +264,7 @@ constexpr auto all_shapes = std::to_array<shape>({
      "The outcome of a work item. For a queue entry, `retry` schedules another attempt after the backoff (`pause_ms` "
      "overrides it), `reject` dead-letters the entry, and `requeue` returns it without counting an attempt. `again`, "
      "`failed` and `back` are aliases of these three, in that order. `lost` reports interrupted work. `message` is the "
-     "reply or the error. `upto` is the last journal entry that was processed.",
+     "reply, the queue entry's result or the error. `upto` is the last journal entry that was processed.",
      "ticket:string what:(done|again|failed|back|lost|retry|reject|requeue) message?:string message_hex?:string "
      "pause_ms?:integer "
      "upto?:integer"},
@@ -295,6 +347,9 @@ constexpr auto all_shapes = std::to_array<shape>({
 });
 
 constexpr auto all_options = std::to_array<option>({
+    {"action", "(retry|cancel|purge)",
+     "`retry` makes dead-lettered and delayed entries ready. `cancel` cancels waiting and active entries. `purge` "
+     "cancels active entries and deletes all others."},
     {"after", "string",
      "The position to resume from: `next` of the previous page, or `after` of a stream line. Key-value watches and "
      "journals also accept `now`."},
@@ -303,6 +358,7 @@ constexpr auto all_options = std::to_array<option>({
      "The worker's concurrency: the maximum number of entries that it processes at once. The default is 1."},
     {"batch", "boolean", "Treat the body as a JSON batch of entries."},
     {"beats", "boolean", "Start the response immediately, and send heartbeats while waiting."},
+    {"binary", "boolean", "Accept a message that is not UTF-8. Workers receive it as hexadecimal digits."},
     {"client", "string", "A random id of at most 64 characters by which a client library identifies itself."},
     {"concurrency", "integer",
      "The maximum number of entries that the session processes at once. 0 stops the deliveries."},
@@ -314,13 +370,15 @@ constexpr auto all_options = std::to_array<option>({
      "delay before it becomes ready."},
     {"ephemeral", "boolean", "Delete the key when the client session ends."},
     {"expires_ms", "integer", "Drop the entry if it has not been delivered within this time."},
-    {"fence", "fence", "The fencing token from the `held` or `leading` line, or of a job run."},
+    {"failed", "boolean", "Select only entries that have an error."},
+    {"fence", "fence", "The fencing token from the `held` or `leading` line, or of a job run or a delivery."},
     {"group", "string", "The entry's group. Entries of the same group are processed one at a time."},
-    {"id", "integer", "The ID of the queue entry. Required."},
+    {"handler_timeout_ms", "integer", "The entry's handler timeout, instead of the queue's."},
+    {"id", "integer", "The ID of the queue entry. Required, unless `state` selects the entries."},
     {"instance", "string",
      "The instance that the handler belongs to, as APPLICATION/INSTANCE. The default is `client`."},
     {"instances", "boolean", "Collect one reply from each instance instead of one from each node."},
-    {"key", "string", "Invalidate only this key."},
+    {"key", "string", "The only cache key to invalidate, or the idempotency key to release."},
     {"keys_only", "boolean", "Omit the values from the response."},
     {"label", "string", "A description of the holder, shown in lock listings."},
     {"limit", "integer", "The maximum number of items in a page or batch, from 1 to 10000. The default is 100."},
@@ -332,17 +390,24 @@ constexpr auto all_options = std::to_array<option>({
      "The resource name, as an alternative to the path. Use it for names with `..` or `//`, which some clients "
      "normalize."},
     {"node", "string", "Send the request only to this node."},
+    {"newest_first", "boolean", "List the entries in descending order of their IDs."},
     {"permits", "integer", "Acquire one permit of a semaphore that has this many permits."},
     {"position", "string", "The ID of the last processed entry, or `now` for the end of the journal."},
     {"prefix", "string", "Include only keys that begin with this prefix."},
     {"priority", "integer", "The entry's priority, from 0 (lowest) to 9 (highest). The default is 4."},
     {"release", "boolean", "Also release the cursor."},
+    {"release_keys", "boolean", "Also release the idempotency keys of the entries."},
     {"remote", "boolean",
      "Receive only messages that were published on other nodes or, with `client`, by other clients."},
     {"request", "integer", "The sequence number of the write that requested the lock."},
     {"runner", "string", "List only the jobs of this runner."},
+    {"search", "string",
+     "Select entries whose type, message, key, group, error or worker contains this text, ignoring ASCII case."},
     {"shared", "boolean", "Acquire the lock in shared mode."},
     {"stale", "boolean", "Read this node's local state without contacting a quorum. The data may be out of date."},
+    {"state", "string",
+     "Select entries in these comma-separated states: `ready`, `blocked`, `delayed`, `active`, `dead`, `completed`, "
+     "`cancelled` and `expired`, or `all`."},
     {"timeout_ms", "integer",
      "How long the request may wait for a quorum. The default is the node's call-timeout setting."},
     {"try", "boolean", "Fail with `held` instead of waiting."},
@@ -350,7 +415,8 @@ constexpr auto all_options = std::to_array<option>({
     {"type", "string", "The application-defined type of the entry."},
     {"wait", "boolean", "Respond only after all live nodes have applied the invalidation."},
     {"wait_ms", "integer",
-     "How long to wait for the lock or leadership. With 0, the request tries once. By default, it waits indefinitely."},
+     "How long to wait for the lock or leadership. With 0, the request tries once. By default, it waits indefinitely. "
+     "For a queue entry, how long to wait for a final state."},
     {"watch", "boolean", "Stream changes instead of returning a single response."},
     {"Coterie-Session", "string", "The handle of a client session. The routes below /v1/session require it."},
     {"Coterie-Sequence", "string",
@@ -362,6 +428,8 @@ constexpr auto all_options = std::to_array<option>({
     {"If-None-Match", "(*)",
      "Create the key or job only if it does not exist. An existing key causes status 412. An existing job is kept "
      "without an error."},
+    {"Traceparent", "string",
+     "The W3C trace context that the entries carry to their workers. It is ignored if it is invalid."},
 });
 
 }  // namespace
@@ -371,13 +439,7 @@ std::span<const shape> shapes() { return all_shapes; }
 std::vector<shape_member> members_of(std::string_view name) {
   const auto* found = std::ranges::find(all_shapes, name, &shape::name);
   COTERIE_ASSERT(found != all_shapes.end());
-  if (found->fields != nullptr) return found->fields();
-  std::vector<shape_member> out;
-  for (const auto one : parts_of(found->members, ' ')) {
-    const auto end = one.find_first_of("?:");
-    out.push_back({one.substr(0, end), one.substr(one.find(':') + 1), one[end] == ':'});
-  }
-  return out;
+  return found->fields != nullptr ? found->fields() : members_in(found->members);
 }
 
 const option& option_called(std::string_view name) {

@@ -97,7 +97,13 @@ result<void> check_item(const queue_item& item, const limits& max) {
   if (item.message.size() > max.queue_message_bytes)
     return fail_too_large(
         fmt::format("the message has {} bytes, at most {} are allowed", item.message.size(), max.queue_message_bytes));
-  if (const auto r = check_points("message", item.message, max.queue_message_bytes); !r) return r;
+  if (!item.binary)
+    if (const auto r = check_points("message", item.message, max.queue_message_bytes); !r) return r;
+  if (!item.traceparent.empty() && !is_traceparent(item.traceparent))
+    return fail(errc::bad_argument,
+                "the traceparent is not valid: use the W3C format, e.g. "
+                "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01");
+  if (const auto r = check_span("the handler timeout", item.handler_timeout, max); !r) return r;
   if (!item.key.empty())
     if (const auto r = check_name("key", item.key); !r) return r;
   if (!item.group.empty())
@@ -135,7 +141,9 @@ result<void> check_token(const token_record& t, const limits& max) {
 
 /// One that was read from the disk.
 result<void> check_filed(const entry_card& c) {
-  if (c.id != 0 && c.priority < priorities && c.place != entry_place::taken) return {};
+  if (c.id != 0 && c.priority < priorities && c.place != entry_place::taken &&
+      (c.place == entry_place::finished || c.details.fate == entry_fate::none))
+    return {};
   return fail(errc::bad_argument,
               "internal error: the stored metadata of a queue entry is invalid; report this as a bug in coterie");
 }
@@ -360,8 +368,9 @@ struct checker {
     return c.value ? check_value(*c.value, max) : result<void>();
   }
   result<void> operator()(const step_kv& c) const {
-    if (c.ops.empty()) return fail(errc::bad_argument, "the transaction changes nothing: add at least one operation");
-    if (const auto parts = c.conditions.size() + c.ops.size(); parts > max.kv_step_parts)
+    if (c.ops.empty() && c.additions() == 0 && !(c.delivery && c.delivery->completes))
+      return fail(errc::bad_argument, "the transaction changes nothing: add at least one operation");
+    if (const auto parts = c.parts(); parts > max.kv_step_parts)
       return fail_too_large(fmt::format("the transaction has {} conditions and operations, at most {} are allowed",
                                         parts, max.kv_step_parts));
     if (c.guard)
@@ -370,6 +379,18 @@ struct checker {
       if (const auto r = check_name("key", condition.key); !r) return r;
     for (const auto& op : c.ops)
       if (const auto r = check_op(op, max); !r) return r;
+    for (const auto& e : c.entries) {
+      if (const auto r = check_queue(e.queue); !r) return r;
+      if (const auto r = check_item(e.item, max); !r) return r;
+    }
+    // The messages are checked against their journals' limits when the transaction is applied.
+    for (const auto& a : c.appends)
+      if (const auto r = check_journal(a.journal); !r) return r;
+    if (c.delivery) {
+      if (const auto r = check_queue(c.delivery->queue); !r) return r;
+      if (const auto size = c.delivery->result.size(); size > max.result_bytes)
+        return fail_too_large(fmt::format("the result has {} bytes, at most {} are allowed", size, max.result_bytes));
+    }
     if (const auto size = bytes_of(c); size > max.kv_step_bytes)
       return fail_too_large(
           fmt::format("the transaction has {} bytes, at most {} are allowed", size, max.kv_step_bytes));
@@ -419,7 +440,8 @@ struct checker {
     return {};
   }
   result<void> operator()(const queue_load& c) const {
-    if (c.lane.priority >= priorities || c.lane.place >= entry_place::aside || c.cards.size() > max.line_cards)
+    if (c.lane.priority >= priorities || c.lane.place == entry_place::aside || c.lane.place == entry_place::taken ||
+        c.cards.size() > max.line_cards)
       return fail(errc::bad_argument,
                   "internal error: a request to load queue entries has an invalid priority, state or size; report this "
                   "as a bug in coterie");
@@ -443,6 +465,37 @@ struct checker {
     return check_queue(c.queue);
   }
   result<void> operator()(const queue_forget_keys&) const { return {}; }
+  result<void> operator()(const queue_control& c) const {
+    if (c.rate_period && *c.rate_period < milliseconds(1))
+      return fail(errc::bad_argument, "the period of a rate limit must be at least 1 ms");
+    for (const auto& [what, span] :
+         {std::pair("the period of a rate limit", c.rate_period), std::pair("the handler timeout", c.handler_timeout),
+          std::pair("the result TTL", c.result_ttl)})
+      if (const auto r = check_span(what, span.value_or(milliseconds(0)), max); !r) return r;
+    return check_queue(c.queue);
+  }
+  result<void> operator()(const queue_tick&) const { return {}; }
+  result<void> operator()(const queue_progress& c) const {
+    if (c.reports.empty()) return fail(errc::bad_argument, "there is no progress to report: give at least one entry");
+    return check_queue(c.queue);
+  }
+  result<void> operator()(const queue_change& c) const {
+    std::set<std::uint64_t> ids;
+    for (const auto& target : c.targets) {
+      if (!ids.insert(target.id).second || ids.size() > max.entries_per_change ||
+          (target.card && target.card->id != target.id))
+        return fail(
+            errc::bad_argument,
+            "internal error: a change has too many queue entries, or has one twice; report this as a bug in coterie");
+      if (target.card)
+        if (const auto r = check_filed(*target.card); !r) return r;
+    }
+    return check_queue(c.queue);
+  }
+  result<void> operator()(const queue_release_key& c) const {
+    if (const auto r = check_name("key", c.key); !r) return r;
+    return check_queue(c.queue);
+  }
 };
 
 }  // namespace
@@ -465,6 +518,24 @@ result<void> check_name(std::string_view what, std::string_view name) {
 result<void> check_journal(std::string_view name, std::string_view what) { return check_identifier(name, what, false); }
 
 result<void> check_queue(std::string_view name) { return check_identifier(name, "queue", true); }
+
+bool is_traceparent(std::string_view text) {
+  constexpr std::string_view pattern = "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx";
+  const auto fits = [](char c, char p) {
+    return p == '-' ? c == '-' : (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
+  };
+  const auto is_zero = [](std::string_view id) { return id.find_first_not_of('0') == id.npos; };
+  return std::equal(text.begin(), text.end(), pattern.begin(), pattern.end(), fits) && !text.starts_with("ff") &&
+         !is_zero(text.substr(3, 32)) && !is_zero(text.substr(36, 16));
+}
+
+void fit_to_limits(entry_end& e, const limits& max) {
+  if (e.pause) e.pause = std::clamp(*e.pause, milliseconds(0), max.queue_span_max);
+  if (e.what != work_outcome::done)
+    e.message = cut_text(e.message, max.error_bytes);
+  else if (e.message.size() > max.result_bytes)
+    e.message = e.message.substr(0, max.result_bytes + 1);  // still too large, so that it is discarded and not cut
+}
 
 std::string cut_text(const std::string& s, std::size_t size) {
   if (s.size() <= size) return s;

@@ -22,6 +22,12 @@ std::string request_key_of(const queue_add& add) {
   return key;
 }
 
+bool returns_many_ids(const command_body& body) {
+  if (const auto* add = std::get_if<queue_add>(&body)) return add->items.size() > 1;
+  const auto* transaction = std::get_if<step_kv>(&body);
+  return transaction != nullptr && transaction->additions() > 1;
+}
+
 std::size_t stored_ids(const session_record& s) {
   std::size_t n = 0;
   for (const auto& [seq, stored] : s.used) n += stored.ids.size();
@@ -51,8 +57,7 @@ answer machine::execute_for_client(turn& t, command_body&& body) {
                               t.seq.value));
   const auto* add = std::get_if<queue_add>(&body);
   const auto ahead = t.seq.value - s.acked.value;
-  if (ahead > max_.used_per_client ||
-      (ahead > 1 && add != nullptr && add->items.size() > 1 && stored_ids(s) >= max_.items_per_add))
+  if (ahead > max_.used_per_client || (ahead > 1 && returns_many_ids(body) && stored_ids(s) >= max_.items_per_add))
     return refuse(errc::timeout, "this session has too many unacknowledged writes: wait for the earlier ones");
 
   unconfirmed_key key{t.seq, {}, {}};

@@ -161,9 +161,14 @@ void digest_builder::add(const queue_record& r) {
          o.most_bytes, o.warn_length);
   fields(r.clock, r.entries, r.bytes, r.later, r.aside, r.later_grown, r.later_lowest, r.workers.size());
   for (const auto& line : r.lines) field(line);
-  for (const auto& [session, w] : r.workers) fields(session, w.places, w.served);
+  for (const auto& [session, w] : r.workers) fields(session, w.places, w.served, w.served_at, std::string_view(w.name));
   fields(r.totals.added, r.totals.done, r.totals.failed, r.totals.expired, r.takings, r.period, r.done_now,
          r.done_before, r.key_shift, r.last_expiry);
+  const auto& c = r.controls;
+  fields(c.paused, c.max_concurrency, c.rate_limit, c.rate_period, c.handler_timeout, c.result_ttl);
+  fields(r.totals.cancelled, r.totals.timed_out, r.finished, r.finished_bytes, r.last_finished);
+  for (const auto& bucket : r.recent) fields(bucket.last, bucket.count);
+  for (const auto& [fence, d] : r.detached) fields(fence, d.session, d.id, d.timed_out);
 }
 
 void digest_builder::add(const queue_group& r) { fields('p', std::string_view(r.name), r.head, r.behind); }
@@ -180,6 +185,9 @@ void digest_builder::add(const token_record& r) {
 void digest_builder::add(const entry_card& c) {
   fields('t', c.id, c.place, c.order, c.priority, std::string_view(c.group), c.size, c.attempt, c.losses, c.due, c.ends,
          std::string_view(c.error), c.session, c.fence);
+  const auto& d = c.details;
+  fields(d.handler_timeout, d.started, d.fate, d.decided, std::string_view(d.worker), std::string_view(d.progress));
+  for (const auto session : d.failed_by) field(session);
 }
 
 }  // namespace coterie::machine

@@ -129,6 +129,18 @@ struct entry_put_aside {
   std::string error;
 };
 
+/// The entry was cancelled or has timed out, so its handler should stop.
+struct entry_stopped {
+  std::string queue;
+  session_epoch session;
+  std::uint64_t fence = 0;
+};
+
+/// An entry has finished or was removed. Only queues that keep results report this.
+struct entry_finished {
+  std::uint64_t id = 0;
+};
+
 enum class member_change : std::uint8_t { added, moved, left, removed, failed, back };
 const char* to_string(member_change);
 struct member_changed {
@@ -166,7 +178,7 @@ struct happening
     : wide_variant<session_opened, session_ended, activity_changed, lock_granted, lock_waited, lock_freed, lock_broken,
                    run_waits, run_claimed, run_cancelled, run_finished, job_changed, job_paused, job_retimed,
                    job_assigned, journal_grew, journal_trimmed, kv_changed, member_changed, key_bound, level_raised,
-                   entry_taken, entry_put_aside, token_changed, client_changed> {
+                   entry_taken, entry_put_aside, entry_stopped, entry_finished, token_changed, client_changed> {
   using compiled_once::compiled_once;
 };
 

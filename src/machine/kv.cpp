@@ -54,15 +54,19 @@ answer kv_table::change(turn& t, change_kv&& c, std::uint64_t& revision) {
   return done(revision, 1);
 }
 
-answer kv_table::step(turn& t, step_kv&& s, std::uint64_t& revision) {
-  for (std::size_t i = 0; i < s.conditions.size() && t.max.bug != planted_bug::blind_write; ++i) {
-    const auto* v = find(s.conditions[i].key, t.lived);
-    if (const auto now = v != nullptr ? v->revision : 0; now != s.conditions[i].revision)
-      return {errc{}, now, 0, {}, {i}};
+std::optional<answer> kv_table::unmet(const turn& t, const std::vector<kv_condition>& conditions) const {
+  for (std::size_t i = 0; i < conditions.size() && t.max.bug != planted_bug::blind_write; ++i) {
+    const auto* v = find(conditions[i].key, t.lived);
+    if (const auto now = v != nullptr ? v->revision : 0; now != conditions[i].revision)
+      return answer{errc{}, now, 0, {}, {i}};
   }
+  return std::nullopt;
+}
+
+answer kv_table::step(turn& t, std::vector<kv_op>&& ops, std::uint64_t& revision) {
   kv_draft draft(*this, t);
   std::int64_t last = 0;
-  for (auto& op : s.ops) {
+  for (auto& op : ops) {
     const auto gives = draft.add(std::move(op));
     if (!gives && t.max.bug == planted_bug::half_step) draft.carry_out(revision);
     if (!gives) return refuse(gives.error().code, gives.error().message);

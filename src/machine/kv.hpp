@@ -40,7 +40,10 @@ class kv_table {
 
   /// `revision` is the counter.
   answer change(turn&, change_kv&&, std::uint64_t& revision);
-  answer step(turn&, step_kv&&, std::uint64_t& revision);
+  /// Returns the answer for the first condition that is not met.
+  std::optional<answer> unmet(const turn&, const std::vector<kv_condition>&) const;
+  /// Applies all operations or none.
+  answer step(turn&, std::vector<kv_op>&&, std::uint64_t& revision);
 
   /// Removes values that are over, up to ended_at_once.
   answer end(turn&, std::uint64_t& revision);

@@ -15,6 +15,7 @@
 #include "base/ids.hpp"
 #include "base/time.hpp"
 #include "machine/command_traits.hpp"
+#include "machine/queue_types.hpp"
 
 namespace coterie::machine {
 
@@ -71,16 +72,42 @@ struct kv_op {
   bool ends = false;  ///< a put's value ends with the header's session
 };
 
+/// Makes a transaction depend on a delivery of a queue entry, whose fencing token must be current.
+struct delivery_guard {
+  std::string queue;
+  std::uint64_t id = 0, fence = 0;
+  bool completes = false;  ///< The transaction also completes the entry, with this result.
+  std::string result{};
+};
+
+struct transaction_entry {
+  std::string queue;
+  queue_item item{};
+};
+
+struct transaction_append {
+  std::string journal, type, message;
+};
+
 /// All of the ops, in their order and under one revision, or none. Answer: value2 = 1, or 2 when a remove_some has left
 /// keys; value = the store's revision then, ids = what the last op gives. Or value2 = 0, ids = the place of the first
-/// condition that fails, value = the revision that its key has. From level 4 on.
+/// condition that fails, value = the revision that its key has. After a success, `ids` continues with the
+/// ids of `entries`, and then those of `appends`.
 struct step_kv {
   std::vector<kv_condition> conditions{};
   std::vector<kv_op> ops{};
   std::optional<lock_guard> guard{};
+  std::vector<transaction_entry> entries{};
+  std::vector<transaction_append> appends{};
+  std::optional<delivery_guard> delivery{};
+
+  /// Returns how many ids the transaction generates.
+  std::size_t additions() const { return entries.size() + appends.size(); }
+  std::size_t parts() const { return conditions.size() + ops.size() + additions() + (delivery ? 1 : 0); }
   command_traits traits() const {
     const auto stores = [](const kv_op& op) { return op.what == kv_action::put || op.what == kv_action::add; };
-    return {.level = level_with::kv_steps, .grows_data = std::any_of(ops.begin(), ops.end(), stores)};
+    return {.level = additions() != 0 || delivery ? level_with::cross_service_transactions : level_with::kv_steps,
+            .grows_data = additions() != 0 || std::any_of(ops.begin(), ops.end(), stores)};
   }
 };
 
@@ -91,12 +118,14 @@ struct end_kv {
 
 using kv_commands = type_list<change_kv, step_kv, end_kv>;
 
-/// Counts the bytes in its keys and values.
+/// Counts the bytes in its keys, values and messages.
 inline std::size_t bytes_of(const step_kv& s) {
   std::size_t n = 0;
   for (const auto& c : s.conditions) n += c.key.size();
   for (const auto& op : s.ops) n += op.key.size() + op.value.size();
-  return n;
+  for (const auto& e : s.entries) n += e.queue.size() + bytes_of(e.item);
+  for (const auto& a : s.appends) n += a.journal.size() + a.type.size() + a.message.size();
+  return n + (s.delivery ? s.delivery->result.size() : 0);
 }
 
 // ---- records -------------------------------------------------------------------------------------------------------

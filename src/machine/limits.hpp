@@ -72,6 +72,14 @@ struct limits {
   /// Cards in memory: of each priority of a queue, behind the head of a group, and behind all heads of a queue.
   std::size_t line_cards = 1'000, group_cards = 8, behind_cards = 4'000;
   std::size_t groups = 100'000;  ///< that a queue has begun; no further one begins
+  std::size_t result_bytes = 65'536;
+  /// A queue keeps this many finished entries, with this total size. Beyond that, it evicts the oldest.
+  std::uint64_t finished_entries = 1'000'000, finished_bytes = 1u << 30;
+  std::size_t entries_per_change = 1'000;
+  /// A handler that timed out has this long to stop before its entry is retried regardless.
+  milliseconds stop_grace{5'000};
+  /// A retry waits for a busy worker only if that worker got an entry this recently.
+  milliseconds retry_patience{30'000};
 
   std::size_t tokens = 1'000, names_per_token = 32;
 

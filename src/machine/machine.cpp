@@ -41,6 +41,10 @@ bool closes_itself(const command& c) {
   return body != nullptr && body->epoch == c.session;
 }
 
+std::size_t size_of_card(const entry_card& c) {
+  return 128 + c.group.size() + c.error.size() + c.details.worker.size() + c.details.progress.size();
+}
+
 // A stable sort that moves each write only once, because writes are large.
 void sort_by_class(std::span<write> writes) {
   std::vector<std::pair<char, std::size_t>> order;
@@ -162,12 +166,17 @@ std::optional<std::size_t> shared_size(const command_body& b) {
   }
   if (const auto* load = std::get_if<queue_load>(&b)) {
     auto n = load->queue.size();
-    for (const auto& c : load->cards) n += sizeof c + c.group.size() + c.error.size();
+    for (const auto& c : load->cards) n += size_of_card(c);
+    return n;
+  }
+  if (const auto* change = std::get_if<queue_change>(&b)) {
+    auto n = change->queue.size();
+    for (const auto& x : change->targets) n += sizeof x.id + x.key.size() + (x.card ? size_of_card(*x.card) : 0);
     return n;
   }
   if (const auto* end = std::get_if<queue_end>(&b)) {
     auto n = end->queue.size();
-    for (const auto& e : end->ends) n += e.error.size();
+    for (const auto& e : end->ends) n += e.message.size();
     return n;
   }
   const auto* append = std::get_if<journal_append>(&b);
@@ -301,6 +310,7 @@ answer machine::execute(turn& t, command_body&& body) {
                      [&](const end_kv&) { return kv_.end(t, globals_.revision); },
                      [&](const journal_message_limit& c) { return journals_.limit_messages(t, c); },
                      [&](queue_add& c) { return queues_.add(t, std::move(c), registry_, globals_.last_entry_id); },
+                     [&](queue_work& c) { return queues_.set_worker(t, c, worker_name(t.session), registry_); },
                      [&](listed_in<queue_commands> auto& c) { return queues_.apply(t, std::move(c), registry_); },
                      [&](const token_add& c) { return tokens_.add(t, c); },
                      [&](const token_remove& c) { return remove(t, c); },
@@ -322,6 +332,7 @@ answer machine::raise(turn& t, const raise_level& c) {
   t.lived = lived();
   registry_.raise(t);
   if (c.level >= level_with::job_places) jobs_.abolish_owners();
+  queues_.name_workers([this](session_epoch epoch) { return worker_name(epoch); });
   t.happened.emplace_back(level_raised{c.level});
   return done(c.level);
 }
@@ -436,9 +447,12 @@ answer machine::change(turn& t, change_kv&& c) {
   return kv_.change(t, std::move(c), globals_.revision);
 }
 
-answer machine::step(turn& t, step_kv&& s) {
-  if (auto no = forbids(s.guard)) return *no;
-  return kv_.step(t, std::move(s), globals_.revision);
+std::string machine::worker_name(session_epoch epoch) const {
+  if (globals_.level < level_with::queue_control) return {};
+  if (const auto* client = clients_.find(epoch)) return client->instance.application + '/' + client->instance.name;
+  const auto* s = session(epoch);
+  const auto* m = s != nullptr ? member(s->node) : nullptr;
+  return m != nullptr ? m->name : std::string();
 }
 
 std::optional<answer> machine::forbids(const std::optional<lock_guard>& g) {

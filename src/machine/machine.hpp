@@ -141,11 +141,15 @@ class machine {
   answer cancel(turn&, const lock_cancel&);
   answer append(turn&, journal_append&&, std::uint64_t& last_id);
   answer change(turn&, change_kv&&);
-  answer step(turn&, step_kv&&);
+  std::string worker_name(session_epoch) const;
   std::optional<answer> forbids(const std::optional<lock_guard>&);
   answer remove(turn&, const remove_member&);
   void raise_stamp(wall_time);
   void forget();  // everything but the counters
+
+  // transactions.cpp defines these.
+  answer step(turn&, step_kv&&);
+  std::optional<answer> no_room_for(const std::vector<command_body>& appends) const;
 
   // client_commands.cpp defines these.
   answer execute_for_client(turn&, command_body&&);

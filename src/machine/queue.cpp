@@ -12,12 +12,15 @@
 namespace coterie::machine {
 namespace {
 
-constexpr std::uint64_t fair_every = 10;  // one of so many takings goes to what is due longest
 constexpr std::uint64_t small_queue_entries = 1'000;
 constexpr milliseconds rate_period{10'000};
 
-/// Stamps are rounded down: a span that begins at one has passed a millisecond later.
-wall_time after(const turn& t, milliseconds span) { return t.lived + span + milliseconds(1); }
+void remember_failure(std::vector<session_epoch>& failed_by, session_epoch session) {
+  constexpr std::size_t remembered = 8;
+  std::erase(failed_by, session);
+  if (failed_by.size() >= remembered) failed_by.erase(failed_by.begin());
+  failed_by.push_back(session);
+}
 
 std::uint64_t period_of(wall_time lived) { return static_cast<std::uint64_t>(lived.time_since_epoch() / rate_period); }
 
@@ -45,64 +48,43 @@ void queue::add(turn& t, std::uint64_t id, queue_item&& item) {
   auto& r = lanes_.record;
   entry_card c{.id = id, .priority = item.priority, .size = static_cast<std::uint32_t>(bytes_of(item)), .due = t.lived};
   c.group = std::move(item.group);
-  if (item.expires > milliseconds(0)) c.ends = after(t, item.expires);
+  c.details.handler_timeout = item.handler_timeout;
+  if (item.expires > milliseconds(0)) c.ends = elapsed_at(t.lived, item.expires);
   if (t.level >= level_with::queue_quotas) r.last_expiry = std::max(r.last_expiry, c.ends);
   ++r.entries;
   ++r.totals.added;
   r.bytes += c.size;
-  texts_.emplace_hint(
-      texts_.end(), id,
-      std::make_shared<const entry_text>(entry_text{r.name, id, t.stamp, std::move(item.type), std::move(item.message),
-                                                    std::move(item.key), item.delay, item.expires}));
+  texts_.emplace_hint(texts_.end(), id,
+                      std::make_shared<const entry_text>(entry_text{
+                          r.name, id, t.stamp, std::move(item.type), std::move(item.message), std::move(item.key),
+                          item.delay, item.expires, std::move(item.traceparent), item.binary}));
   if (item.delay == milliseconds(0)) return lanes_.arrive(t, std::move(c));
-  c.due = after(t, item.delay);
+  c.due = elapsed_at(t.lived, item.delay);
   lanes_.postpone(t, std::move(c));
 }
 
 // ---- taking --------------------------------------------------------------------------------------------------------
 
-void queue::give_places(session_epoch session, std::uint32_t places) {
-  if (places == 0)
-    lanes_.record.workers.erase(session);
-  else
-    lanes_.record.workers[session].places = places;
+void queue::give_places(session_epoch session, std::uint32_t places, std::string worker_name) {
+  if (places == 0) return void(lanes_.record.workers.erase(session));
+  auto& worker = lanes_.record.workers[session];
+  worker.places = places;
+  worker.name = std::move(worker_name);
 }
 
-/// The one with most free places, and of equals the one that was served longest ago.
-queue::workers::iterator queue::next_worker(const registry& who) {
-  auto& all = lanes_.record.workers;
-  auto best = all.end();
-  std::size_t most = 0;
-  for (auto it = all.begin(); it != all.end(); ++it) {
-    const auto has = taken_.find(it->first);
-    const std::size_t busy = has == taken_.end() ? 0 : has->second.size();
-    if (busy >= it->second.places) continue;
-    const auto free = it->second.places - busy;
-    if ((free > most || (free == most && it->second.served < best->second.served)) && who.may_work(it->first)) {
-      best = it;
-      most = free;
-    }
-  }
-  return best;
+bool queue::load(turn& t, queue_load&& c) {
+  return c.lane.place == entry_place::finished ? evict_finished(t, c) : lanes_.load(t, std::move(c));
 }
 
-void queue::serve(turn& t, const registry& who) {
-  auto& r = lanes_.record;
-  while (lanes_.any_in_line()) {
-    const auto worker = next_worker(who);
-    if (worker == r.workers.end()) return;
-    auto& c = lanes_.take_next((r.takings + 1) % fair_every == 0);
-    if (c.ends != wall_time() && c.ends <= t.lived) {
-      ++r.totals.expired;
-      forget(t, lanes_.extract(c.id));
-      continue;
-    }
-    ++r.takings;
-    c.session = worker->first;
-    c.fence = worker->second.served = lanes_.tick(t);
-    taken_[c.session].insert(c.id);
-    t.happened.emplace_back(entry_taken{r.name, c, unsaved_text(c.id)});
-  }
+bool queue::is_current(std::uint64_t id, std::uint64_t fence) const {
+  const auto* c = lanes_.find(id);
+  return c != nullptr && c->place == entry_place::taken && c->fence == fence && c->details.fate == entry_fate::none;
+}
+
+bool queue::set_progress(const turn& t, const entry_progress& p) {
+  if (!is_current(p.id, p.fence)) return false;
+  lanes_.change(p.id).details.progress = cut_text(p.text, t.max.message_bytes);
+  return true;
 }
 
 std::shared_ptr<const entry_text> queue::unsaved_text(std::uint64_t id) const {
@@ -113,41 +95,88 @@ std::shared_ptr<const entry_text> queue::unsaved_text(std::uint64_t id) const {
 // ---- ending --------------------------------------------------------------------------------------------------------
 
 bool queue::end(turn& t, entry_end&& e) {
-  const auto has = taken_.find(t.session);
-  if (has == taken_.end() || !has->second.contains(e.id) || lanes_.find(e.id)->fence != e.fence) return false;
-  has->second.erase(e.id);
-  if (has->second.empty()) taken_.erase(has);
-  if (e.what == work_outcome::handed_back) {
-    lanes_.give_back(e.id);
-  } else if (e.what == work_outcome::lost) {
-    lose(t, e.id, "its worker was lost");
-  } else if (e.what == work_outcome::done) {
-    count_done(t.lived);
-    forget(t, lanes_.extract(e.id));
-  } else {
-    auto c = lanes_.extract(e.id);
-    c.error = cut_text(e.error, t.max.error_bytes);
-    ++lanes_.record.totals.failed;
-    if (e.what == work_outcome::refused || c.attempt >= record().options.attempts)
-      put_aside(t, std::move(c));
-    else
-      fail(t, std::move(c), e.pause);
-  }
+  if (end_detached(e.fence)) return true;
+  const auto* c = lanes_.find(e.id);
+  if (c == nullptr || c->place != entry_place::taken || c->session != t.session || c->fence != e.fence) return false;
+  end_delivery(t, *c, std::move(e));
   return true;
 }
 
-void queue::fail(turn& t, entry_card c, std::optional<milliseconds> pause) {
+void queue::complete(turn& t, std::uint64_t id, std::string result) {
+  const auto& c = *lanes_.find(id);
+  detach(c);
+  end_delivery(t, c, {.what = work_outcome::done, .message = std::move(result)});
+}
+
+void queue::end_session(turn& t, session_epoch session, const std::vector<std::uint64_t>* started,
+                        std::string_view why) {
+  give_places(session, 0);
+  const auto* found = deliveries_.find(session);
+  if (found == nullptr) return;
+  const auto had = *found;
+  for (const auto fence : had.detached) end_detached(fence);
+  for (const auto id : had.active) {
+    const auto& c = *lanes_.find(id);
+    const bool is_lost = started == nullptr || std::ranges::binary_search(*started, c.fence);
+    end_delivery(t, c, {.what = is_lost ? work_outcome::lost : work_outcome::handed_back}, why);
+  }
+}
+
+/// A cancellation or a timeout overrides the outcome that the worker reports.
+void queue::end_delivery(turn& t, const entry_card& c, entry_end&& e, std::string_view why_lost) {
+  deliveries_.remove(c, deadline_of(c, t.max));
+  if (c.details.fate == entry_fate::timed_out) e = {.what = work_outcome::failed, .message = c.error};
+  if (c.details.fate == entry_fate::cancelled)
+    finish(t, lanes_.extract(c.id), entry_fate::cancelled);
+  else if (e.what == work_outcome::handed_back)
+    lanes_.give_back(c.id);
+  else if (e.what == work_outcome::lost)
+    lose(t, c.id, why_lost);
+  else if (e.what == work_outcome::done)
+    succeed(t, lanes_.extract(c.id), std::move(e.message));
+  else
+    fail(t, lanes_.extract(c.id), e);
+}
+
+void queue::detach(const entry_card& c) {
+  const detached_delivery d{c.session, c.id, c.details.fate == entry_fate::timed_out};
+  if (lanes_.record.detached.try_emplace(c.fence, d).second) deliveries_.add(c.fence, d);
+}
+
+bool queue::end_detached(std::uint64_t fence) {
+  const auto gone = lanes_.record.detached.extract(fence);
+  if (gone) deliveries_.remove(fence, gone.mapped());
+  return bool(gone);
+}
+
+// The work is done, so a result that is too large must not cause a retry.
+void queue::succeed(turn& t, entry_card c, std::string result) {
+  count_done(t.lived);
+  c.error.clear();
+  if (result.size() <= t.max.result_bytes)
+    c.details.result = std::move(result);
+  else
+    c.error = fmt::format("the result was discarded, because it is larger than {} bytes", t.max.result_bytes);
+  finish(t, std::move(c), entry_fate::completed);
+}
+
+void queue::fail(turn& t, entry_card c, const entry_end& e) {
+  c.error = cut_text(e.message, t.max.error_bytes);
+  c.details.fate = entry_fate::none;
+  ++lanes_.record.totals.failed;
+  if (t.level >= level_with::queue_control) remember_failure(c.details.failed_by, c.session);
+  if (e.what == work_outcome::refused || c.attempt >= record().options.attempts) return put_aside(t, std::move(c));
   if (t.max.bug == planted_bug::open_group) lanes_.leave_group(c);
-  c.due = after(t, pause.value_or(pause_after(record().options, c.id, c.attempt)));
+  c.due = elapsed_at(t.lived, e.pause.value_or(pause_after(record().options, c.id, c.attempt)));
   c.session = {};
   ++c.attempt;
   lanes_.postpone(t, std::move(c));
 }
 
-// It may be the entry that ends its workers.
-void queue::lose(turn& t, std::uint64_t id, std::string why) {
+// The entry may be what kills its workers. queue_dispatch.cpp ensures that it was alone the last time.
+void queue::lose(turn& t, std::uint64_t id, std::string_view why) {
   auto& c = lanes_.give_back(id);
-  c.error = std::move(why);
+  c.error = why;
   if (++c.losses < t.max.losses) return;
   c.error += fmt::format(", {} times", c.losses);
   put_aside(t, lanes_.extract(id));
@@ -155,51 +184,36 @@ void queue::lose(turn& t, std::uint64_t id, std::string why) {
 
 void queue::put_aside(turn& t, entry_card c) {
   c.session = {};
+  c.details.failed_by.clear();
+  if (t.level >= level_with::queue_control) c.details.decided = t.lived;
   t.happened.emplace_back(entry_put_aside{record().name, c.id, c.error});
   lanes_.put_aside(t, std::move(c));
 }
 
+void queue::finish(turn& t, entry_card c, entry_fate fate) {
+  auto& r = lanes_.record;
+  if (fate == entry_fate::cancelled) ++r.totals.cancelled;
+  if (fate == entry_fate::expired) ++r.totals.expired;
+  if (r.controls.result_ttl.count() == 0) return forget(t, c);
+  --r.entries;
+  r.bytes -= c.size;
+  c.size += static_cast<std::uint32_t>(c.details.result.size());
+  r.finished_bytes += c.size;
+  c.session = {};
+  c.details.fate = fate;
+  c.details.decided = t.lived;
+  t.happened.emplace_back(entry_finished{c.id});
+  lanes_.keep_finished(t, std::move(c));
+}
+
 void queue::forget(turn& t, const entry_card& c) {
-  --lanes_.record.entries;
-  lanes_.record.bytes -= c.size;
-  if (texts_.erase(c.id) == 0) t.data.emplace_back(erase{text_key(record().name, c.id), c.size + queue_row_bytes});
+  auto& r = lanes_.record;
+  if (texts_.erase(c.id) == 0) t.data.emplace_back(erase{text_key(r.name, c.id), c.size + queue_row_bytes});
+  if (c.place == entry_place::finished) return void(r.finished_bytes -= c.size);
+  --r.entries;
+  r.bytes -= c.size;
+  if (r.controls.result_ttl.count() != 0) t.happened.emplace_back(entry_finished{c.id});
   lanes_.leave_group(c);
-}
-
-void queue::end_session(turn& t, session_epoch session, bool expired) {
-  give_places(session, 0);
-  const auto had = taken_.extract(session);
-  if (!had) return;
-  for (const auto id : had.mapped())
-    if (expired)
-      lose(t, id, "its node was lost");
-    else
-      lanes_.give_back(id);
-}
-
-answer queue::order(turn& t, const queue_order& o) {
-  const auto came_to = [](order_outcome what) { return done(static_cast<std::uint64_t>(what)); };
-  const bool retry = o.what == entry_order::retry;
-  if (const auto* c = lanes_.find(o.id)) {
-    if (retry) return came_to(order_outcome::nothing);
-    if (c->place == entry_place::taken)
-      return refuse(errc::held, fmt::format("a worker is processing queue entry {}: wait until it completes", o.id));
-    forget(t, lanes_.extract(o.id));
-    return came_to(order_outcome::done);
-  }
-  if (o.card && retry && o.card->place != entry_place::aside) return came_to(order_outcome::nothing);
-  if (!o.card || !lanes_.extract(t, *o.card, o.seen)) return came_to(order_outcome::moved);
-  if (retry) {
-    auto c = *o.card;
-    c.attempt = 1;
-    c.losses = 0;
-    c.due = t.lived;
-    c.ends = {};  // a person wants it done
-    lanes_.arrive(t, std::move(c));
-  } else {
-    forget(t, *o.card);
-  }
-  return came_to(order_outcome::done);
 }
 
 // ---- the rate ------------------------------------------------------------------------------------------------------
@@ -226,16 +240,25 @@ double queue::rate(wall_time lived) const {
 
 // ---- storage -------------------------------------------------------------------------------------------------------
 
-void queue::restored() {
+void queue::restored(const limits& max) {
   lanes_.restored();
+  index_deliveries(max);
+  const auto has_failed = [](const auto& c) { return !c.second.details.failed_by.empty(); };
+  if (!record().recent.empty() || std::ranges::any_of(lanes_.in_memory(), has_failed)) resume_at_ = wall_time();
+}
+
+void queue::index_deliveries(const limits& max) {
+  deliveries_ = {};
   for (const auto& [id, c] : lanes_.in_memory())
-    if (c.place == entry_place::taken) taken_[c.session].insert(id);
+    if (c.place == entry_place::taken) deliveries_.add(c, deadline_of(c, max));
+  for (const auto& [fence, d] : record().detached) deliveries_.add(fence, d);
 }
 
 // Each erased range slows down the store's reads until the next flush, so a small queue is erased row by row.
 void queue::erase_rows(turn& t) {
   const auto& cards = lanes_.in_memory();
-  if (record().totals.added <= small_queue_entries && record().entries == cards.size()) {
+  if (record().totals.added <= small_queue_entries && record().entries == cards.size() &&
+      record().finished.count == 0) {
     while (!cards.empty()) forget(t, lanes_.extract(cards.begin()->first));
     lanes_.collect(t.data);
   } else {

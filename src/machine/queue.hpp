@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "machine/queue_deliveries.hpp"
 #include "machine/queue_lanes.hpp"
 #include "machine/registry.hpp"
 #include "machine/turn.hpp"
@@ -17,6 +18,9 @@ namespace coterie::machine {
 
 /// The pause after that attempt has failed: it doubles each time, give or take a fifth.
 milliseconds pause_after(const queue_options&, std::uint64_t id, std::uint32_t attempt);
+
+/// Stamps are rounded down, so a duration that begins at one has certainly passed a millisecond later.
+constexpr wall_time elapsed_at(wall_time begin, milliseconds span) { return begin + span + milliseconds(1); }
 
 class queue {
  public:
@@ -28,20 +32,39 @@ class queue {
   /// Erases the stored rows of a queue that is being dropped.
   void erase_rows(turn&);
   void add(turn&, std::uint64_t id, queue_item&&);
-  void give_places(session_epoch, std::uint32_t);
+  void give_places(session_epoch, std::uint32_t, std::string worker_name = {});
   /// False when the header's session does not have the entry by that fence.
   bool end(turn&, entry_end&&);
-  /// What it had taken is due again.
-  void end_session(turn&, session_epoch, bool expired);
-  bool load(turn& t, queue_load&& c) { return lanes_.load(t, std::move(c)); }
+  /// Completes a current delivery on behalf of a transaction.
+  void complete(turn&, std::uint64_t id, std::string result);
+  /// Requeues the session's entries. Those with a fencing token in the sorted list `started` (all, if it is null) count
+  /// as lost, for the reason `why`.
+  void end_session(turn&, session_epoch, const std::vector<std::uint64_t>* started, std::string_view why);
+  /// Returns false if the load is out of date.
+  bool load(turn&, queue_load&&);
+  /// Returns false unless the delivery is current.
+  bool set_progress(const turn&, const entry_progress&);
+
+  // queue_control.cpp defines these.
+  void control(const turn&, const queue_control&);
   answer order(turn&, const queue_order&);
-  /// Gives entries to workers, until either run out; to be called after each of the above.
+  /// Leaves only the targets in the command that it changed.
+  answer change(turn&, queue_change&);
+  void enforce_timeouts(turn&);
+  /// Returns the time at which the queue needs a queue_tick.
+  std::optional<wall_time> next_tick() const;
+  /// Returns the time at which the leader should load the oldest finished entries, so that they are erased.
+  std::optional<wall_time> next_eviction(const limits&) const;
+  bool has_too_many_finished(const limits&, std::uint64_t percent = 100) const;
+
+  /// Delivers entries to workers until either run out. It must follow every change, and is in queue_dispatch.cpp.
   void serve(turn&, const registry&);
 
   const queue_record& record() const { return lanes_.record; }
   const queue_lanes& lanes() const { return lanes_; }
-  /// The ids that each session has; none has no entry here.
-  const std::map<session_epoch, std::set<std::uint64_t>>& taken() const { return taken_; }
+  const queue_deliveries& deliveries() const { return deliveries_; }
+  /// Returns true if the entry is active with this fencing token, and has neither timed out nor been cancelled.
+  bool is_current(std::uint64_t id, std::uint64_t fence) const;
   /// Null when it is on the disk alone.
   std::shared_ptr<const entry_text> unsaved_text(std::uint64_t id) const;
   /// Entries done in a second, over the last ten to twenty.
@@ -53,21 +76,36 @@ class queue {
     lanes_.restore(r);
   }
   /// After the last restore.
-  void restored();
+  void restored(const limits&);
   void collect(std::vector<write>&);
   std::size_t unsaved() const { return 1 + texts_.size() + lanes_.unsaved(); }
 
  private:
-  using workers = std::map<session_epoch, queue_worker>;
-  workers::iterator next_worker(const registry&);
-  void fail(turn&, entry_card, std::optional<milliseconds> pause);
-  void lose(turn&, std::uint64_t id, std::string why);
+  bool may_deliver(const turn&);
+  void deliver(turn&, std::uint64_t id, session_epoch);
+  void resume_by(wall_time at) { resume_at_ = std::min(resume_at_.value_or(at), at); }
+
+  milliseconds timeout_of(const entry_card&) const;
+  std::optional<wall_time> deadline_of(const entry_card&, const limits&) const;
+  void index_deliveries(const limits&);
+  void request_stop(turn&, std::uint64_t id, entry_fate);
+  void act_on(turn&, entry_card, entry_action);
+  bool evict_finished(turn&, const queue_load&);
+
+  void end_delivery(turn&, const entry_card&, entry_end&&, std::string_view why_lost = "its worker was lost");
+  void detach(const entry_card&);
+  bool end_detached(std::uint64_t fence);
+  void succeed(turn&, entry_card, std::string result);
+  void fail(turn&, entry_card, const entry_end&);
+  void lose(turn&, std::uint64_t id, std::string_view why);
+  void finish(turn&, entry_card, entry_fate);
   void put_aside(turn&, entry_card);
   void forget(turn&, const entry_card&);
   void count_done(wall_time lived);
 
   queue_lanes lanes_;
-  std::map<session_epoch, std::set<std::uint64_t>> taken_;            // derived
+  queue_deliveries deliveries_;
+  std::optional<wall_time> resume_at_;  // when serve() may get further than last time; not replicated
   std::map<std::uint64_t, std::shared_ptr<const entry_text>> texts_;  // until they are collected, or the entry is over
 };
 

@@ -82,17 +82,18 @@ void queue_key_table::forget(wall_time lived) {
   }
 }
 
+bool queue_key_table::release(const std::string& queue, const std::string& key) {
+  const auto q = queues_.find(queue);
+  if (q == queues_.end()) return false;
+  const auto it = q->second.by_key.find(key);
+  if (it == q->second.by_key.end()) return false;
+  remove(q, it->second);
+  return true;
+}
+
 void queue_key_table::forget_request_key(const std::string& queue, const std::string& key) {
-  const auto forget_one = [&](const std::string& one) {
-    const auto q = queues_.find(queue);
-    if (q == queues_.end()) return false;
-    const auto it = q->second.by_key.find(one);
-    if (it == q->second.by_key.end()) return false;
-    remove(q, it->second);
-    return true;
-  };
-  if (forget_one(key)) return;
-  for (std::size_t i = 0; forget_one(key + '/' + std::to_string(i));) ++i;
+  if (release(queue, key)) return;
+  for (std::size_t i = 0; release(queue, key + '/' + std::to_string(i));) ++i;
 }
 
 std::optional<wall_time> queue_key_table::next_forget() const {

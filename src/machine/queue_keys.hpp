@@ -29,6 +29,8 @@ class queue_key_table {
   void set_shift(const queue_record&);
   /// Removes a limited number of expired keys.
   void forget(wall_time lived);
+  /// Removes a key, and returns whether it was there.
+  bool release(const std::string& queue, const std::string& key);
   /// Removes the key of a single add, or the keys KEY/0, KEY/1... of a batch.
   void forget_request_key(const std::string& queue, const std::string& key);
   /// Returns the time from which forget() is worth a log entry.

@@ -5,6 +5,14 @@
 #include <algorithm>
 
 namespace coterie::machine {
+namespace {
+
+/// The first card on a group's disk became due no earlier than this one.
+void note_blocked_due(const turn& t, lane_record& lane, const entry_card& c) {
+  if (c.place == entry_place::behind && t.level >= level_with::queue_control) lane.blocked_due = c.due;
+}
+
+}  // namespace
 
 std::uint64_t queue_lanes::tick(const turn& t) {
   record.clock = std::max(record.clock + 1, fence_of(t.grant()));
@@ -15,6 +23,7 @@ void queue_lanes::begin(const turn& t) {
   tick(t);
   record.later = record.aside = new_lane();
   record.lines.fill(new_lane());
+  if (t.level >= level_with::queue_control) record.finished = new_lane();
 }
 
 // ---- into a lane ---------------------------------------------------------------------------------------------------
@@ -72,6 +81,13 @@ void queue_lanes::put_aside(turn& t, entry_card c) {
   file(t, std::move(c));
 }
 
+void queue_lanes::keep_finished(turn& t, entry_card c) {
+  leave_group(c);
+  c.place = entry_place::finished;
+  c.order = record.last_finished = std::max(record.last_finished, order_of_time(t.lived));
+  file(t, std::move(c));
+}
+
 void queue_lanes::keep(entry_card c) {
   changed_cards_.added(c.id);
   const auto id = c.id;
@@ -85,20 +101,27 @@ void queue_lanes::link(const entry_card& c) {
   ++behind_;
 }
 
-lane_record* queue_lanes::change_lane(const lane_name& name) {
+const lane_record* queue_lanes::find_lane(const lane_name& name) const {
   if (name.place == entry_place::line) return &record.lines[name.priority];
   if (name.place == entry_place::later) return &record.later;
   if (name.place == entry_place::aside) return &record.aside;
+  if (name.place == entry_place::finished) return &record.finished;
   const auto g = name.place == entry_place::behind ? groups_.find(name.group) : groups_.end();
-  if (g == groups_.end()) return nullptr;
-  changed_groups_.changed(name.group);
-  return &g->second.behind;
+  return g == groups_.end() ? nullptr : &g->second.behind;
+}
+
+lane_record* queue_lanes::change_lane(const lane_name& name) {
+  auto* lane = const_cast<lane_record*>(find_lane(name));
+  if (lane != nullptr && name.place == entry_place::behind) changed_groups_.changed(name.group);
+  return lane;
 }
 
 void queue_lanes::file(turn& t, entry_card c) {
   auto& lane = *change_lane(lane_of(c));
+  if (lane.count == 0) note_blocked_due(t, lane, c);
   lane.from = lane.count++ == 0 ? c.order : std::min(lane.from, c.order);
   t.data.emplace_back(put{filed_card{record.name, filing::by_id, c}});
+  c.details.result.clear();
   t.data.emplace_back(put{filed_card{record.name, filing::in_lane, std::move(c)}});
 }
 
@@ -108,22 +131,32 @@ bool queue_lanes::any_in_line() const {
   return std::ranges::any_of(lines_, [](const auto& line) { return !line.empty(); });
 }
 
-entry_card& queue_lanes::take_next(bool due_longest) {
-  auto* best = &lines_.front();
-  for (auto& line : lines_)
-    if (!line.empty() && (best->empty() || !due_longest || *line.begin() < *best->begin())) best = &line;
-  auto& c = cards_.find(best->begin()->second)->second;
-  best->erase(best->begin());
+const entry_card* queue_lanes::next_in_line(bool due_longest, const line_skips& skipped) const {
+  const std::pair<wall_time, std::uint64_t>* best = nullptr;
+  for (std::size_t p = 0; p < priorities; ++p) {
+    if (lines_[p].size() <= skipped[p]) continue;
+    const auto& first = *std::next(lines_[p].begin(), skipped[p]);
+    if (best == nullptr || !due_longest || first < *best) best = &first;
+  }
+  return best == nullptr ? nullptr : find(best->second);
+}
+
+entry_card& queue_lanes::change(std::uint64_t id) {
+  changed_cards_.changed(id);
+  return cards_.find(id)->second;
+}
+
+entry_card& queue_lanes::take(std::uint64_t id) {
+  auto& c = change(id);
+  lines_[c.priority].erase({c.due, id});
   c.place = entry_place::taken;
-  changed_cards_.changed(c.id);
   return c;
 }
 
 entry_card& queue_lanes::give_back(std::uint64_t id) {
-  auto& c = cards_.find(id)->second;
+  auto& c = change(id);
   c.place = entry_place::line;
   c.session = {};
-  changed_cards_.changed(id);
   link(c);
   return c;
 }
@@ -167,10 +200,14 @@ void queue_lanes::unfile_loaded(turn& t, lane_record& lane, const entry_card& c)
 }
 
 // A busy lane is loaded all the time. That concerns only the cards at its front.
-bool queue_lanes::extract(turn& t, const entry_card& c, std::uint64_t seen) {
+bool queue_lanes::is_still_filed(const entry_card& c, std::uint64_t seen) const {
+  const auto* lane = find_lane(lane_of(c));
+  return lane != nullptr && lane->removed <= seen && (lane->shrunk <= seen || c.order >= lane->loaded);
+}
+
+bool queue_lanes::extract_filed(turn& t, const entry_card& c) {
   auto* lane = change_lane(lane_of(c));
-  if (lane == nullptr || lane->count == 0 || lane->removed > seen) return false;
-  if (lane->shrunk > seen && c.order < lane->loaded) return false;
+  if (lane == nullptr || lane->count == 0) return false;
   unfile(t, *lane, c);
   lane->shrunk = lane->removed = tick(t);
   lane->blocked = false;
@@ -211,6 +248,7 @@ void queue_lanes::load_line(turn& t, lane_record& line, std::vector<entry_card>&
 void queue_lanes::load_group(turn& t, groups::iterator it, std::vector<entry_card>&& cards) {
   auto& g = it->second;
   for (auto& c : cards) {
+    note_blocked_due(t, g.behind, c);
     if (g.head != 0 && behind_ >= t.max.behind_cards) return;
     unfile_loaded(t, g.behind, c);
     if (g.head == 0) {
@@ -284,6 +322,16 @@ std::optional<wall_time> queue_lanes::due_since() const {
   for (const auto& line : record.lines)
     if (line.blocked && line.blocked_due != wall_time() && (!oldest || line.blocked_due < *oldest))
       oldest = line.blocked_due;
+  return oldest;
+}
+
+std::optional<blocked_group> queue_lanes::longest_blocked() const {
+  std::optional<blocked_group> oldest;
+  for (const auto& [name, g] : groups_) {
+    if (g.head == 0 || (g.next.empty() && g.behind.count == 0)) continue;
+    const auto since = g.next.empty() ? g.behind.blocked_due : find(g.next.begin()->second)->due;
+    if (since != wall_time() && (!oldest || since < oldest->since)) oldest = blocked_group{name, g.head, since};
+  }
   return oldest;
 }
 

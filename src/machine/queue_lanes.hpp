@@ -27,6 +27,15 @@ struct wanted_load {
   std::size_t most = 0;
 };
 
+/// How many entries at the front of each priority were passed over.
+using line_skips = std::array<std::uint8_t, priorities>;
+
+struct blocked_group {
+  std::string_view name;
+  std::uint64_t head = 0;
+  wall_time since{};
+};
+
 class queue_lanes {
  public:
   /// The lanes change its clock and its lane records, and nothing else of it.
@@ -42,17 +51,24 @@ class queue_lanes {
   /// It waits until `due`, and its group with it if it is the head.
   void postpone(turn&, entry_card);
   void put_aside(turn&, entry_card);
+  void keep_finished(turn&, entry_card);
   /// The entry is over, or aside: if it was the head of its group, the next one is.
   void leave_group(const entry_card&);
   bool any_in_line() const;
-  /// The first of the highest priority, or the one that is due longest, which is `taken` now and stays in memory.
-  entry_card& take_next(bool due_longest);
+  /// Returns the first entry of the highest priority, or the one that has been ready longest, or null.
+  const entry_card* next_in_line(bool due_longest, const line_skips&) const;
+  /// Makes a ready entry active. It stays in memory.
+  entry_card& take(std::uint64_t id);
+  /// Returns a card in memory, and marks it for saving. The caller must not change its position.
+  entry_card& change(std::uint64_t id);
   /// A taken one is in line again, where it was.
   entry_card& give_back(std::uint64_t id);
   /// Takes a card out of memory.
   entry_card extract(std::uint64_t id);
-  /// Takes a card from the disk; false when it may have left its lane since the clock stood at `seen`.
-  bool extract(turn&, const entry_card&, std::uint64_t seen);
+  /// Returns false if a card that was read from disk at the clock value `seen` may have left its lane since.
+  bool is_still_filed(const entry_card&, std::uint64_t seen) const;
+  /// Takes such a card from the disk, which invalidates all earlier reads of its lane. Fails if the lane is empty.
+  bool extract_filed(turn&, const entry_card&);
   /// False when it is void.
   bool load(turn&, queue_load&&);
 
@@ -62,6 +78,8 @@ class queue_lanes {
   /// Entries that wait for nothing but a worker, or a load.
   std::uint64_t due() const;
   std::optional<wall_time> due_since() const;
+  /// Returns the group whose next entry has been blocked longest. This visits every group.
+  std::optional<blocked_group> longest_blocked() const;
   bool wants_load(const limits&) const;
   /// Lines, then at most so many groups, the oldest first. Those that are later go by their time alone.
   std::vector<wanted_load> wanted_loads(const limits&, std::size_t groups) const;
@@ -93,6 +111,7 @@ class queue_lanes {
   void file(turn&, entry_card);
   void unfile(turn&, lane_record&, const entry_card&);
   void unfile_loaded(turn&, lane_record&, const entry_card&);
+  const lane_record* find_lane(const lane_name&) const;
   lane_record* change_lane(const lane_name&);
   void on_headless(groups::iterator);
   void load_line(turn&, lane_record&, std::vector<entry_card>&&);

@@ -2,6 +2,7 @@
 // `created` go by turn::lived. Knows nothing of how they are applied, or of how bytes look.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstddef>
@@ -31,14 +32,27 @@ struct queue_options {
   friend bool operator==(const queue_options&, const queue_options&) = default;
 };
 
+/// The settings that queue_control changes individually. queue_set leaves them alone, so an application that declares
+/// its options at startup does not undo an operator's change. Zero switches a setting off.
+struct queue_controls {
+  bool paused = false;
+  std::uint32_t max_concurrency = 0;
+  std::uint32_t rate_limit = 0;  ///< The maximum number of deliveries in any `rate_period`.
+  milliseconds rate_period{1'000}, handler_timeout{0}, result_ttl{0};
+  friend bool operator==(const queue_controls&, const queue_controls&) = default;
+};
+
 struct queue_item {
   std::string type{}, message{}, key{}, group{};
   std::uint8_t priority = 4;
   milliseconds delay{0}, expires{0};  ///< from when it is added; it never expires with 0
+  milliseconds handler_timeout{0};    ///< If it is not 0, it overrides the queue's.
+  std::string traceparent{};
+  bool binary = false;  ///< The message need not be UTF-8.
 };
 /// What counts for queue_options::most_bytes.
 inline std::size_t bytes_of(const queue_item& i) {
-  return i.type.size() + i.message.size() + i.key.size() + i.group.size();
+  return i.type.size() + i.message.size() + i.key.size() + i.group.size() + i.traceparent.size();
 }
 
 /// Where an entry is.
@@ -48,6 +62,23 @@ enum class entry_place : std::uint8_t {
   later,   ///< it waits for its time
   aside,   ///< it waits for a person
   taken,
+  finished,  ///< It is kept only for queue_controls::result_ttl.
+};
+
+/// How a finished entry ended, or why the handler of an active entry was asked to stop.
+enum class entry_fate : std::uint8_t { none, timed_out, cancelled, completed, expired };
+
+/// The parts of a card that most waiting entries do not need. They are used from level 5 on.
+struct entry_details {
+  milliseconds handler_timeout{0};
+  wall_time started{};  ///< The time of the last delivery.
+  entry_fate fate = entry_fate::none;
+  wall_time decided{};                     ///< When the entry got its fate, or was dead-lettered.
+  std::vector<session_epoch> failed_by{};  ///< The last few workers at which it failed, the most recent one last.
+  std::string worker{}, progress{};        ///< Both belong to the last delivery.
+  std::string result{};                    ///< Only the row that is filed by id has it.
+  friend bool operator==(const entry_details&, const entry_details&) = default;
+  bool empty() const { return *this == entry_details{}; }
 };
 
 /// What apply knows of an entry: all but its texts.
@@ -64,7 +95,21 @@ struct entry_card {
   std::string error{};
   session_epoch session{};  ///< who has taken it
   std::uint64_t fence = 0;  ///< of that taking
+  entry_details details{};
 };
+
+/// The state of an entry as users see it.
+enum class entry_state : std::uint8_t { ready, blocked, delayed, active, dead, completed, cancelled, expired };
+inline constexpr std::array<std::string_view, 8> entry_state_names{"ready", "blocked",   "delayed",   "active",
+                                                                   "dead",  "completed", "cancelled", "expired"};
+entry_state state_of(const entry_card&);
+/// Returns true if an entry in this state is never delivered again, unless somebody retries it.
+constexpr bool is_final(entry_state s) { return s >= entry_state::dead; }
+
+/// A set of states, with one bit for each.
+using entry_states = std::uint8_t;
+inline constexpr entry_states all_entry_states = 0xff;
+constexpr entry_states bit_of(entry_state s) { return static_cast<entry_states>(1u << static_cast<unsigned>(s)); }
 
 /// Names the cards that follow one another on the disk: those of one priority, of one group, or all that are later or
 /// aside.
@@ -80,11 +125,18 @@ lane_name lane_of(const entry_card&);
 std::uint64_t order_of_time(wall_time);
 wall_time time_of_order(std::uint64_t);
 
-// ---- commands, all from level 4 on ---------------------------------------------------------------------------------
+// ---- commands ------------------------------------------------------------------------------------------------------
 
 /// Returns the feature level that a queue with this name needs.
 constexpr feature_level queue_level(std::string_view name) {
   return name.find('-') == name.npos ? level_with::queues : level_with::queue_hyphens;
+}
+
+inline feature_level level_for_add(std::string_view queue, const std::vector<queue_item>& items) {
+  const auto is_recent = [](const queue_item& i) {
+    return i.handler_timeout.count() != 0 || !i.traceparent.empty() || i.binary;
+  };
+  return std::any_of(items.begin(), items.end(), is_recent) ? level_with::queue_control : queue_level(queue);
 }
 
 struct queue_set {
@@ -104,7 +156,7 @@ struct queue_drop {
 struct queue_add {
   std::string queue;
   std::vector<queue_item> items{};
-  command_traits traits() const { return {.level = queue_level(queue), .grows_data = true}; }
+  command_traits traits() const { return {.level = level_for_add(queue, items), .grows_data = true}; }
 };
 
 /// The header's session does so many entries at a time; 0 = no more.
@@ -125,11 +177,11 @@ enum class work_outcome : std::uint8_t {
 struct entry_end {
   std::uint64_t id = 0, fence = 0;
   work_outcome what = work_outcome::done;
-  std::string error{};
+  std::string message{};                ///< The error, or the result if the entry is done.
   std::optional<milliseconds> pause{};  ///< after a failure; nullopt = as the queue says
 };
 
-/// Each counts only with the session and the fence of the taking.
+/// Each counts only with the session and the fence of the delivery. Any session may end a detached_delivery.
 struct queue_end {
   std::string queue;
   std::vector<entry_end> ends{};
@@ -137,13 +189,13 @@ struct queue_end {
 };
 
 /// By the leader: the first cards of a lane, as it read them from its disk when the queue's clock stood at `seen`. Void
-/// when a card has left that lane since.
+/// when a card has left that lane since. The cards of finished entries are erased instead of loaded.
 struct queue_load {
   std::string queue;
   lane_name lane{};
   std::uint64_t seen = 0;
   std::vector<entry_card> cards{};
-  std::uint64_t next = 0;  ///< of those that are later: the order of the first one behind `cards`
+  std::uint64_t next = 0;  ///< For delayed and finished entries, the order of the first one after `cards`.
   command_traits traits() const { return {.level = queue_level(queue)}; }
 };
 
@@ -170,8 +222,68 @@ struct queue_forget_keys {
   static constexpr command_traits traits() { return {.level = level_with::queues}; }
 };
 
+/// Creates the queue if necessary, and changes the given members of its queue_controls.
+struct queue_control {
+  std::string queue;
+  std::optional<bool> paused{};
+  std::optional<std::uint32_t> max_concurrency{}, rate_limit{};
+  std::optional<milliseconds> rate_period{}, handler_timeout{}, result_ttl{};
+  static constexpr command_traits traits() { return {.level = level_with::queue_control}; }
+};
+
+/// The leader proposes this at queue::next_tick(), so that the queue notices the passing of time.
+struct queue_tick {
+  std::string queue;
+  static constexpr command_traits traits() { return {.level = level_with::queue_control}; }
+};
+
+struct entry_progress {
+  std::uint64_t id = 0, fence = 0;
+  std::string text{};
+};
+
+/// Fails with errc::lock_lost if none of the deliveries is current.
+struct queue_progress {
+  std::string queue;
+  std::vector<entry_progress> reports{};
+  static constexpr command_traits traits() { return {.level = level_with::queue_control}; }
+};
+
+enum class entry_action : std::uint8_t {
+  retry,   ///< Makes a dead-lettered or delayed entry ready.
+  cancel,  ///< Finishes an entry as `cancelled`. An active entry stays active until its handler has stopped.
+  purge,   ///< Cancels an active entry, and deletes any other.
+};
+/// Returns the states in which the action has an effect.
+entry_states states_for(entry_action);
+
+struct entry_target {
+  std::uint64_t id = 0;
+  std::optional<entry_card> card{};  ///< As in queue_order.
+  std::string key{};                 ///< The entry's idempotency key, if it is to be released.
+};
+
+/// Applies an action to each target that is in one of the states. The answer's value is their number, and its value2 is
+/// the first target that has moved since `seen` and must be read again, or 0. A retry stops there to preserve the
+/// order.
+struct queue_change {
+  std::string queue;
+  entry_action action = entry_action::retry;
+  entry_states states = all_entry_states;
+  std::uint64_t seen = 0;
+  std::vector<entry_target> targets{};
+  static constexpr command_traits traits() { return {.level = level_with::queue_control}; }
+};
+
+/// Forgets an idempotency key. The answer's value is 1 if the key was in effect.
+struct queue_release_key {
+  std::string queue, key;
+  static constexpr command_traits traits() { return {.level = level_with::queue_control}; }
+};
+
 using queue_commands =
-    type_list<queue_set, queue_drop, queue_add, queue_work, queue_end, queue_load, queue_order, queue_forget_keys>;
+    type_list<queue_set, queue_drop, queue_add, queue_work, queue_end, queue_load, queue_order, queue_forget_keys,
+              queue_control, queue_tick, queue_progress, queue_change, queue_release_key>;
 
 // ---- records -------------------------------------------------------------------------------------------------------
 
@@ -183,17 +295,34 @@ struct lane_record {
   std::uint64_t removed = 0;  ///< the same, but not by a load
   std::uint64_t loaded = 0;   ///< no card of this order, or a higher one, has ever been loaded
   bool blocked = false;       ///< its first card begins a group, and there were too many of them
-  wall_time blocked_due{};    ///< when that card became due; from level 5 on
+  wall_time blocked_due{};    ///< when that card, or about the first of a group, became due; from level 5 on
 };
 
 struct queue_worker {
   std::uint32_t places = 0;
   std::uint64_t served = 0;  ///< the queue's clock when it last got an entry
+  // These are set from level 5 on.
+  wall_time served_at{};
+  std::string name{};
+};
+
+/// A delivery whose entry has timed out, or was completed by a transaction, while its handler was still running. It
+/// occupies a slot of its session until the worker reports an outcome, which is ignored.
+struct detached_delivery {
+  session_epoch session{};
+  std::uint64_t id = 0;
+  bool timed_out = false;
+};
+
+/// The deliveries of a tenth of the rate period. They count toward the rate limit until a period after the last one.
+struct rate_bucket {
+  wall_time last{};
+  std::uint32_t count = 0;
 };
 
 /// Entries since the queue was made.
 struct queue_totals {
-  std::uint64_t added = 0, done = 0, failed = 0, expired = 0;
+  std::uint64_t added = 0, done = 0, failed = 0, expired = 0, cancelled = 0, timed_out = 0;
 };
 
 struct queue_record {
@@ -202,7 +331,7 @@ struct queue_record {
   /// Each tick is a fence, an order or a mark, larger than all before it: also than those of a dropped queue of this
   /// name, and of the cluster that this one was restored from.
   std::uint64_t clock = 0;
-  std::uint64_t entries = 0, bytes = 0;  ///< all that it has, also aside
+  std::uint64_t entries = 0, bytes = 0;  ///< These include dead letters, but not finished entries.
   std::array<lane_record, priorities> lines{};
   lane_record later{}, aside{};
   /// The clock when a card last became later, and the lowest order of those that did since the last load.
@@ -215,6 +344,11 @@ struct queue_record {
   /// The sum of all changes of key_window. A key expires at queue_key::until plus this. From level 5 on.
   milliseconds key_shift{0};
   wall_time last_expiry{};  ///< no entry expires later; from level 5 on
+  queue_controls controls{};
+  std::vector<rate_bucket> recent{};
+  std::map<std::uint64_t, detached_delivery> detached{};  ///< By fencing token.
+  lane_record finished{};
+  std::uint64_t finished_bytes = 0, last_finished = 0;  ///< The latter is the highest order in that lane.
 };
 
 /// A group with an entry in line, taken or waiting for its retry: its head. Without one the next is on the disk.
@@ -245,6 +379,8 @@ struct entry_text {
   wall_time created{};
   std::string type{}, message{}, key{};
   milliseconds delay{0}, expires{0};
+  std::string traceparent{};
+  bool binary = false;
 };
 
 /// The cards of a lane from this order on begin here.

@@ -7,16 +7,24 @@
 
 namespace coterie::machine {
 
+answer stale_delivery(std::uint64_t id, std::uint64_t fence) {
+  return refuse(errc::lock_lost,
+                fmt::format("the fencing token {} of queue entry {} is not current, so nothing was changed: the entry "
+                            "has finished, timed out, was cancelled or was requeued",
+                            fence, id));
+}
+
 const queue* queue_table::find(std::string_view name) const {
   const auto it = queues_.find(name);
   return it == queues_.end() ? nullptr : &it->second;
 }
 
-std::optional<answer> queue_table::no_room_for(const turn& t, const std::string& name) const {
-  if (queues_.size() < t.max.queues || queues_.contains(name)) return std::nullopt;
-  return refuse(
-      errc::limit,
-      fmt::format("the cluster has {} queues, which is the limit: use one of them, or remove one", queues_.size()));
+std::optional<answer> queue_table::no_room_for(const turn& t, const std::string& name,
+                                               std::size_t other_new_queues) const {
+  if (queues_.size() + other_new_queues < t.max.queues || queues_.contains(name)) return std::nullopt;
+  return refuse(errc::limit,
+                fmt::format("the cluster has {} queues, which is the limit: use one of them, or remove one",
+                            queues_.size() + other_new_queues));
 }
 
 queue& queue_table::find_or_make(const turn& t, const std::string& name) {
@@ -32,23 +40,26 @@ void queue_table::settle(turn& t, queue& q, const registry& who) {
 
 void queue_table::note_wants(const queue& q, const limits& max) {
   const auto& r = q.record();
-  const bool wants = q.lanes().wants_load(max), is_timed = r.later.count > 0;
+  constexpr auto none = wall_time::max();
+  const auto next = std::min({r.later.count > 0 ? time_of_order(r.later.from) : none, q.next_tick().value_or(none),
+                              q.next_eviction(max).value_or(none)});
+  const bool wants = q.lanes().wants_load(max), is_timed = next != none;
   if (wants)
     wanting_.insert(r.name);
   else
     news_ += wanting_.erase(r.name);
   if (is_timed)
-    timed_[r.name] = time_of_order(r.later.from);
+    timed_[r.name] = next;
   else
     news_ += timed_.erase(r.name);
   if (wants || is_timed) ++news_;
 }
 
 bool queue_table::waits_for_time(wall_time lived) const {
-  const auto may_expire = [&](const auto& q) {
-    return q.second.record().entries > 0 && q.second.record().last_expiry > lived;
-  };
-  return !timed_.empty() || std::ranges::any_of(queues_, may_expire);
+  return std::ranges::any_of(queues_, [&](const auto& q) {
+    const auto& r = q.second.record();
+    return r.later.count > 0 || (r.entries > 0 && r.last_expiry > lived) || q.second.next_tick();
+  });
 }
 
 // A dynamic threshold (Choudhury and Hahne 1998): a queue may hold four times as many keys as the table has free. The
@@ -87,7 +98,7 @@ answer queue_table::apply(turn& t, const queue_set& c, const registry& who) {
 answer queue_table::apply(turn& t, const queue_drop& c, const registry&) {
   const auto it = queues_.find(c.queue);
   if (it == queues_.end()) return done(0);
-  if (!it->second.record().workers.empty() || !it->second.taken().empty())
+  if (!it->second.record().workers.empty() || it->second.deliveries().active() != 0)
     return refuse(errc::held,
                   fmt::format("the queue '{}' cannot be removed while it has workers: stop them first", c.queue));
   // Else the same key would add nothing to the next queue of this name.
@@ -125,9 +136,22 @@ std::optional<answer> queue_table::no_room_for(const turn& t, const queue_add& c
   return std::nullopt;
 }
 
+std::optional<answer> queue_table::no_room_for(const turn& t, std::span<const queue_add> adds) const {
+  std::size_t new_queues = 0;
+  for (const auto& c : adds) {
+    if (auto no = no_room_for(t, c.queue, new_queues)) return no;
+    if (auto no = no_room_for(t, c)) return no;
+    if (!queues_.contains(c.queue)) ++new_queues;
+  }
+  return std::nullopt;
+}
+
 answer queue_table::add(turn& t, queue_add&& c, const registry& who, std::uint64_t& last_id) {
-  if (auto no = no_room_for(t, c.queue)) return *no;
-  if (auto no = no_room_for(t, c)) return *no;
+  if (auto no = no_room_for(t, std::span<const queue_add>(&c, 1))) return *no;
+  return insert(t, std::move(c), who, last_id);
+}
+
+answer queue_table::insert(turn& t, queue_add&& c, const registry& who, std::uint64_t& last_id) {
   auto& q = find_or_make(t, c.queue);
   const bool has_keys = std::ranges::any_of(c.items, [](const auto& item) { return !item.key.empty(); });
   auto out = done(last_id + 1);
@@ -145,7 +169,7 @@ answer queue_table::add(turn& t, queue_add&& c, const registry& who, std::uint64
   return out;
 }
 
-answer queue_table::apply(turn& t, const queue_work& c, const registry& who) {
+answer queue_table::set_worker(turn& t, const queue_work& c, std::string worker_name, const registry& who) {
   if (!t.session)
     return refuse(
         errc::bad_argument,
@@ -153,7 +177,7 @@ answer queue_table::apply(turn& t, const queue_work& c, const registry& who) {
   if (c.places == 0 && !queues_.contains(c.queue)) return done();
   if (auto no = no_room_for(t, c.queue)) return *no;
   auto& q = find_or_make(t, c.queue);
-  q.give_places(t.session, c.places);
+  q.give_places(t.session, c.places, std::move(worker_name));
   settle(t, q, who);
   return done();
 }
@@ -192,7 +216,61 @@ answer queue_table::apply(const turn& t, const queue_forget_keys&, const registr
   return done();
 }
 
+void queue_table::complete(turn& t, delivery_guard&& d, const registry& who) {
+  auto& q = queues_.at(d.queue);
+  q.complete(t, d.id, std::move(d.result));
+  settle(t, q, who);
+}
+
+answer queue_table::apply(turn& t, const queue_control& c, const registry& who) {
+  if (auto no = no_room_for(t, c.queue)) return *no;
+  auto& q = find_or_make(t, c.queue);
+  q.control(t, c);
+  settle(t, q, who);
+  return done();
+}
+
+answer queue_table::apply(turn& t, const queue_tick& c, const registry& who) {
+  if (const auto it = queues_.find(c.queue); it != queues_.end()) {
+    it->second.enforce_timeouts(t);
+    settle(t, it->second, who);
+  }
+  return done();
+}
+
+answer queue_table::apply(turn& t, const queue_progress& c, const registry&) {
+  bool any = false;
+  if (const auto it = queues_.find(c.queue); it != queues_.end())
+    for (const auto& report : c.reports) any |= it->second.set_progress(t, report);
+  if (!any) return stale_delivery(c.reports.front().id, c.reports.front().fence);
+  changed_.insert(c.queue);
+  return done();
+}
+
+answer queue_table::apply(turn& t, queue_change&& c, const registry& who) {
+  const auto it = queues_.find(c.queue);
+  if (it == queues_.end()) return done();
+  auto out = it->second.change(t, c);
+  for (const auto& target : c.targets)
+    if (!target.key.empty() && keys_.find(c.queue, target.key, t.lived) == target.id)
+      keys_.release(c.queue, target.key);
+  settle(t, it->second, who);
+  return out;
+}
+
+answer queue_table::apply(const turn& t, const queue_release_key& c, const registry&) {
+  return done(keys_.find(c.queue, c.key, t.lived) != 0 && keys_.release(c.queue, c.key) ? 1 : 0);
+}
+
 // ---- sessions ------------------------------------------------------------------------------------------------------
+
+void queue_table::name_workers(const std::function<std::string(session_epoch)>& name_of) {
+  for (auto& [name, q] : queues_) {
+    for (const auto& [session, worker] : q.record().workers)
+      if (worker.places != 0) q.give_places(session, worker.places, name_of(session));
+    changed_.insert(name);
+  }
+}
 
 void queue_table::on_active(turn& t, session_epoch session, const registry& who) {
   for (auto& [name, q] : queues_)
@@ -201,13 +279,8 @@ void queue_table::on_active(turn& t, session_epoch session, const registry& who)
 
 void queue_table::end_client(turn& t, const std::vector<std::uint64_t>* started, const registry& who) {
   for (auto& [name, q] : queues_) {
-    if (!q.record().workers.contains(t.session) && !q.taken().contains(t.session)) continue;
-    q.give_places(t.session, 0);
-    while (q.taken().contains(t.session)) {
-      const auto& card = *q.lanes().find(*q.taken().at(t.session).begin());
-      const bool is_lost = started == nullptr || std::ranges::binary_search(*started, card.fence);
-      q.end(t, {card.id, card.fence, is_lost ? work_outcome::lost : work_outcome::handed_back});
-    }
+    if (!q.record().workers.contains(t.session) && q.deliveries().find(t.session) == nullptr) continue;
+    q.end_session(t, t.session, started, "its worker was lost");
     settle(t, q, who);
   }
 }
@@ -216,8 +289,9 @@ void queue_table::end_session(turn& t, session_epoch session, bool expired, cons
   for (auto& [name, q] : queues_) {
     // An older session of its node may work again.
     const bool may_serve = !q.record().workers.empty() && q.lanes().any_in_line();
-    if (!may_serve && !q.record().workers.contains(session) && !q.taken().contains(session)) continue;
-    q.end_session(t, session, expired);
+    if (!may_serve && !q.record().workers.contains(session) && q.deliveries().find(session) == nullptr) continue;
+    const std::vector<std::uint64_t> none;
+    q.end_session(t, session, expired ? nullptr : &none, "its node was lost");
     settle(t, q, who);
   }
 }
@@ -232,7 +306,7 @@ void queue_table::restored(const limits& max) {
   // Parts without their queue were not written by this machine.
   std::erase_if(queues_, [](const auto& q) { return q.second.record().name != q.first; });
   for (auto& [name, q] : queues_) {
-    q.restored();
+    q.restored(max);
     keys_.set_shift(q.record());
     note_wants(q, max);
   }

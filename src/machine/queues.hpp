@@ -3,9 +3,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,6 +16,9 @@
 #include "machine/queue_keys.hpp"
 
 namespace coterie::machine {
+
+/// Returns the refusal for a fencing token that is not current.
+answer stale_delivery(std::uint64_t id, std::uint64_t fence);
 
 class queue_table {
  public:
@@ -25,7 +30,20 @@ class queue_table {
   answer apply(turn&, const queue_drop&, const registry&);
   /// `last_id` is the counter.
   answer add(turn&, queue_add&&, const registry&, std::uint64_t& last_id);
-  answer apply(turn&, const queue_work&, const registry&);
+  /// Returns the refusal unless all of these adds, each for a different queue, fit.
+  std::optional<answer> no_room_for(const turn&, std::span<const queue_add>) const;
+  /// Adds entries after no_room_for() has accepted them.
+  answer insert(turn&, queue_add&&, const registry&, std::uint64_t& last_id);
+  answer set_worker(turn&, const queue_work&, std::string worker_name, const registry&);
+  /// Names the workers that registered before level 5.
+  void name_workers(const std::function<std::string(session_epoch)>&);
+  /// The delivery must be current.
+  void complete(turn&, delivery_guard&&, const registry&);
+  answer apply(turn&, const queue_control&, const registry&);
+  answer apply(turn&, const queue_tick&, const registry&);
+  answer apply(turn&, const queue_progress&, const registry&);
+  answer apply(turn&, queue_change&&, const registry&);
+  answer apply(const turn&, const queue_release_key&, const registry&);
   answer apply(turn&, queue_end&&, const registry&);
   answer apply(turn&, queue_load&&, const registry&);
   answer apply(turn&, const queue_order&, const registry&);
@@ -39,12 +57,12 @@ class queue_table {
 
   /// Queues with a line or a group that wants cards from the disk.
   const std::set<std::string, std::less<>>& wanting() const { return wanting_; }
-  /// Queues with cards that are later: none of these is due before that time.
+  /// Queues that need a load or a tick at some time, with the earliest such time.
   const std::map<std::string, wall_time, std::less<>>& timed() const { return timed_; }
   /// It is another number after each change of those two, or of a queue that they name.
   std::uint64_t news() const { return news_; }
   std::optional<wall_time> next_forget() const { return keys_.next_forget(); }
-  /// Returns true if an entry is delayed, or may expire after that time.
+  /// Returns true if an entry is delayed, or may expire after that time, or a queue needs a tick.
   bool waits_for_time(wall_time lived) const;
   std::size_t key_count(const std::string& name) const { return keys_.size(name); }
   /// Returns how many more idempotency keys the queue may add now.
@@ -61,7 +79,7 @@ class queue_table {
   void add_to(digest_builder&) const;
 
  private:
-  std::optional<answer> no_room_for(const turn&, const std::string& name) const;
+  std::optional<answer> no_room_for(const turn&, const std::string& name, std::size_t other_new_queues = 0) const;
   std::optional<answer> no_room_for(const turn&, const queue_add&) const;
   answer refuse_keys(const turn&, const std::string& name) const;
   queue& find_or_make(const turn&, const std::string& name);

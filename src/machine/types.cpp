@@ -165,6 +165,33 @@ lane_name lane_of(const entry_card& c) {
           c.place == entry_place::behind ? c.group : std::string()};
 }
 
+entry_state state_of(const entry_card& c) {
+  switch (c.place) {
+    case entry_place::line:
+      return entry_state::ready;
+    case entry_place::behind:
+      return entry_state::blocked;
+    case entry_place::later:
+      return entry_state::delayed;
+    case entry_place::aside:
+      return entry_state::dead;
+    case entry_place::taken:
+      return entry_state::active;
+    case entry_place::finished:
+      break;
+  }
+  if (c.details.fate == entry_fate::cancelled) return entry_state::cancelled;
+  return c.details.fate == entry_fate::expired ? entry_state::expired : entry_state::completed;
+}
+
+entry_states states_for(entry_action action) {
+  constexpr entry_states retriable = bit_of(entry_state::dead) | bit_of(entry_state::delayed);
+  constexpr entry_states pending = bit_of(entry_state::ready) | bit_of(entry_state::blocked) |
+                                   bit_of(entry_state::delayed) | bit_of(entry_state::active);
+  if (action == entry_action::purge) return all_entry_states;
+  return action == entry_action::retry ? retriable : pending;
+}
+
 std::uint64_t order_of_time(wall_time t) {
   return static_cast<std::uint64_t>(std::max<milliseconds::rep>(t.time_since_epoch().count(), 0));
 }

@@ -228,9 +228,17 @@ json to_json(const wire::queue_info& q) {
           {"places", q.places},
           {"oldest_ms", q.oldest.count()},
           {"done_per_s", q.rate},
-          {"totals", {{"added", t.added}, {"done", t.done}, {"failed", t.failed}, {"expired", t.expired}}},
+          {"totals",
+           {{"added", t.added},
+            {"done", t.done},
+            {"failed", t.failed},
+            {"expired", t.expired},
+            {"cancelled", t.cancelled},
+            {"timed_out", t.timed_out}}},
+          {"finished", q.finished},
           {"warning", or_null(q.warning)},
-          {"options", to_json(q.options)}};
+          {"options", to_json(q.options)},
+          {"controls", object_of(queue_control_fields, q.controls)}};
 }
 
 json to_json(const wire::event_out& e) {

@@ -20,7 +20,7 @@ template <class Struct>
 struct field {
   const char* key;
   std::variant<std::string Struct::*, std::chrono::milliseconds Struct::*, std::uint8_t Struct::*,
-               std::uint32_t Struct::*, std::uint64_t Struct::*>
+               std::uint32_t Struct::*, std::uint64_t Struct::*, bool Struct::*>
       member;
   std::string_view help;  ///< It completes the sentence "`key` is ...".
   bool required = false;  ///< The schema lists it as required. The route must check that it is present.

@@ -30,17 +30,41 @@ json to_json(const std::string& journal, const machine::journal_entry& e) {
 }
 
 json to_json(const std::string& queue, const wire::queue_entry& e) {
-  return {{"id", e.id},
-          {"queue", queue},
-          {"created", rfc3339(e.created)},
-          {"type", e.item.type},
-          {"message", e.item.message},
-          {"key", or_null(e.item.key)},
-          {"group", or_null(e.item.group)},
-          {"priority", e.item.priority},
-          {"attempt", e.attempt},
-          {"fence", e.fence == 0 ? json(nullptr) : json(fmt::format("{}", e.fence))},
-          {"error", or_null(e.error)}};
+  json j{{"id", e.id},
+         {"queue", queue},
+         {"created", rfc3339(e.created)},
+         {"type", e.item.type},
+         {"message", e.item.binary ? to_hex(as_bytes(e.item.message)) : e.item.message},
+         {"key", or_null(e.item.key)},
+         {"group", or_null(e.item.group)},
+         {"priority", e.item.priority},
+         {"attempt", e.attempt},
+         {"fence", e.fence == 0 ? json(nullptr) : json(fmt::format("{}", e.fence))},
+         {"error", or_null(e.error)}};
+  if (e.item.binary) j["binary"] = true;
+  if (!e.item.traceparent.empty()) j["traceparent"] = e.item.traceparent;
+  if (e.item.handler_timeout.count() != 0) j["handler_timeout_ms"] = e.item.handler_timeout.count();
+  return j;
+}
+
+json to_json(const std::string& queue, const wire::entry_status& s) {
+  auto j = to_json(queue, s.entry);
+  j["state"] = machine::entry_state_names.at(static_cast<std::size_t>(s.state));
+  j["stopping"] = s.stopping;
+  j["losses"] = s.losses;
+  for (const auto& [key, time] : {std::pair("due", s.due), {"started", s.started}, {"finished", s.finished}})
+    j[key] = time == wall_time() ? json() : json(rfc3339(time));
+  j["worker"] = or_null(s.worker);
+  j["progress"] = or_null(s.progress);
+  if (s.state == machine::entry_state::completed) put_bytes(j, "result", s.result);
+  return j;
+}
+
+json to_json(const std::vector<wire::worker_info>& workers) {
+  auto all = json::array();
+  for (const auto& w : workers)
+    all.push_back({{"name", w.name}, {"concurrency", w.concurrency}, {"active", w.active}, {"stopping", w.stopping}});
+  return all;
 }
 
 json to_json(const wire::run_out& out) {

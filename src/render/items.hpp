@@ -17,6 +17,8 @@ json to_json(const wire::as_of&);
 json to_json(const wire::kv_info&, bool with_value);
 json to_json(const std::string& journal, const machine::journal_entry&);
 json to_json(const std::string& queue, const wire::queue_entry&);
+json to_json(const std::string& queue, const wire::entry_status&);
+json to_json(const std::vector<wire::worker_info>&);
 json to_json(const wire::run_out&);
 json to_json(const wire::node_answer&);
 json to_json(const wire::client_info&);

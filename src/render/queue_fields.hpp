@@ -17,6 +17,16 @@ inline constexpr field<machine::queue_options> queue_option_fields[] = {
     {"warn_age_ms", &machine::queue_options::warn_age, "how long a ready entry may wait before the node warns"},
 };
 
+inline constexpr field<machine::queue_controls> queue_control_fields[] = {
+    {"paused", &machine::queue_controls::paused, "whether deliveries are paused"},
+    {"max_concurrency", &machine::queue_controls::max_concurrency,
+     "the maximum number of active entries in the cluster"},
+    {"rate_limit", &machine::queue_controls::rate_limit, "the maximum number of deliveries in any rate period"},
+    {"rate_period_ms", &machine::queue_controls::rate_period, "the period of the rate limit"},
+    {"handler_timeout_ms", &machine::queue_controls::handler_timeout, "how long a handler may process an entry"},
+    {"result_ttl_ms", &machine::queue_controls::result_ttl, "how long finished entries and their results are kept"},
+};
+
 /// An entry as a client adds it. A delivered entry has different fields (items.cpp).
 inline constexpr field<machine::queue_item> queue_item_fields[] = {
     {.key = "message", .member = &machine::queue_item::message, .help = "the payload", .required = true},
@@ -29,6 +39,10 @@ inline constexpr field<machine::queue_item> queue_item_fields[] = {
      .max = machine::priorities - 1},
     {"delay_ms", &machine::queue_item::delay, "the delay before the entry becomes ready"},
     {"expires_ms", &machine::queue_item::expires, "the time after which an undelivered entry is dropped"},
+    {"handler_timeout_ms", &machine::queue_item::handler_timeout,
+     "the entry's handler timeout, instead of the queue's"},
+    {"traceparent", &machine::queue_item::traceparent, "the W3C trace context, instead of the request's"},
+    {"binary", &machine::queue_item::binary, "whether `message` holds arbitrary bytes as hexadecimal digits"},
 };
 
 }  // namespace coterie::render

@@ -14,7 +14,8 @@ std::size_t body_hint_of(const machine::command& v) {
   if (const auto* s = std::get_if<machine::step_kv>(&v.body)) return 512 + size_of(*s);
   if (const auto* a = std::get_if<machine::queue_add>(&v.body)) return 192 + a->queue.size() + size_of(a->items);
   if (const auto* e = std::get_if<machine::queue_end>(&v.body)) return 512 + 48 * e->ends.size();
-  if (const auto* l = std::get_if<machine::queue_load>(&v.body)) return 512 + 112 * l->cards.size();
+  if (const auto* l = std::get_if<machine::queue_load>(&v.body)) return 512 + 120 * l->cards.size();
+  if (const auto* c = std::get_if<machine::queue_change>(&v.body)) return 512 + 256 * c->targets.size();
   const auto* append = std::get_if<machine::journal_append>(&v.body);
   if (!append) return 512;
   std::size_t n = 192 + append->journal.size() + append->key.size();

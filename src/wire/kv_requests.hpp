@@ -22,9 +22,10 @@ struct kv_set {
 
 struct kv_stepped {
   bool done = false;
-  std::uint64_t revision = 0;  ///< done: the store's then. Else that of the key whose condition failed
-  std::int64_t gives = 0;      ///< done: what the last op gives. Else the place of that condition
-  bool more = false;           ///< a remove_some has left keys
+  std::uint64_t revision = 0;        ///< done: the store's then. Else that of the key whose condition failed
+  std::int64_t gives = 0;            ///< done: what the last op gives. Else the place of that condition
+  bool more = false;                 ///< a remove_some has left keys
+  std::vector<std::uint64_t> ids{};  ///< Those of the queue entries, and then those of the journal entries.
 };
 
 struct kv_info {
@@ -72,10 +73,10 @@ struct step_kv {
   machine::step_kv step;
 
   using response_type = kv_stepped;
-  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::kv_steps}; }
+  operation traits() const { return {.access = access_mode::write, .level = step.traits().level}; }
   std::size_t payload_size() const {
     return bytes_of(step) + step.conditions.size() * sizeof(machine::kv_condition) +
-           step.ops.size() * sizeof(machine::kv_op);
+           step.ops.size() * sizeof(machine::kv_op) + step.additions() * sizeof(machine::transaction_entry);
   }
 };
 

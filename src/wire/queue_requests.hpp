@@ -30,8 +30,8 @@ struct entry_given {
   std::int64_t deadline_raw_ns = 0, deadline_boot_ns = 0;
 };
 
-/// The lease is over, or the node stops or passivates. No lock_renewed counts for this entry any more: at the last
-/// deadline another worker may get it.
+/// The lease is over, the node stops or passivates, or the entry was cancelled or has timed out. No lock_renewed counts
+/// for this entry any more: at the last deadline another worker may get it.
 struct stop_entry {
   std::uint64_t fence = 0;
 };
@@ -43,6 +43,12 @@ struct running_entry {
   std::string progress{};
 };
 
+struct worker_info {
+  std::string name;  ///< A node's name, or APPLICATION/INSTANCE.
+  std::uint32_t concurrency = 0, active = 0;
+  std::uint32_t stopping = 0;  ///< Handlers that were cancelled or have timed out, and have not returned yet.
+};
+
 struct queue_info {
   std::string name;
   machine::queue_options options{};
@@ -51,11 +57,14 @@ struct queue_info {
   std::uint64_t later = 0;   ///< wait for their time, or their retry
   std::uint64_t taken = 0, aside = 0, bytes = 0;
   std::uint64_t places = 0;             ///< of all workers that get entries
-  std::chrono::milliseconds oldest{0};  ///< for how long an entry has been due, at most
+  std::chrono::milliseconds oldest{0};  ///< The longest time for which an entry has been ready or blocked.
   double rate = 0;                      ///< done in a second, lately
   machine::queue_totals totals{};
   std::string warning{};              ///< it is longer or older than its options allow; for people
   std::vector<running_entry> here{};  ///< on the answering node; only when the queue was asked for by name
+  machine::queue_controls controls{};
+  std::uint64_t finished = 0;          ///< Entries that are kept for the result TTL.
+  std::vector<worker_info> workers{};  ///< The first 100; only when the queue was asked for by name.
 
   std::uint64_t length() const { return due + behind + later; }
 };
@@ -74,7 +83,46 @@ struct queue_changed {
   bool is = false;  ///< false: there was nothing to do it to
 };
 
-using queue_responses = type_list<working, entry_given, stop_entry, queue_list, entry_list, queue_changed>;
+/// The entries with after < id < before. A response returns the part of the range that it has not covered.
+struct entry_range {
+  std::uint64_t after = 0, before = ~0ull;
+
+  static entry_range of(std::uint64_t id) { return {id - 1, id + 1}; }
+  bool empty() const { return after >= before || after + 1 == before; }
+};
+
+/// Selects the entries that meet all conditions.
+struct entry_filter {
+  entry_range range{};
+  machine::entry_states states = machine::all_entry_states;
+  bool failed = false;  ///< The entry has an error.
+  std::string group{}, type{};
+  std::string search{};  ///< A substring of the type, message, key, group, error or worker, ignoring ASCII case.
+};
+
+/// An entry in any state. A time that does not apply is zero.
+struct entry_status {
+  queue_entry entry{};
+  machine::entry_state state = machine::entry_state::ready;
+  bool stopping = false;  ///< It is active, but was cancelled or has timed out.
+  std::uint32_t losses = 0;
+  wall_time due{}, started{}, finished{};
+  std::string worker{}, progress{}, result{};
+};
+
+/// A page may be short or empty although more entries match. The listing is complete when `rest` is empty.
+struct entry_page {
+  std::vector<entry_status> entries{};
+  entry_range rest{};
+};
+
+struct entries_changed {
+  std::uint64_t count = 0;
+  entry_range rest{};
+};
+
+using queue_responses =
+    type_list<working, entry_given, stop_entry, queue_list, entry_list, queue_changed, entry_page, entries_changed>;
 
 // ---- requests ------------------------------------------------------------------------------------------------------
 
@@ -95,13 +143,13 @@ struct drop_queue {
   operation traits() const { return {.access = access_mode::write, .level = machine::queue_level(queue)}; }
 };
 
-/// Adds entries atomically, and returns an id for each.
+/// Adds entries atomically, and returns an id for each. Below level 5, the node drops their `traceparent`.
 struct add_entries {
   std::string queue;
   std::vector<machine::queue_item> items{};
 
   using response_type = appended;
-  operation traits() const { return {.access = access_mode::write, .level = machine::queue_level(queue)}; }
+  operation traits() const { return {.access = access_mode::write, .level = machine::level_for_add(queue, items)}; }
   std::size_t payload_size() const {
     std::size_t n = 0;
     for (const auto& i : items) n += sizeof i + bytes_of(i);
@@ -143,7 +191,7 @@ struct end_work {
   }
 };
 
-/// Reports an entry's outcome (`fence`, `what`, `error` and `pause`), and responds before it is committed. Fails with
+/// Reports an entry's outcome (`fence`, `what`, `message` and `pause`), and responds before it is committed. Fails with
 /// errc::lock_lost if the caller no longer has the entry. A failure after stop_entry does not count as an attempt.
 struct end_entry {
   std::string queue;
@@ -155,7 +203,7 @@ struct end_entry {
   }
 };
 
-/// Reports the progress of an entry, which only the worker's node shows.
+/// Reports the progress of an entry that this node delivered, and responds at once. The node replicates it shortly.
 struct tell_progress {
   std::string queue;
   std::uint64_t fence = 0;
@@ -165,7 +213,7 @@ struct tell_progress {
   static constexpr operation traits() {
     return {.access = access_mode::write,
             .while_stopping = true,
-            .no_route = "only the node of a worker can show its progress"};
+            .no_route = "HTTP workers use set_progress, which works at any node"};
   }
   std::size_t payload_size() const { return text.size(); }
 };
@@ -200,7 +248,67 @@ struct order_entry {
   operation traits() const { return {.access = access_mode::write, .level = machine::queue_level(queue)}; }
 };
 
+struct control_queue {
+  machine::queue_control change;
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::queue_control}; }
+};
+
+/// Lists entries in the order of their ids. Each entry is read linearizably, but a page is not a snapshot.
+struct list_entries {
+  std::string queue;
+  entry_filter filter{};
+  std::uint32_t max = 100;  ///< A page has at most 1,000 entries.
+  bool newest_first = false;
+
+  using response_type = entry_page;
+  operation traits() const { return {.access = access_mode::read, .level = machine::queue_level(queue)}; }
+  std::size_t response_limit() const { return page_size_of(max, largest_item); }
+};
+
+/// Responds when the entry is in a final state or does not exist, or after `wait`, which the call's timeout does not
+/// limit. Fails with errc::bad_argument if the queue keeps no results.
+struct wait_entry {
+  std::string queue;
+  std::uint64_t id = 0;
+  std::chrono::milliseconds wait{0};
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::read, .level = level_with::queue_control}; }
+};
+
+/// Applies an action to one page of the matching entries, in one commit. Repeat it with `rest` until that is empty,
+/// which leaves out entries that were added after the first page. A range of one id needs no repetition.
+struct change_entries {
+  std::string queue;
+  machine::entry_action action = machine::entry_action::retry;
+  entry_filter filter{};
+  bool release_keys = false;
+
+  using response_type = entries_changed;
+  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::queue_control}; }
+};
+
+struct release_queue_key {
+  std::string queue, key;
+
+  using response_type = queue_changed;
+  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::queue_control}; }
+};
+
+/// Commits the progress of any delivery. Fails with errc::lock_lost unless its fencing token is current.
+struct set_progress {
+  std::string queue;
+  machine::entry_progress report{};
+
+  using response_type = done;
+  static constexpr operation traits() { return {.access = access_mode::write, .level = level_with::queue_control}; }
+  std::size_t payload_size() const { return report.text.size(); }
+};
+
 using queue_requests = type_list<set_queue, drop_queue, add_entries, work_queue, add_credit, end_work, end_entry,
-                                 tell_progress, list_queues, list_aside, order_entry>;
+                                 tell_progress, list_queues, list_aside, order_entry, control_queue, list_entries,
+                                 wait_entry, change_entries, release_queue_key, set_progress>;
 
 }  // namespace coterie::wire

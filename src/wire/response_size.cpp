@@ -39,6 +39,12 @@ std::size_t response_size(const response& r) {
                           for (const auto& e : x.entries) n += item_overhead + e.item.message.size();
                           return n;
                         },
+                        [](const entry_page& x) {
+                          std::size_t n = 0;
+                          for (const auto& e : x.entries)
+                            n += described_item + e.entry.item.message.size() + e.result.size();
+                          return n;
+                        },
                         [](const client_state& x) {
                           std::size_t n = x.locks.size() * sizeof(client_lock);
                           for (const auto& e : x.entries) n += item_overhead + e.entry.item.message.size();

@@ -39,6 +39,14 @@ struct least_room<schema::Command> : room_of<10, 3> {};
 template <>
 struct least_room<schema::LaneRecord> : room_of<6, 0> {};
 template <>
+struct least_room<schema::EntryCard> : room_of<8, 2> {};
+template <>
+struct least_room<schema::QueueItem> : room_of<3, 4> {};
+template <>
+struct least_room<schema::QueueWorker> : room_of<3, 0> {};
+template <>
+struct least_room<schema::QueueInfo> : room_of<9, 5> {};
+template <>
 struct least_room<schema::LockInfo> : room_of<3, 3> {};
 template <>
 struct least_room<schema::LockWaiter> : room_of<2, 1> {};
@@ -99,9 +107,9 @@ machine::journal_entry get(JournalEntry::Reader);
 /// About how many bytes they take.
 std::size_t size_of(const std::vector<machine::journal_entry>&);
 inline std::size_t size_of(const machine::step_kv& v) {
-  return bytes_of(v) + 24 * v.conditions.size() + 56 * v.ops.size();
+  return bytes_of(v) + 24 * v.conditions.size() + 56 * v.ops.size() + 144 * v.additions();
 }
-inline std::size_t size_of(const machine::queue_item& v) { return 96 + bytes_of(v); }
+inline std::size_t size_of(const machine::queue_item& v) { return 112 + bytes_of(v); }
 inline std::size_t size_of(const std::vector<machine::queue_item>& items) {
   std::size_t n = 0;
   for (const auto& item : items) n += size_of(item);

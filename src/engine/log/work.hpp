@@ -18,7 +18,8 @@ inline std::size_t work_of(const machine::command_body& b) {
   if (const auto* add = std::get_if<machine::queue_add>(&b)) return add->items.size();
   if (const auto* load = std::get_if<machine::queue_load>(&b)) return 1 + load->cards.size();
   if (const auto* end = std::get_if<machine::queue_end>(&b)) return end->ends.size();
-  if (const auto* step = std::get_if<machine::step_kv>(&b)) return step->conditions.size() + step->ops.size();
+  if (const auto* step = std::get_if<machine::step_kv>(&b)) return step->parts();
+  if (const auto* change = std::get_if<machine::queue_change>(&b)) return change->targets.size();
   return 1;
 }
 

@@ -99,6 +99,9 @@ void node::on_happening(const machine::happening& h) {
                    kv_watches.on_changed(x);
                  },
                  [&](const machine::entry_taken& x) { queues.on_taken(x); },
+                 [&](const machine::entry_stopped& x) { queues.on_stopped(x); },
+                 [&](const machine::entry_finished& x) { entry_calls.on_finished(x.id); },
+                 [&](const machine::entry_put_aside& x) { entry_calls.on_finished(x.id); },
                  [&](const machine::client_changed& x) {
                    leadership.on_client_changed(x);
                    client_lists.on_changed(x);
@@ -131,7 +134,6 @@ void node::on_happening(const machine::happening& h) {
                  [](const machine::job_retimed&) {},
                  [](const machine::job_assigned&) {},
                  [](const machine::journal_trimmed&) {},
-                 [](const machine::entry_put_aside&) {},
              },
              h);
 }
@@ -139,7 +141,7 @@ void node::on_happening(const machine::happening& h) {
 void node::settle_answers() {
   for (const auto& a : outbox.take_answers())
     if (!locks.on_answer(a) && !jobs.on_answer(a) && !queues.on_answer(a) && !queue_orders.on_answer(a) &&
-        !client_locks.on_answer(a))
+        !entry_calls.on_answer(a) && !client_locks.on_answer(a))
       submissions.on_answer(a);
 }
 

@@ -22,6 +22,13 @@ result<void> fits_level(const machine::change_kv& c, const std::optional<replica
                                        c.value->size(), machine::memory_value_bytes));
 }
 
+/// Tracing is often switched on without the application's knowledge, so it must not make adds fail during an upgrade.
+void drop_unsupported_traces(wire::request& request, const std::optional<replica>& r) {
+  auto* add = std::get_if<wire::add_entries>(&request);
+  if (add == nullptr || (r && r->machine().globals().level >= level_with::queue_control)) return;
+  for (auto& item : add->items) item.traceparent.clear();
+}
+
 std::size_t value_bytes_in(const machine::command_body& b) {
   if (const auto* change = std::get_if<machine::change_kv>(&b)) return change->value ? change->value->size() : 0;
   std::size_t n = 0;
@@ -46,6 +53,7 @@ void node::on_call(call& c) {
   const duration timeout = c.timeout ? duration(std::min(*c.timeout, longest)) : opt.call_timeout;
   const auto deadline = ctx.now.steady + timeout;
   const auto id = c.id;
+  drop_unsupported_traces(c.what, replica);
   const auto rule = traits_of(c.what);
   const bool needs_formed = rule.needs >= wire::prerequisite::formed_cluster;
   if (opt.gossip_only && rule.needs != wire::prerequisite::none)
@@ -261,6 +269,17 @@ void node::on_call(call& c) {
                  [&](const wire::list_queues& x) { read(x); },
                  [&](const wire::list_aside& x) { read(x); },
                  [&](const wire::order_entry& x) { read(x); },
+                 [&](const wire::control_queue& x) { submit(x.change); },
+                 [&](const wire::list_entries& x) { read(x); },
+                 [&](const wire::wait_entry& x) { read(x); },
+                 [&](const wire::change_entries& x) { read(x); },
+                 [&](const wire::release_queue_key& x) {
+                   submit(machine::queue_release_key{x.queue, x.key});
+                 },
+                 [&](wire::set_progress& x) {
+                   x.report.text = machine::cut_text(x.report.text, opt.limits.message_bytes);
+                   submit(machine::queue_progress{x.queue, {x.report}});
+                 },
                  // Client sessions
                  [&](const listed_in<wire::session_requests> auto&) { this->on_client_call(c, timeout); },
                  [&](const wire::list_clients& x) { read(x); },
@@ -365,6 +384,9 @@ void node::serve(call_id id, const linearizable_read& what, const std::optional<
                  [&](const wire::list_queues& x) { queue_lists.list(id, x, *replica); },
                  [&](const wire::list_aside& x) { queue_lists.begin_aside(id, x, *replica); },
                  [&](const wire::order_entry& x) { queue_orders.add(id, x, deadline); },
+                 [&](const wire::list_entries& x) { entry_calls.begin(id, x, deadline); },
+                 [&](const wire::wait_entry& x) { entry_calls.begin(id, x, deadline); },
+                 [&](const wire::change_entries& x) { entry_calls.begin(id, x, deadline); },
                  [&](const wire::list_clients& x) { client_lists.list(id, x, m); },
                  [&](const wire::list_tokens&) { tokens.list(id, m); },
                  [&](const wire::list_locks& x) { lock_lists.begin(id, x, as_of, m); },

@@ -30,10 +30,7 @@ void node::on_client_call(call& c, duration timeout) {
                  },
                  [&](wire::client_work& x) { submit(std::move(x.work)); },
                  [&](wire::client_results& x) {
-                   for (auto& end : x.results.ends) {
-                     end.error = machine::cut_text(end.error, opt.limits.error_bytes);
-                     if (end.pause) end.pause = std::min(*end.pause, opt.limits.queue_span_max);
-                   }
+                   for (auto& end : x.results.ends) machine::fit_to_limits(end, opt.limits);
                    submit(std::move(x.results));
                  },
                  [&](wire::client_runner& x) {

@@ -60,6 +60,7 @@
 #include "engine/services/messages/bus.hpp"
 #include "engine/services/messages/cache_agreement.hpp"
 #include "engine/services/messages/questions.hpp"
+#include "engine/services/queues/entry_calls.hpp"
 #include "engine/services/queues/queue_lists.hpp"
 #include "engine/services/queues/queue_loader.hpp"
 #include "engine/services/queues/queue_orders.hpp"
@@ -126,7 +127,7 @@ struct parts {
   lock_guards guards{ctx, inquiries, links, replica};
   coterie::engine::lock_lists lock_lists{ctx, inquiries, names};
   coterie::engine::client_renewals client_renewals{ctx, replica};
-  coterie::engine::client_polls client_polls{ctx, replica};
+  coterie::engine::client_polls client_polls{ctx, outbox, replica};
   coterie::engine::client_locks client_locks{ctx, outbox, inquiries, replica};
   coterie::engine::client_lists client_lists{ctx, names};
   coterie::engine::shared_cursors shared_cursors{ctx};
@@ -142,6 +143,7 @@ struct parts {
   coterie::engine::queue_loader queue_loader{ctx, replica};
   coterie::engine::queue_lists queue_lists{ctx, queues};
   coterie::engine::queue_orders queue_orders{ctx, outbox, replica};
+  coterie::engine::entry_calls entry_calls{ctx, outbox, replica};
   snapshot_calls snapshots{ctx};
   token_lists tokens{ctx};
   coterie::engine::bus bus{ctx, links, members, replica, disk, initial.lease_grantor};
@@ -193,8 +195,9 @@ void each_part(parts& all, F f) {
       relay, relay_up, tree, reads, forwards, pace, names, levels, events, placement, electorate, leadership, clones,  \
       hellos, joining, session, handovers, gate, member_waits, zones, submissions, early, inquiries, locks, guards,    \
       lock_lists, client_renewals, client_polls, client_locks, client_lists, shared_cursors, intake, local_jobs, jobs, \
-      job_lists, journals, kv_pace, kv_reads, kv_watches, queues, queue_loader, queue_lists, queue_orders, snapshots,  \
-      tokens, bus, questions, cache_settings, overview, key_changes, plugins, activity, activities, ending, report
+      job_lists, journals, kv_pace, kv_reads, kv_watches, queues, queue_loader, queue_lists, queue_orders,             \
+      entry_calls, snapshots, tokens, bus, questions, cache_settings, overview, key_changes, plugins, activity,        \
+      activities, ending, report
   auto& [COTERIE_PARTS] = all;
   [&give](auto&... part) { (give(part), ...); }(COTERIE_PARTS);
 #undef COTERIE_PARTS

@@ -388,6 +388,8 @@ void reporter::on_happening(const machine::happening& h) {
                                                 {"change", to_string(x.what)}});
                  },
                  [](const machine::entry_taken&) {},
+                 [](const machine::entry_stopped&) {},
+                 [](const machine::entry_finished&) {},
                  [&](const machine::entry_put_aside& x) {
                    events_.say("queue.aside", {{"queue", x.queue}, {"id", number(x.id)}, {"error", x.error}});
                  },

@@ -78,7 +78,9 @@ void node::on_disk_failed(const disk_failed& f) {
 void node::on_read(const read_done& r) {
   if (!replica) return;
   if (replica->on_read(r)) return;
-  if (queues.on_read(r) || queue_loader.on_read(r) || queue_lists.on_read(r) || queue_orders.on_read(r)) return;
+  if (queues.on_read(r) || queue_loader.on_read(r) || queue_lists.on_read(r) || queue_orders.on_read(r) ||
+      entry_calls.on_read(r))
+    return;
   if (kv_reads.on_read(r) || snapshots.on_read(r) || client_polls.on_read(r)) return;
   if (journals.read_by(r.id)) return journals.on_read(r, *replica);
   job_lists.on_read(r);
@@ -208,6 +210,7 @@ bool node::settle_once() {
   settle_locks(busy);
   queues.settle();
   queue_loader.settle();
+  entry_calls.settle();
   if (replica) {
     outbox.pump(session.epoch(), &*replica, relay_up, relay.parent());
     relay_up.flush(*replica, relay.parent());

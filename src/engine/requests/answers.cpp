@@ -50,7 +50,8 @@ expectation expected_of(const machine::command_body& body) {
   if (const auto* append = std::get_if<machine::journal_append>(&body))
     return append->key.empty() ? expects_ids{0, append->items.size()} : expects_ids{};
   if (const auto* add = std::get_if<machine::queue_add>(&body)) return expects_ids{0, add->items.size()};
-  if (std::holds_alternative<machine::queue_drop>(body)) return expects_change{};
+  if (std::holds_alternative<machine::queue_drop>(body) || std::holds_alternative<machine::queue_release_key>(body))
+    return expects_change{};
   if (std::holds_alternative<machine::open_client>(body)) return expects_session{};
   if (std::holds_alternative<machine::lock_cancel>(body)) return expects_release{};
   if (std::holds_alternative<machine::use_cursor>(body)) return expects_cursor{};
@@ -59,37 +60,41 @@ expectation expected_of(const machine::command_body& body) {
 
 wire::response response_to(const expectation& e, const machine::answer& a, const machine::machine& m,
                            const context& ctx) {
-  return std::visit(
-      overloaded{
-          [](const expects_done&) -> wire::response { return wire::done{}; },
-          [&](const expects_ids& x) -> wire::response {
-            if (!a.ids.empty()) return wire::appended{a.ids};
-            wire::appended out;
-            // A client that reuses a sequence number gets the stored answer of another command.
-            const auto count =
-                std::min<std::uint64_t>(x.count, ctx.opt->limits.items_per_append + ctx.opt->limits.items_per_add);
-            for (auto id = a.value + x.first; id <= a.value2 && out.ids.size() < count; ++id) out.ids.push_back(id);
-            return out;
-          },
-          [&](const expects_count&) -> wire::response { return wire::job_ordered{a.value}; },
-          [&](const expects_revision&) -> wire::response {
-            return wire::kv_set{a.value, a.value2 != 0};
-          },
-          [&](const expects_step&) -> wire::response {
-            return wire::kv_stepped{a.value2 != 0, a.value,
-                                    a.ids.empty() ? 0 : static_cast<std::int64_t>(a.ids.front()), a.value2 == 2};
-          },
-          [&](const expects_change&) -> wire::response { return wire::queue_changed{a.value != 0}; },
-          [&](const expects_job& x) { return job_added(x.id, a, m, ctx.zones.get()); },
-          [&](const expects_session&) { return client_opened(session_epoch(a.value), m, *ctx.opt); },
-          [&](const expects_release&) -> wire::response {
-            return wire::client_lock{{}, a.value};
-          },
-          [&](const expects_cursor&) -> wire::response {
-            return wire::cursor_position{a.value, a.value2};
-          },
-      },
-      e);
+  return std::visit(overloaded{
+                        [](const expects_done&) -> wire::response { return wire::done{}; },
+                        [&](const expects_ids& x) -> wire::response {
+                          if (!a.ids.empty()) return wire::appended{a.ids};
+                          wire::appended out;
+                          // A client that reuses a sequence number gets the stored answer of another command.
+                          const auto count = std::min<std::uint64_t>(
+                              x.count, ctx.opt->limits.items_per_append + ctx.opt->limits.items_per_add);
+                          for (auto id = a.value + x.first; id <= a.value2 && out.ids.size() < count; ++id)
+                            out.ids.push_back(id);
+                          return out;
+                        },
+                        [&](const expects_count&) -> wire::response { return wire::job_ordered{a.value}; },
+                        [&](const expects_revision&) -> wire::response {
+                          return wire::kv_set{a.value, a.value2 != 0};
+                        },
+                        [&](const expects_step&) -> wire::response {
+                          if (a.ids.empty()) return wire::kv_stepped{a.value2 != 0, a.value};
+                          return wire::kv_stepped{a.value2 != 0,
+                                                  a.value,
+                                                  static_cast<std::int64_t>(a.ids.front()),
+                                                  a.value2 == 2,
+                                                  {a.ids.begin() + 1, a.ids.end()}};
+                        },
+                        [&](const expects_change&) -> wire::response { return wire::queue_changed{a.value != 0}; },
+                        [&](const expects_job& x) { return job_added(x.id, a, m, ctx.zones.get()); },
+                        [&](const expects_session&) { return client_opened(session_epoch(a.value), m, *ctx.opt); },
+                        [&](const expects_release&) -> wire::response {
+                          return wire::client_lock{{}, a.value};
+                        },
+                        [&](const expects_cursor&) -> wire::response {
+                          return wire::cursor_position{a.value, a.value2};
+                        },
+                    },
+                    e);
 }
 
 }  // namespace coterie::engine

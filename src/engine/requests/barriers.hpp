@@ -19,7 +19,8 @@ using linearizable_read =
     std::variant<wire::list_locks, wire::list_jobs, wire::job_history, wire::job_output, wire::reset_journal,
                  wire::begin_process, wire::read_snapshot, wire::wait_visible, wire::invalidate_cache, wire::get_kv,
                  wire::watch_kv, wire::read_journal, wire::list_queues, wire::list_aside, wire::order_entry,
-                 wire::page_kv, wire::list_tokens, wire::list_clients>;
+                 wire::page_kv, wire::list_tokens, wire::list_clients, wire::list_entries, wire::wait_entry,
+                 wire::change_entries>;
 
 class barriers {
  public:

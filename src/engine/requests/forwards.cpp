@@ -13,7 +13,8 @@ namespace {
 bool is_of_leaders_own(const machine::command_body& b) {
   return std::holds_alternative<machine::expire_session>(b) || std::holds_alternative<machine::raise_level>(b) ||
          std::holds_alternative<machine::set_time>(b) || std::holds_alternative<machine::correct_jobs>(b) ||
-         std::holds_alternative<machine::retime_jobs>(b) || std::holds_alternative<machine::queue_load>(b);
+         std::holds_alternative<machine::retime_jobs>(b) || std::holds_alternative<machine::queue_load>(b) ||
+         std::holds_alternative<machine::queue_tick>(b);
 }
 }  // namespace
 

@@ -43,12 +43,13 @@ class waiting_lanes {
   }
 
  private:
-  enum class kind : std::uint8_t { control, journal, queue, kv };
+  enum class kind : std::uint8_t { control, journal, queue, kv, queue_change };
   using lane = std::pair<kind, std::string>;
 
   static std::pair<kind, std::string_view> lane_for(const machine::command_body& b) {
     if (const auto* append = std::get_if<machine::journal_append>(&b)) return {kind::journal, append->journal};
     if (const auto* adding = std::get_if<machine::queue_add>(&b)) return {kind::queue, adding->queue};
+    if (const auto* change = std::get_if<machine::queue_change>(&b)) return {kind::queue_change, change->queue};
     const bool is_kv = std::holds_alternative<machine::change_kv>(b) || std::holds_alternative<machine::step_kv>(b);
     return {is_kv ? kind::kv : kind::control, {}};
   }

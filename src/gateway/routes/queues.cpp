@@ -3,6 +3,7 @@
 
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
+#include "machine/check.hpp"
 #include "render/items.hpp"
 #include "render/queue_fields.hpp"
 
@@ -10,9 +11,13 @@ namespace coterie::gateway {
 
 namespace {
 
-/// `message` and `key` apply unless the arguments specify them.
-machine::queue_item item_of(const arguments& a, std::string message, std::string key) {
-  return a.parse(render::queue_item_fields, {.message = std::move(message), .key = std::move(key)});
+/// W3C Trace Context requires that an invalid header is ignored.
+std::string traceparent_of(const request& r) { return machine::is_traceparent(r.traceparent) ? r.traceparent : ""; }
+
+machine::queue_item single_item(exchange& x) {
+  return x.query.parse(render::queue_item_fields, {.message = std::move(x.asked.body),
+                                                   .key = x.asked.idempotency_key.value_or(""),
+                                                   .traceparent = traceparent_of(x.asked)});
 }
 
 /// The key of the request is one for each entry that has none.
@@ -23,9 +28,9 @@ std::vector<machine::queue_item> batch_of(const exchange& x) {
              fmt::format("the query parameter '{}' cannot be combined with batch=true: set it on each entry", f.key));
   std::vector<machine::queue_item> all;
   for (const auto& e : x.body("queue_batch").list("entries", "new_queue_entry")) {
-    e.need({"message"});
-    const auto& key = x.asked.idempotency_key;
-    all.push_back(item_of(e, "", key ? fmt::format("{}/{}", *key, all.size()) : ""));
+    auto& item = all.emplace_back(queue_item_in(x, e));
+    if (x.asked.idempotency_key && item.key.empty())
+      item.key = fmt::format("{}/{}", *x.asked.idempotency_key, all.size() - 1);
   }
   return all;
 }
@@ -53,14 +58,14 @@ void list_queues(exchange& x) {
 void show_queue(exchange& x) {
   x.ask(wire::list_queues{x.name}, [&x](const wire::queue_list& l) {
     if (l.queues.empty()) has_no_queue(x.name);
-    x.reply(render::to_json(l.queues.front()));
+    auto j = render::to_json(l.queues.front());
+    j["workers"] = render::to_json(l.queues.front().workers);
+    x.reply(j);
   });
 }
 
 void add_entries(exchange& x) {
-  auto items = x.query.flag("batch")
-                   ? batch_of(x)
-                   : std::vector{item_of(x.query, std::move(x.asked.body), x.asked.idempotency_key.value_or(""))};
+  auto items = x.query.flag("batch") ? batch_of(x) : std::vector{single_item(x)};
   x.ask(wire::add_entries{x.name, std::move(items)}, [&x](const wire::appended& a) { x.reply({{"ids", a.ids}}); });
 }
 
@@ -71,6 +76,25 @@ void set_queue(exchange& x) {
            "them");
   const auto o = x.body("queue_options").parse(render::queue_option_fields);
   x.ask(wire::set_queue{x.name, o}, [&x, o](const wire::done&) { x.reply(render::to_json(o)); });
+}
+
+void control_queue(exchange& x) {
+  const auto a = x.body("queue_controls");
+  machine::queue_control change{.queue = x.name,
+                                .rate_period = a.span("rate_period_ms"),
+                                .handler_timeout = a.span("handler_timeout_ms"),
+                                .result_ttl = a.span("result_ttl_ms")};
+  if (a.has("paused")) change.paused = a.flag("paused");
+  if (a.has("max_concurrency")) change.max_concurrency = a.number<std::uint32_t>("max_concurrency");
+  if (a.has("rate_limit")) change.rate_limit = a.number<std::uint32_t>("rate_limit");
+  x.execute(wire::control_queue{std::move(change)}, [&x] { x.reply(); });
+}
+
+void release_key(exchange& x) {
+  x.query.need({"key"});
+  x.ask(wire::release_queue_key{x.name, x.query.text("key")}, [&x](const wire::queue_changed& changed) {
+    x.reply({{"count", changed.is ? 1 : 0}});
+  });
 }
 
 void drop_queue(exchange& x) {
@@ -93,6 +117,13 @@ void remove_entry(exchange& x) { give_order(x, machine::entry_order::remove); }
 
 }  // namespace
 
+machine::queue_item queue_item_in(const exchange& x, const arguments& a) {
+  a.need({"message"});
+  auto item = a.parse(render::queue_item_fields, {.traceparent = traceparent_of(x.asked)});
+  if (item.binary) item.message = a.from_hex("message");
+  return item;
+}
+
 std::span<const route> queue_routes() {
   // clang-format off
   static constexpr route rows[] = {
@@ -102,11 +133,18 @@ std::span<const route> queue_routes() {
        .help = "Get a queue's statistics and options.", .answer = "queue"},
       {.method = "POST", .path = "queues/", .needs = role::write, .serve = add_entries,
        .help = "Add an entry or a batch to a queue. For a single entry, the body is the message.",
-       .options = "type group priority delay_ms expires_ms batch Idempotency-Key", .body = "bytes queue_batch",
+       .options = "type group priority delay_ms expires_ms handler_timeout_ms binary batch Idempotency-Key Traceparent",
+       .body = "bytes queue_batch",
        .answer = "added", .status = 201, .most_body = most_batch_bytes, .session = session_use::optional},
       {.method = "PUT", .path = "queues/", .needs = role::write, .serve = set_queue,
        .help = "Replace a queue's options. Omitted options are reset to their defaults.", .body = "queue_options",
        .answer = "queue_options", .session = session_use::optional},
+      {.method = "PATCH", .path = "queues/", .needs = role::write, .serve = control_queue,
+       .help = "Pause or resume a queue, or change its limits, handler timeout or result TTL.",
+       .body = "queue_controls", .status = 204, .session = session_use::optional},
+      {.method = "DELETE", .path = "queue-keys/", .needs = role::write, .serve = release_key,
+       .help = "Release an idempotency key of a queue, so that it can add an entry again.", .options = "key",
+       .answer = "counted", .session = session_use::optional},
       {.method = "DELETE", .path = "queues/", .needs = role::write, .serve = drop_queue,
        .help = "Delete a queue and its entries. The queue must have no workers.", .status = 204,
        .session = session_use::optional},

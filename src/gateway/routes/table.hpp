@@ -4,7 +4,9 @@
 #include <cstddef>
 #include <span>
 
+#include "gateway/arguments.hpp"
 #include "gateway/routes.hpp"
+#include "machine/queue_types.hpp"
 #include "wire/lock_requests.hpp"
 
 namespace coterie::gateway {
@@ -14,10 +16,13 @@ inline constexpr std::size_t most_batch_bytes = 24u << 20;
 
 /// Returns the lock request that the path and the query describe.
 wire::acquire_lock lock_request_in(const exchange&);
+/// Returns the queue entry that a JSON object describes.
+machine::queue_item queue_item_in(const exchange&, const arguments&);
 
 std::span<const route> lock_routes();
 std::span<const route> value_routes();
 std::span<const route> queue_routes();
+std::span<const route> entry_routes();
 std::span<const route> journal_routes();
 std::span<const route> message_routes();
 std::span<const route> job_routes();

@@ -1,6 +1,4 @@
 // Values by key: single ones, lists and transactions.
-#include <charconv>
-
 #include <fmt/format.h>
 
 #include "gateway/exchange.hpp"
@@ -20,10 +18,8 @@ std::optional<std::uint64_t> expected_by(const request& r) {
   std::string_view text = *r.if_match;
   if (text.starts_with("W/")) text.remove_prefix(2);  // proxies that compress add it
   if (text.size() > 1 && text.starts_with('"') && text.ends_with('"')) text = text.substr(1, text.size() - 2);
-  std::uint64_t n = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), n);
-  if (error != std::errc() || end != text.data() + text.size())
-    refuse(errc::bad_argument, "If-Match must be * or a single revision, as returned in the ETag header");
+  const auto n = decimal_in(text);
+  if (!n) refuse(errc::bad_argument, "If-Match must be * or a single revision, as returned in the ETag header");
   return n;
 }
 
@@ -149,9 +145,29 @@ void remove_value(exchange& x) {
                           : change_value(x, std::nullopt);
 }
 
+void add_other_services(exchange& x, const arguments& body, machine::step_kv& step) {
+  for (const auto& e : body.list("enqueue", "transaction_entry")) {
+    e.need({"queue"});
+    x.check_reach(e.text("queue"));
+    step.entries.push_back({e.text("queue"), queue_item_in(x, e)});
+  }
+  for (const auto& a : body.list("append", "transaction_append")) {
+    a.need({"journal", "message"});
+    x.check_reach(a.text("journal"));
+    step.appends.push_back({a.text("journal"), a.text("type"), a.text("message")});
+  }
+  const auto d = body.object("delivery", "transaction_delivery");
+  if (!d) return;
+  d->need({"queue", "id", "fence"});
+  x.check_reach(d->text("queue"));
+  const auto value = d->bytes("result");
+  if (value && !d->flag("complete")) refuse(errc::bad_argument, "'result' is allowed only if 'complete' is true");
+  step.delivery = {d->text("queue"), d->number("id"), d->number("fence"), d->flag("complete"), value.value_or("")};
+}
+
 void transact(exchange& x) {
   const auto body = x.body("transaction");
-  body.need({"then"});
+  if (!body.has("enqueue") && !body.has("append") && !body.has("delivery")) body.need({"then"});
   machine::step_kv step{{}, {}, x.guard()};
   for (const auto& c : body.list("if", "condition")) {
     c.need({"key", "revision"});
@@ -159,8 +175,12 @@ void transact(exchange& x) {
     step.conditions.push_back({c.text("key"), c.number("revision")});
   }
   for (const auto& c : body.list("then", "change")) x.check_reach(step.ops.emplace_back(op_of(c)).key);
-  take_step(x, std::move(step), [&x](const wire::kv_stepped& s) {
-    x.reply({{"revision", s.revision}, {"result", s.gives}});
+  add_other_services(x, body, step);
+  const auto entries = step.entries.size();
+  take_step(x, std::move(step), [&x, entries](const wire::kv_stepped& s) {
+    json j{{"revision", s.revision}, {"result", s.gives}};
+    for (std::size_t i = 0; i < s.ids.size(); ++i) j[i < entries ? "enqueued" : "appended"].push_back(s.ids[i]);
+    x.reply(j);
   });
 }
 
@@ -184,7 +204,7 @@ std::span<const route> value_routes() {
        .help = "Delete a key.", .options = "lock fence If-Match", .answer = "value_changed",
        .session = session_use::optional},
       {.method = "POST", .path = "transactions", .needs = role::write, .serve = transact,
-       .help = "Change several keys atomically if all revision conditions are met.", .options = "lock fence",
+       .help = "Change keys, queues and journals atomically if all conditions are met.", .options = "lock fence",
        .body = "transaction", .answer = "transaction_done", .most_body = most_batch_bytes,
        .session = session_use::optional},
   };

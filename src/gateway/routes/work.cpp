@@ -1,7 +1,6 @@
 #include "gateway/routes/work.hpp"
 
 #include <algorithm>
-#include <charconv>
 
 #include <fmt/format.h>
 
@@ -14,13 +13,11 @@ namespace {
 /// A ticket is the name of its stream, a dot, and the number of a piece; 0 is the stream itself.
 std::pair<std::string_view, std::uint64_t> parts_of_ticket(std::string_view ticket) {
   const auto dot = ticket.find('.');
-  const auto digits = ticket.substr(dot + 1);
-  std::uint64_t n = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), n);
-  if (!ticket.starts_with('w') || dot == ticket.npos || error != std::errc() || end != digits.data() + digits.size())
+  const auto n = decimal_in(ticket.substr(dot + 1));
+  if (!ticket.starts_with('w') || dot == ticket.npos || !n)
     refuse(errc::bad_argument,
            "'ticket' is malformed: copy it unchanged from a 'work' or 'ready' line of the worker's response stream");
-  return {ticket.substr(0, dot), n};
+  return {ticket.substr(0, dot), *n};
 }
 
 /// `again`, `failed` and `back` are the names that 0.3.0 released.

@@ -50,7 +50,7 @@ class queue_worker final : public work {
 
   wire::request on_result(std::uint64_t fence, const piece&, const work_result& r) override {
     auto e = ended(fence, queue_outcome_of(r.what));
-    e.end.error = r.message;
+    e.end.message = r.message;
     e.end.pause = r.pause;
     return e;
   }

@@ -339,6 +339,12 @@ struct Request $C.variant("wire") {
       from @195 :Int64;
       max @196 :UInt32;
     }
+    controlQueue @197 :Queues.QueueControl $C.member("change");
+    listEntries @198 :Queues.ListEntries;
+    waitEntry @199 :Queues.WaitEntry;
+    changeEntries @200 :Queues.ChangeEntries;
+    releaseQueueKey @201 :Queues.QueueReleaseKey;
+    setProgress @202 :Queues.SetProgress;
   }
 }
 
@@ -762,5 +768,7 @@ struct Response $C.variant("wire") {
       shared @136 :Data;
     }
     scheduleTimes @137 :List(Int64) $C.member("times");
+    entryPage @138 :Queues.EntryPage;
+    entriesChanged @139 :Queues.EntriesChanged;
   }
 }

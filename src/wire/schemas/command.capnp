@@ -392,6 +392,11 @@ struct Command $C.variant("machine") {
     revokeClient @107 :UInt64 $C.member("epoch");
     passivateInstance @108 :Sessions.PassivateInstance;
     useCursor @109 :Sessions.UseCursor;
+    queueControl @110 :Queues.QueueControl;
+    queueTick @111 :Text $C.name $C.member("queue");
+    queueProgress @112 :Queues.QueueProgress;
+    queueChange @113 :Queues.QueueChange;
+    queueReleaseKey @114 :Queues.QueueReleaseKey;
   }
 }
 

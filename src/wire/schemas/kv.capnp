@@ -4,6 +4,7 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("coterie::wire::schema");
 using C = import "codec.capnp";
+using import "queue.capnp".QueueItem;
 
 struct KvCondition {
   key @0 :Text $C.name;
@@ -19,6 +20,25 @@ struct KvOp {
   ends @5 :Bool;
 }
 
+struct DeliveryGuard {
+  queue @0 :Text $C.name;
+  id @1 :UInt64;
+  fence @2 :UInt64;
+  completes @3 :Bool;
+  result @4 :Data $C.omitEmpty;
+}
+
+struct TransactionEntry {
+  queue @0 :Text $C.name;
+  item @1 :QueueItem;
+}
+
+struct TransactionAppend {
+  journal @0 :Text $C.name;
+  type @1 :Text $C.omitEmpty;
+  message @2 :Text $C.omitEmpty;
+}
+
 struct KvStep {
   conditions @0 :List(KvCondition) $C.omitEmpty;
   ops @1 :List(KvOp);
@@ -26,6 +46,9 @@ struct KvStep {
     lock @2 :Text $C.name;
     fence @3 :UInt64;
   }
+  entries @4 :List(TransactionEntry) $C.omitEmpty;
+  appends @5 :List(TransactionAppend) $C.omitEmpty;
+  delivery @6 :DeliveryGuard $C.optional;
 }
 
 struct KvStepped {
@@ -33,6 +56,7 @@ struct KvStepped {
   revision @1 :UInt64;
   gives @2 :Int64;
   more @3 :Bool;
+  ids @4 :List(UInt64) $C.omitEmpty;
 }
 
 struct KvPage {

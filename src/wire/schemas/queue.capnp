@@ -16,6 +16,15 @@ struct QueueOptions {
   warnLength @7 :UInt64;
 }
 
+struct QueueControls {
+  paused @0 :Bool;
+  maxConcurrency @1 :UInt32;
+  rateLimit @2 :UInt32;
+  ratePeriod @3 :Int64 = 1000;
+  handlerTimeout @4 :Int64;
+  resultTtl @5 :Int64;
+}
+
 struct QueueItem {
   type @0 :Text $C.omitEmpty;
   message @1 :Text $C.omitEmpty;
@@ -24,11 +33,25 @@ struct QueueItem {
   priority @4 :UInt8;
   delay @5 :Int64;
   expires @6 :Int64;
+  handlerTimeout @7 :Int64;
+  traceparent @8 :Text $C.name $C.omitEmpty;
+  binary @9 :Bool;
+}
+
+struct EntryDetails {
+  handlerTimeout @0 :Int64;
+  started @1 :Int64;
+  fate @2 :UInt8 $C.last("expired");
+  decided @3 :Int64;
+  failedBy @4 :List(UInt64) $C.omitEmpty;
+  worker @5 :Text $C.omitEmpty;
+  progress @6 :Text $C.omitEmpty;
+  result @7 :Data $C.omitEmpty;
 }
 
 struct EntryCard {
   id @0 :UInt64;
-  place @1 :UInt8 $C.last("taken");
+  place @1 :UInt8 $C.last("finished");
   order @2 :UInt64;
   priority @3 :UInt8 $C.via("get_priority");
   group @4 :Text $C.name $C.omitEmpty;
@@ -40,13 +63,14 @@ struct EntryCard {
   error @10 :Text $C.omitEmpty;
   session @11 :UInt64;
   fence @12 :UInt64;
+  details @13 :EntryDetails $C.omitEmpty;
 }
 
 struct EntryEnd {
   id @0 :UInt64;
   fence @1 :UInt64;
   outcome @2 :UInt8 $C.member("what") $C.last("lost");
-  error @3 :Text $C.omitEmpty;
+  message @3 :Text $C.omitEmpty;
   pause :union {
     none @4 :Void;
     some @5 :Int64;
@@ -77,7 +101,7 @@ struct QueueEnd {
 
 struct QueueLoad {
   queue @0 :Text $C.name;
-  place @1 :UInt8 $C.member("lane.place") $C.last("taken");
+  place @1 :UInt8 $C.member("lane.place") $C.last("finished");
   priority @2 :UInt8 $C.member("lane.priority");
   group @3 :Text $C.name $C.member("lane.group");
   seen @4 :UInt64;
@@ -91,6 +115,64 @@ struct QueueOrder {
   order @2 :UInt8 $C.member("what") $C.last("remove");
   seen @3 :UInt64;
   card @4 :EntryCard $C.optional;  # null = none
+}
+
+struct QueueControl {
+  queue @0 :Text $C.name;
+  paused :union {
+    none @1 :Void;
+    some @2 :Bool;
+  }
+  maxConcurrency :union {
+    none @3 :Void;
+    some @4 :UInt32;
+  }
+  rateLimit :union {
+    none @5 :Void;
+    some @6 :UInt32;
+  }
+  ratePeriod :union {
+    none @7 :Void;
+    some @8 :Int64;
+  }
+  handlerTimeout :union {
+    none @9 :Void;
+    some @10 :Int64;
+  }
+  resultTtl :union {
+    none @11 :Void;
+    some @12 :Int64;
+  }
+}
+
+struct EntryProgress {
+  id @0 :UInt64;
+  fence @1 :UInt64;
+  text @2 :Text $C.omitEmpty;
+}
+
+struct QueueProgress {
+  queue @0 :Text $C.name;
+  reports @1 :List(EntryProgress);
+}
+
+struct EntryTarget {
+  id @0 :UInt64;
+  card @1 :EntryCard $C.optional;
+  key @2 :Text $C.name $C.omitEmpty;
+}
+
+struct QueueChange {
+  queue @0 :Text $C.name;
+  action @1 :UInt8 $C.last("purge");
+  states @2 :UInt8;
+  seen @3 :UInt64;
+  targets @4 :List(EntryTarget);
+}
+
+struct QueueReleaseKey {
+  queue @0 :Text $C.name;
+  key @1 :Text $C.name;
 }
 
 # ---- records ----
@@ -109,6 +191,20 @@ struct QueueWorker {
   session @0 :UInt64 $C.member("first");
   places @1 :UInt32 $C.member("second.places");
   served @2 :UInt64 $C.member("second.served");
+  servedAt @3 :Int64 $C.member("second.served_at");
+  name @4 :Text $C.member("second.name") $C.omitEmpty;
+}
+
+struct DetachedDelivery {
+  fence @0 :UInt64 $C.member("first");
+  session @1 :UInt64 $C.member("second.session");
+  id @2 :UInt64 $C.member("second.id");
+  timedOut @3 :Bool $C.member("second.timed_out");
+}
+
+struct RateBucket {
+  last @0 :Int64;
+  count @1 :UInt32;
 }
 
 struct QueueTotals {
@@ -116,6 +212,8 @@ struct QueueTotals {
   done @1 :UInt64;
   failed @2 :UInt64;
   expired @3 :UInt64;
+  cancelled @4 :UInt64;
+  timedOut @5 :UInt64;
 }
 
 struct QueueRecord {  # u, queue
@@ -137,6 +235,12 @@ struct QueueRecord {  # u, queue
   doneBefore @15 :UInt64;
   keyShift @16 :Int64;
   lastExpiry @17 :Int64;
+  controls @18 :QueueControls;
+  recent @19 :List(RateBucket) $C.omitEmpty;
+  detached @20 :List(DetachedDelivery) $C.omitEmpty;  # in ascending order of fences
+  finished @21 :LaneRecord;
+  finishedBytes @22 :UInt64;
+  lastFinished @23 :UInt64;
 }
 
 struct QueueGroup {  # p, queue, group
@@ -170,6 +274,8 @@ struct EntryText {  # T, queue, id
   key @5 :Text $C.name $C.omitEmpty;
   delay @6 :Int64;
   expires @7 :Int64;
+  traceparent @8 :Text $C.name $C.omitEmpty;
+  binary @9 :Bool;
 }
 
 # ---- requests and answers ----
@@ -233,6 +339,13 @@ struct RunningEntry {
   progress @3 :Text $C.omitEmpty;
 }
 
+struct WorkerInfo {
+  name @0 :Text;
+  concurrency @1 :UInt32;
+  active @2 :UInt32;
+  stopping @3 :UInt32;
+}
+
 struct QueueInfo {
   name @0 :Text $C.name;
   options @1 :QueueOptions;
@@ -248,4 +361,69 @@ struct QueueInfo {
   totals @11 :QueueTotals;
   warning @12 :Text $C.omitEmpty;
   here @13 :List(RunningEntry);
+  controls @14 :QueueControls;
+  finished @15 :UInt64;
+  workers @16 :List(WorkerInfo) $C.omitEmpty;
+}
+
+struct EntryRange {
+  after @0 :UInt64;
+  before @1 :UInt64;
+}
+
+struct EntryFilter {
+  range @0 :EntryRange;
+  states @1 :UInt8;
+  failed @2 :Bool;
+  group @3 :Text $C.name $C.omitEmpty;
+  type @4 :Text $C.omitEmpty;
+  search @5 :Text $C.omitEmpty;
+}
+
+struct EntryStatus {
+  entry @0 :QueueEntry;
+  state @1 :UInt8 $C.last("expired");
+  stopping @2 :Bool;
+  losses @3 :UInt32;
+  due @4 :Int64;
+  started @5 :Int64;
+  finished @6 :Int64;
+  worker @7 :Text $C.omitEmpty;
+  progress @8 :Text $C.omitEmpty;
+  result @9 :Data $C.omitEmpty;
+}
+
+struct EntryPage {
+  entries @0 :List(EntryStatus);
+  rest @1 :EntryRange;
+}
+
+struct EntriesChanged {
+  count @0 :UInt64;
+  rest @1 :EntryRange;
+}
+
+struct ListEntries {
+  queue @0 :Text $C.name;
+  filter @1 :EntryFilter;
+  max @2 :UInt32;
+  newestFirst @3 :Bool;
+}
+
+struct WaitEntry {
+  queue @0 :Text $C.name;
+  id @1 :UInt64;
+  wait @2 :Int64;
+}
+
+struct ChangeEntries {
+  queue @0 :Text $C.name;
+  action @1 :UInt8 $C.last("purge");
+  filter @2 :EntryFilter;
+  releaseKeys @3 :Bool;
+}
+
+struct SetProgress {
+  queue @0 :Text $C.name;
+  report @1 :EntryProgress;
 }

@@ -62,8 +62,8 @@ std::optional<machine::entry_end> queue_task::outcome(bool look) {
   if (!status) return std::nullopt;
   end.what = *status == 0 ? done : *status == EX_DATAERR ? refused : stopped_ ? handed_back : failed;
   if (end.what == done || end.what == handed_back) return end;
-  end.error = command_->last_line();
-  if (end.error.empty()) end.error = fmt::format("exit status {}", *status);
+  end.message = command_->last_line();
+  if (end.message.empty()) end.message = fmt::format("exit status {}", *status);
   return end;
 }
 

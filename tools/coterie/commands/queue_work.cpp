@@ -237,9 +237,9 @@ class shift {
   }
 
   void report(work_call& w, const machine::entry_end& end) {
-    if (!end.error.empty())
+    if (!end.message.empty())
       say(fmt::format("entry {} {}: {}", end.id, end.what == machine::work_outcome::refused ? "is rejected" : "failed",
-                      visible(end.error)));
+                      visible(end.message)));
     const auto call = send(w, wire::end_entry{opt_.name, end});
     if (end.what != machine::work_outcome::handed_back && call == 0) say_too_late(end.id);
     if (end.what != machine::work_outcome::handed_back && call != 0) w.ends[call] = end.id;

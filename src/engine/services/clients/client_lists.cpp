@@ -39,8 +39,8 @@ wire::client_list page_of_clients(const wire::list_clients& wanted, const machin
   for (const auto& [name, q] : m.queues().all()) {
     for (const auto& [epoch, worker] : q.record().workers)
       if (auto* info = listed(epoch)) add_listed(info->queues, name);
-    for (const auto& [epoch, entries] : q.taken())
-      if (auto* info = listed(epoch)) info->entries += entries.size();
+    for (const auto& [epoch, has] : q.deliveries().by_session())
+      if (auto* info = listed(epoch)) info->entries += has.active.size();
   }
   return out;
 }

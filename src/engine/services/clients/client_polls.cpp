@@ -1,10 +1,10 @@
 #include "engine/services/clients/client_polls.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 #include "base/limit_kind.hpp"
 #include "base/overloaded.hpp"
-#include "engine/requests/outbox.hpp"
 #include "engine/services/clients/client_states.hpp"
 #include "engine/services/queues/queue_rows.hpp"
 #include "wire/response_size.hpp"
@@ -60,6 +60,7 @@ void client_polls::wake(session_epoch epoch) {
 }
 
 void client_polls::on_applied(const machine::applied& a) {
+  if (replica_->machine().clients().all().empty() && changed_.empty() && polls_.empty()) return;
   for (const auto& h : a.happened)
     std::visit(overloaded{
                    // The response to an acquire reports an immediate grant.
@@ -68,6 +69,7 @@ void client_polls::on_applied(const machine::applied& a) {
                    },
                    [&](const machine::lock_broken& x) { wake(x.holder.session); },
                    [&](const machine::entry_taken& x) { wake(x.card.session); },
+                   [&](const machine::entry_stopped& x) { wake(x.session); },
                    [&](const machine::run_claimed& x) { wake(x.run.session); },
                    [&](const machine::run_cancelled& x) { wake(x.run.session); },
                    [&](const machine::client_changed& x) { wake(x.epoch); },
@@ -112,10 +114,17 @@ client_polls::selection client_polls::select(const poll& p) const {
     out.runs.push_back(run);
     out.size += wire::response_size(m.jobs().at(run->job).config.params);
   }
-  for (const auto& [name, q] : m.queues().all())
-    if (const auto taken = q.taken().find(p.header.session); taken != q.taken().end())
-      for (const auto id : taken->second)
-        if (const auto* card = q.lanes().find(id); is_new({id, card->fence})) out.entries.emplace_back(&q, card);
+  for (const auto& [name, q] : m.queues().all()) {
+    const auto* has = q.deliveries().find(p.header.session);
+    if (has == nullptr) continue;
+    for (const auto id : has->active)
+      if (const auto* card = q.lanes().find(id); is_new({id, card->fence})) out.entries.emplace_back(&q, card);
+    std::vector<machine::entry_end> missed;
+    for (const auto fence : has->detached)
+      if (const auto id = q.record().detached.at(fence).id; is_new({id, fence}))
+        missed.push_back({id, fence, machine::work_outcome::handed_back});
+    if (!missed.empty()) out.missed.push_back({name, std::move(missed)});
+  }
   std::ranges::stable_sort(out.entries, {}, [](const auto& e) { return e.second->fence; });
   std::size_t count = 0;
   for (; count < out.entries.size() && out.size < wire::largest_item; ++count)
@@ -126,20 +135,20 @@ client_polls::selection client_polls::select(const poll& p) const {
 
 bool client_polls::load(call_id id, poll& p, const selection& work) {
   const machine::queue* unread_in = nullptr;
-  std::uint64_t unread = 0;
+  std::vector<const machine::entry_card*> unread;
   for (const auto& [q, card] : work.entries) {
     if (p.loaded.contains(card->id)) continue;
     if (const auto unsaved = q->unsaved_text(card->id)) {
       p.loaded.emplace(card->id, *unsaved);
     } else if (auto stored = p.disk.take(card->id)) {
       p.loaded.emplace(card->id, std::move(*stored));
-    } else if (unread_in == nullptr) {
+    } else if (unread_in == nullptr || unread_in == q) {
       unread_in = q;
-      unread = card->id;
+      unread.push_back(card);
     }
   }
   if (unread_in == nullptr || ++p.reads > reads_per_poll) return true;
-  reads_[p.disk.fetch(ctx_, unread_in->record().name, unread)] = id;
+  for (const auto number : p.disk.fetch(ctx_, unread_in->record().name, std::move(unread))) reads_[number] = id;
   return false;
 }
 
@@ -149,7 +158,7 @@ bool client_polls::on_read(const read_done& r) {
   const auto it = polls_.find(call.mapped());
   if (it == polls_.end()) return true;
   // An entry is missing while the state is being saved or replaced.
-  const bool is_missing = it->second.disk.on_read(r) != 0;
+  const bool is_missing = !it->second.disk.on_read(r).empty();
   set_timer(it->first, it->second, ctx_.now.steady + (is_missing ? catch_up_period : duration::zero()));
   return true;
 }
@@ -171,6 +180,9 @@ void client_polls::serve(call_id id, poll& p) {
   if (p.request.max_bytes != 0 && work.size > p.request.max_bytes)
     return finish(id, limit_failure(limit_kind::response_too_large, "the deliveries exceed the response size limit"));
   if (!load(id, p, work)) return;
+  // The client will never report these, so they would occupy its slots forever. If this fails, the next poll repeats
+  // it.
+  for (auto& ends : work.missed) std::ignore = outbox_.submit(std::move(ends), now + ctx_.opt->call_timeout);
 
   auto state = state_of(p.header.session, *replica_);
   state.deliveries = std::move(work.still_known);

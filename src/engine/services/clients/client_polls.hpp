@@ -10,13 +10,15 @@
 
 #include "engine/context.hpp"
 #include "engine/log/replica.hpp"
+#include "engine/requests/outbox.hpp"
 #include "engine/services/queues/entry_texts.hpp"
 
 namespace coterie::engine {
 
 class client_polls {
  public:
-  client_polls(context& c, const std::optional<replica>& r) : ctx_(c), replica_(r), unknown_until_(c.recovered_end) {}
+  client_polls(context& c, outbox& o, const std::optional<replica>& r)
+      : ctx_(c), outbox_(o), replica_(r), unknown_until_(c.recovered_end) {}
 
   void begin(call_id, const machine::client_header&, wire::client_poll);
   void on_applied(const machine::applied&);
@@ -42,6 +44,7 @@ class client_polls {
     std::vector<std::pair<const machine::queue*, const machine::entry_card*>> entries;
     std::vector<const machine::job_run_record*> runs;
     std::vector<wire::delivery_id> still_known;
+    std::vector<machine::queue_end> missed;  // detached deliveries that never reached the client
     std::size_t size = 0;
   };
 
@@ -55,6 +58,7 @@ class client_polls {
   void finish(call_id, wire::response);
 
   context& ctx_;
+  outbox& outbox_;
   const std::optional<replica>& replica_;
   std::map<call_id, poll> polls_;
   std::set<std::pair<session_epoch, call_id>> by_session_;

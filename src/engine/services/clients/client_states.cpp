@@ -14,6 +14,9 @@ wire::client_state state_of(session_epoch epoch, const replica& r) {
   for (const auto& request : m.lock_requests_of(epoch)) state.locks.push_back({request.seq, request.fence});
   for (const auto* run : m.runs_of(epoch))
     if (run->cancelled) state.stop.push_back({0, run->fence});
+  for (const auto& [name, q] : m.queues().all())
+    if (const auto* has = q.deliveries().find(epoch))
+      for (const auto& [fence, id] : has->stopping) state.stop.push_back({id, fence});
   return state;
 }
 

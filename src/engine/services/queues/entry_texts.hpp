@@ -1,31 +1,33 @@
-// The texts of entries that this node has taken, where it has them on its disk alone. Entries are mostly taken in the
-// order of their ids, so each read brings those that follow, too. Knows nothing of workers.
+// Reads the texts of one queue's entries from disk. Entries that are close together share a read, which also brings the
+// entries that follow. Texts never change and ids are never reused, so the cached rows cannot become stale.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "engine/context.hpp"
 #include "machine/queue_types.hpp"
 
 namespace coterie::engine {
 
-/// Those of one queue. Texts never change, and ids never return.
 class entry_texts {
  public:
-  /// What the last read brought; each is given once.
+  /// Removes a text from the cache and returns it.
   std::optional<machine::entry_text> take(std::uint64_t id);
-  /// Begins to read it, unless a read is under way: then the answer is zero.
-  read_id fetch(context&, const std::string& queue, std::uint64_t id);
-  /// The id that was asked for, if the disk does not have it; else 0.
-  std::uint64_t on_read(const read_done&);
-  bool is_reading() const { return asked_ != 0; }
+  /// Starts reading at least one of these entries, preferably the first ones. Does nothing while is_reading().
+  std::vector<read_id> fetch(context&, const std::string& queue, std::vector<const machine::entry_card*>);
+  /// Returns the requested ids that the disk does not have, in ascending order.
+  std::vector<std::uint64_t> on_read(const read_done&);
+  bool is_reading() const { return !reads_.empty(); }
 
  private:
-  std::uint64_t asked_ = 0;
-  std::map<std::uint64_t, machine::entry_text> page_;
+  std::map<read_id, std::vector<std::uint64_t>> reads_;  // with the requested ids
+  std::map<std::uint64_t, disk::item> rows_;
+  std::size_t bytes_ = 0;
+  std::uint64_t last_id_ = 0;  // the last one that was read
 };
 
 }  // namespace coterie::engine

@@ -22,6 +22,7 @@ void queue_lists::list(call_id id, const wire::list_queues& wanted, const replic
   } else if (const auto* q = r.machine().queues().find(wanted.queue)) {
     out.queues.push_back(described(*q, r));
     out.queues.back().here = work_.running(wanted.queue);
+    out.queues.back().workers = workers_of(*q);
   }
   ctx_.reply(id, std::move(out));
 }

@@ -19,7 +19,7 @@ void queue_loader::settle() {
   const auto term = replica_ && replica_->leading() ? replica_->core().current_term() : term_number();
   if (std::exchange(term_, term) != term) {
     reads_.clear();
-    read_.clear();
+    to_propose_.clear();
     under_way_.clear();
     next_ = ctx_.now.steady;
   }
@@ -38,9 +38,8 @@ void queue_loader::look() {
   const auto lived = all.timed().empty() ? wall_time() : replica_->lived();
   next_ = never;
   for (const auto& [name, from] : all.timed()) {
-    const auto most = std::min(lived - from > far_behind ? max.line_cards : few_cards, max.line_cards);
     if (from <= lived)
-      begin(*all.find(name), {{machine::entry_place::later}, machine::order_of_time(from), most});
+      begin_timed(*all.find(name), lived);
     else
       next_ = std::min(next_, ctx_.now.steady + std::min(from - lived, longest_wait));
   }
@@ -52,6 +51,29 @@ void queue_loader::look() {
     const auto& q = *all.find(*name);
     for (const auto& wanted : q.lanes().wanted_loads(max, groups_at_once)) begin(q, wanted);
   }
+}
+
+void queue_loader::begin_timed(const machine::queue& q, wall_time lived) {
+  const auto& r = q.record();
+  const auto& max = ctx_.opt->limits;
+  if (const auto from = machine::time_of_order(r.later.from); r.later.count > 0 && from <= lived) {
+    const auto most = std::min(lived - from > far_behind ? max.line_cards : few_cards, max.line_cards);
+    begin(q, {{machine::entry_place::later}, r.later.from, most});
+  }
+  if (const auto at = q.next_eviction(max); at && *at <= lived)
+    begin(q, {{machine::entry_place::finished}, r.finished.from, max.line_cards});
+  const lane ticks{r.name, {machine::entry_place::taken}};  // no load uses this lane
+  if (const auto at = q.next_tick(); at && *at <= lived && under_way_.try_emplace(ticks).second)
+    to_propose_.emplace_back(ticks, machine::queue_tick{r.name});
+}
+
+/// Returns the order up to which the lane's cards are due.
+std::uint64_t queue_loader::last_order_for(const machine::queue_load& load) const {
+  if (load.lane.place == machine::entry_place::later) return machine::order_of_time(replica_->lived());
+  const auto* q = replica_->machine().queues().find(load.queue);
+  if (load.lane.place != machine::entry_place::finished || q == nullptr || q->has_too_many_finished(ctx_.opt->limits))
+    return ~0ull;
+  return machine::order_of_time(replica_->lived() - q->record().controls.result_ttl);
 }
 
 void queue_loader::begin(const machine::queue& q, const machine::wanted_load& wanted) {
@@ -69,8 +91,8 @@ void queue_loader::begin(const machine::queue& q, const machine::wanted_load& wa
 bool queue_loader::on_read(const read_done& r) {
   auto found = reads_.extract(r.id);
   if (!found) return false;
-  auto& load = read_.emplace_back(std::move(found.mapped()));
-  const auto due = load.lane.place == machine::entry_place::later ? machine::order_of_time(replica_->lived()) : ~0ull;
+  auto& load = found.mapped();
+  const auto due = last_order_for(load);
   load.next = ~0ull;
   for (const auto& row : r.items) {
     auto filed = record_in<machine::filed_card>(row);
@@ -79,16 +101,18 @@ bool queue_loader::on_read(const read_done& r) {
     if (filed->card.order > due) break;
     load.cards.push_back(std::move(filed->card));
   }
+  lane from{load.queue, load.lane};
+  to_propose_.emplace_back(std::move(from), std::move(load));
   return true;
 }
 
 void queue_loader::propose() {
-  if (read_.empty()) return;
+  if (to_propose_.empty()) return;
   std::vector<lane> lanes;
   std::vector<machine::command> commands;
-  for (auto& load : std::exchange(read_, {})) {
-    lanes.emplace_back(load.queue, load.lane);
-    commands.emplace_back().body = std::move(load);
+  for (auto& [from, body] : std::exchange(to_propose_, {})) {
+    lanes.push_back(std::move(from));
+    commands.emplace_back().body = std::move(body);
   }
   const auto last = replica_->propose(commands);
   for (const auto& l : lanes)

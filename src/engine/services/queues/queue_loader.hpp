@@ -1,5 +1,6 @@
 // What a leader does for queues: it reads the next cards of a lane from its disk, which apply can't, and proposes them
 // (docs/internals/decisions/0022). One load of a lane is under way at a time. Apply decides whether they still count.
+// It also proposes the ticks that timeouts and rate limits need.
 #pragma once
 
 #include <cstdint>
@@ -26,15 +27,17 @@ class queue_loader {
   using lane = std::pair<std::string, machine::lane_name>;
   void propose();
   void look();
+  void begin_timed(const machine::queue&, wall_time lived);
+  std::uint64_t last_order_for(const machine::queue_load&) const;
   void begin(const machine::queue&, const machine::wanted_load&);
 
   context& ctx_;
   std::optional<replica>& replica_;
   term_number term_;                              // in which it leads; zero = it does not
   std::map<read_id, machine::queue_load> reads_;  // without their cards
-  std::vector<machine::queue_load> read_;         // to be proposed
-  std::map<lane, log_index> under_way_;           // until that entry is applied; zero = it is not proposed yet
-  std::uint64_t news_ = 0;                        // as of queue_table
+  std::vector<std::pair<lane, machine::command_body>> to_propose_;
+  std::map<lane, log_index> under_way_;  // until that entry is applied; zero = it is not proposed yet
+  std::uint64_t news_ = 0;               // as of queue_table
   instant next_ = never;
   std::string last_served_;  // where there is no room for all, queues take turns
 };

@@ -11,17 +11,27 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t named_queues = 3;  // in one warning
 
-std::string warning_of(const wire::queue_info& q) {
+const char* advice_for(const wire::queue_info& q) {
+  if (q.controls.paused) return "it is paused";
+  if (q.places == 0) return "it has no worker";
+  if (q.controls.rate_limit != 0 || q.controls.max_concurrency != 0)
+    return "its rate or concurrency limit may be too low";
+  return "its workers may be too few, or too slow";
+}
+
+std::string warning_of(const wire::queue_info& q, const std::optional<machine::blocked_group>& oldest_group) {
   using std::chrono::seconds;
   const auto& o = q.options;
-  const auto advice = q.places == 0 ? "it has no worker" : "its workers may be too few, or too slow";
+  const auto advice = advice_for(q);
   if (o.warn_length != 0 && q.length() > o.warn_length)
     return fmt::format("the queue {} has {} waiting entries, more than {}: {}", q.name, q.length(), o.warn_length,
                        advice);
-  if (o.warn_age.count() != 0 && q.oldest > o.warn_age)
-    return fmt::format("the queue {} has an entry that has been ready for {} s: {}", q.name,
-                       std::chrono::ceil<seconds>(q.oldest).count(), advice);
-  return {};
+  if (o.warn_age.count() == 0 || q.oldest <= o.warn_age) return {};
+  if (oldest_group)
+    return fmt::format("the queue {} has an entry that has waited for {} s: its group '{}' is blocked by entry {}",
+                       q.name, std::chrono::ceil<seconds>(q.oldest).count(), oldest_group->name, oldest_group->head);
+  return fmt::format("the queue {} has an entry that has been ready for {} s: {}", q.name,
+                     std::chrono::ceil<seconds>(q.oldest).count(), advice);
 }
 
 /// A limit that stops the queue is reported before its length and age, which more workers could not improve.
@@ -39,7 +49,8 @@ std::string limit_warning(const machine::queue_record& r, const machine::machine
 }  // namespace
 
 wire::queue_entry entry_of(const machine::entry_card& c, machine::entry_text t) {
-  return {{std::move(t.type), std::move(t.message), std::move(t.key), c.group, c.priority, t.delay, t.expires},
+  return {{std::move(t.type), std::move(t.message), std::move(t.key), c.group, c.priority, t.delay, t.expires,
+           c.details.handler_timeout, std::move(t.traceparent), t.binary},
           c.id,
           c.fence,
           c.attempt,
@@ -47,21 +58,56 @@ wire::queue_entry entry_of(const machine::entry_card& c, machine::entry_text t) 
           c.error};
 }
 
+wire::entry_status status_of(machine::entry_card c, machine::entry_text t, machine::milliseconds leapt) {
+  const auto time_of_day = [leapt](wall_time lived) { return lived == wall_time() ? lived : lived + leapt; };
+  const auto state = machine::state_of(c);
+  auto& d = c.details;
+  return {.entry = entry_of(c, std::move(t)),
+          .state = state,
+          .stopping = state == machine::entry_state::active && d.fate != machine::entry_fate::none,
+          .losses = c.losses,
+          .due = time_of_day(c.due),
+          .started = time_of_day(d.started),
+          .finished = is_final(state) ? time_of_day(d.decided) : wall_time(),
+          .worker = std::move(d.worker),
+          .progress = std::move(d.progress),
+          .result = std::move(d.result)};
+}
+
+std::vector<wire::worker_info> workers_of(const machine::queue& q) {
+  constexpr std::size_t max_listed = 100;
+  std::vector<wire::worker_info> out;
+  for (const auto& [session, worker] : q.record().workers) {
+    auto& info = out.emplace_back(wire::worker_info{worker.name, worker.places});
+    if (const auto* has = q.deliveries().find(session)) {
+      info.active = static_cast<std::uint32_t>(has->active.size());
+      info.stopping = static_cast<std::uint32_t>(has->stopping.size());
+    }
+    if (out.size() == max_listed) break;
+  }
+  return out;
+}
+
 wire::queue_info described(const machine::queue& q, const replica& log) {
   const auto& r = q.record();
   const auto lived = log.lived();
   wire::queue_info out{.name = r.name, .options = r.options, .due = q.lanes().due(), .later = r.later.count};
-  for (const auto& [session, ids] : q.taken()) out.taken += ids.size();
+  out.taken = q.deliveries().active();
+  out.controls = r.controls;
+  out.finished = r.finished.count;
   out.aside = r.aside.count;
   out.behind = r.entries - out.due - out.later - out.taken - out.aside;
   out.bytes = r.bytes;
   for (const auto& [session, worker] : r.workers)
     if (log.machine().may_work(session)) out.places += worker.places;
   out.oldest = lived - std::min(q.lanes().due_since().value_or(lived), lived);
+  auto group = q.lanes().longest_blocked();
+  if (group && lived - group->since <= out.oldest) group.reset();
+  if (group) out.oldest = lived - group->since;
   out.rate = q.rate(lived);
   out.totals = r.totals;
   out.warning = limit_warning(r, log.machine());
-  if (out.warning.empty()) out.warning = warning_of(out);
+  if (out.warning.empty()) out.warning = warning_of(out, group);
   return out;
 }
 

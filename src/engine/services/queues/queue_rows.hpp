@@ -9,8 +9,11 @@
 namespace coterie::engine {
 
 wire::queue_entry entry_of(const machine::entry_card&, machine::entry_text);
+/// `leapt` converts the card's times to the time of day (global_record::leapt).
+wire::entry_status status_of(machine::entry_card, machine::entry_text, machine::milliseconds leapt);
+std::vector<wire::worker_info> workers_of(const machine::queue&);
 
-/// Without what runs here.
+/// Leaves out the workers, and what runs here.
 wire::queue_info described(const machine::queue&, const replica&);
 /// Queues that are longer or older than they should be, for people; empty = there are none.
 std::string about_queues(const replica&);

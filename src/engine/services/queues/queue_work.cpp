@@ -70,9 +70,8 @@ void queue_work::end(call_id id, const wire::end_entry& e) {
   if (!queues_.contains(e.queue)) return refuse();
   auto& q = look_at(e.queue);
   if (const auto it = q.held.find(fence); it != q.held.end() && it->second.is == holding::stage::runs) {
-    const auto& max = ctx_.opt->limits;
-    machine::entry_end end{.what = e.end.what, .error = machine::cut_text(e.end.error, max.error_bytes)};
-    if (e.end.pause) end.pause = std::clamp(*e.end.pause, machine::milliseconds(0), max.queue_span_max);
+    auto end = e.end;
+    machine::fit_to_limits(end, ctx_.opt->limits);
     if (end.what == work_outcome::failed && (it->second.cut_off || q.workers.is_retired(fence)))
       end = {.what = work_outcome::handed_back};
     finish(e.queue, q, it->second, std::move(end));
@@ -94,8 +93,10 @@ void queue_work::finish(const std::string& name, queue& q, holding& h, machine::
 
 void queue_work::tell_progress(call_id id, const wire::tell_progress& p) {
   if (const auto q = queues_.find(p.queue); q != queues_.end())
-    if (const auto it = q->second.held.find(p.fence); it != q->second.held.end())
+    if (const auto it = q->second.held.find(p.fence); it != q->second.held.end()) {
       it->second.progress = machine::cut_text(p.text, ctx_.opt->limits.message_bytes);
+      it->second.has_new_progress = true;
+    }
   ctx_.reply(id, wire::done{});
 }
 
@@ -141,10 +142,28 @@ void queue_work::on_taken(const machine::entry_taken& t) {
   if (q.held.try_emplace(t.card.fence, holding{.card = t.card, .text = t.text}).second) q.waiting.insert(t.card.fence);
 }
 
+// The entry stays with its handler until that returns, because the rest of its group must wait for it.
+void queue_work::on_stopped(const machine::entry_stopped& s) {
+  if (!session_.epoch() || s.session != session_.epoch()) return;
+  auto& q = look_at(s.queue);
+  const auto it = q.held.find(s.fence);
+  if (it == q.held.end() || std::exchange(it->second.is_revoked, true)) return;
+  if (q.waiting.erase(s.fence) != 0)
+    finish(s.queue, q, it->second, {.what = work_outcome::handed_back});
+  else if (it->second.is == holding::stage::runs && !it->second.cut_off)
+    q.workers.ask_to_stop(s.fence);
+}
+
 void queue_work::on_installed(const machine::machine& m) {
-  for (const auto& [name, q] : m.queues().all())
-    if (const auto mine = q.taken().find(session_.epoch()); mine != q.taken().end())
-      for (const auto id : mine->second) on_taken({name, *q.lanes().find(id), q.unsaved_text(id)});
+  for (const auto& [name, stored] : m.queues().all()) {
+    const auto* mine = stored.deliveries().find(session_.epoch());
+    if (mine == nullptr) continue;
+    auto& q = look_at(name);
+    for (const auto id : mine->active) on_taken({name, *stored.lanes().find(id), stored.unsaved_text(id)});
+    for (const auto& [fence, id] : mine->stopping) on_stopped({name, session_.epoch(), fence});
+    for (const auto fence : mine->detached)
+      if (!q.held.contains(fence)) q.ends.push_back({.fence = fence, .what = work_outcome::handed_back});
+  }
   look_at_all();
 }
 
@@ -152,12 +171,13 @@ bool queue_work::on_read(const read_done& r) {
   const auto name = reads_.extract(r.id);
   if (!name) return false;
   auto& q = look_at(name.mapped());
-  // Only a disk that has received a later state lacks one.
-  if (const auto missing = q.texts.on_read(r))
+  // A text is missing if the disk has received a later state, or if a transaction has completed the entry.
+  if (const auto missing = q.texts.on_read(r); !missing.empty())
     std::erase_if(q.waiting, [&](std::uint64_t fence) {
       auto& h = q.held.at(fence);
-      if (h.card.id == missing) finish(name.mapped(), q, h, {.what = work_outcome::handed_back});
-      return h.card.id == missing;
+      const bool is_missing = std::ranges::binary_search(missing, h.card.id);
+      if (is_missing) finish(name.mapped(), q, h, {.what = work_outcome::handed_back});
+      return is_missing;
     });
   return true;
 }
@@ -168,6 +188,7 @@ bool queue_work::on_answer(const outbox::answered& a) {
   auto& q = look_at(said.mapped().queue);
   for (const auto fence : said.mapped().ended) q.held.erase(fence);
   if (!said.mapped().ended.empty()) return true;
+  if (said.mapped().is_progress) return q.tells_progress = false, true;
   q.tells_places = false;
   if (a.what.code == errc::limit) refuse_workers(q, a.what);
   return true;
@@ -191,13 +212,13 @@ void queue_work::on_lapsed() {
   deadlines_.clear();
   for (auto& [name, q] : queues_) {
     for (const auto& [fence, h] : std::exchange(q.held, {})) {
-      if (h.is == holding::stage::runs && !h.cut_off) q.workers.ask_to_stop(fence);
+      if (h.is == holding::stage::runs && !h.cut_off && !h.is_revoked) q.workers.ask_to_stop(fence);
       q.workers.on_lost(fence);
     }
     q.waiting.clear();
     q.ends.clear();
     q.running = 0;
-    q.tells_places = false;
+    q.tells_places = q.tells_progress = false;
   }
   look_at_all();
 }
@@ -216,7 +237,7 @@ void queue_work::settle() {
 }
 
 void queue_work::begin_waiting(const std::string& name, queue& q) {
-  std::uint64_t unread = 0;  // the one that was taken first
+  std::vector<const machine::entry_card*> unread;
   bool is_paused = false;
   std::erase_if(q.waiting, [&](std::uint64_t fence) {
     auto& h = q.held.at(fence);
@@ -225,7 +246,7 @@ void queue_work::begin_waiting(const std::string& name, queue& q) {
       if (is_paused) return false;
       if (auto text = h.text ? std::nullopt : q.texts.take(h.card.id))
         h.text = std::make_shared<const machine::entry_text>(std::move(*text));
-      if (!h.text && unread == 0) unread = h.card.id;
+      if (!h.text) unread.push_back(&h.card);
       if (!h.text || !session_.valid()) return false;
       const auto [raw_ns, boot_ns] = deadline();
       if (q.workers.give({entry_of(h.card, *std::exchange(h.text, nullptr)), session_.epoch(), raw_ns, boot_ns})) {
@@ -239,8 +260,7 @@ void queue_work::begin_waiting(const std::string& name, queue& q) {
     return true;
   });
   if (is_paused) unload_waiting(q);
-  if (unread == 0) return;
-  if (const auto number = q.texts.fetch(ctx_, name, unread)) reads_[number] = name;
+  for (const auto number : q.texts.fetch(ctx_, name, std::move(unread))) reads_[number] = name;
 }
 
 /// Entries that wait for a slow worker keep only a few messages in memory. The others are read from disk again.
@@ -256,11 +276,33 @@ void queue_work::unload_waiting(queue& q) {
 }
 
 void queue_work::tell_ends(const std::string& name, queue& q) {
-  if (q.ends.empty()) return;
-  word said{name};
-  said.ended.reserve(q.ends.size());
-  for (const auto& e : q.ends) said.ended.push_back(e.fence);
-  words_[outbox_.submit_in_any_case(machine::queue_end{name, std::exchange(q.ends, {})})] = std::move(said);
+  constexpr std::size_t command_bytes = 1u << 20;
+  for (auto next = q.ends.begin(); next != q.ends.end();) {
+    word said{name};
+    const auto first = next;
+    for (std::size_t size = 0; next != q.ends.end() && size < command_bytes; size += (next++)->message.size())
+      said.ended.push_back(next->fence);
+    machine::queue_end command{name, {std::make_move_iterator(first), std::make_move_iterator(next)}};
+    words_[outbox_.submit_in_any_case(std::move(command))] = std::move(said);
+  }
+  q.ends.clear();
+}
+
+void queue_work::chore() {
+  look_at_all();
+  for (auto& [name, q] : queues_)
+    if (q.running != 0 && !q.tells_progress) replicate_progress(name, q);
+}
+
+void queue_work::replicate_progress(const std::string& name, queue& q) {
+  if (replica_->machine().globals().level < level_with::queue_control) return;
+  machine::queue_progress command{name};
+  for (auto& [fence, h] : q.held)
+    if (std::exchange(h.has_new_progress, false) && h.is == holding::stage::runs)
+      command.reports.push_back({h.card.id, fence, h.progress});
+  if (command.reports.empty()) return;
+  q.tells_progress = true;
+  words_[outbox_.submit_in_any_case(std::move(command))] = {.queue = name, .is_progress = true};
 }
 
 void queue_work::tell_places(const std::string& name, queue& q) {
@@ -293,7 +335,7 @@ void queue_work::ask_to_stop() {
     for (auto& [fence, h] : q.held) {
       if (h.is != holding::stage::runs || h.until != never) continue;
       h.cut_off = true;
-      q.workers.ask_to_stop(fence);
+      if (!h.is_revoked) q.workers.ask_to_stop(fence);
       keep_until_deadline(name, h);
     }
 }

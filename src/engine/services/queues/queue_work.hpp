@@ -35,6 +35,7 @@ class queue_work {
   std::vector<wire::running_entry> running(const std::string& queue) const;
 
   void on_taken(const machine::entry_taken&);
+  void on_stopped(const machine::entry_stopped&);
   bool on_answer(const outbox::answered&);
   bool on_read(const read_done&);
   void on_installed(const machine::machine&);
@@ -42,8 +43,8 @@ class queue_work {
   void on_lapsed();
   void tick();
   instant next_wake() const { return deadlines_.empty() ? never : std::get<instant>(*deadlines_.begin()); }
-  /// The cluster may have come to know queues.
-  void chore() { look_at_all(); }
+  /// Replicates progress, and notices when the cluster's level has risen.
+  void chore();
   /// Begins what can begin, and tells the log what is news; all ends of a turn are one command for each queue.
   void settle();
 
@@ -64,8 +65,10 @@ class queue_work {
     std::shared_ptr<const machine::entry_text> text{};  // until it begins
     wall_time began{};
     std::string progress{};
-    instant until = never;  // no renewal counts for its worker any more
-    bool cut_off = false;   // it was asked to stop
+    instant until = never;    // no renewal counts for its worker any more
+    bool cut_off = false;     // this node asked it to stop
+    bool is_revoked = false;  // it was cancelled or has timed out
+    bool has_new_progress = false;
   };
   struct queue {
     explicit queue(context& c) : workers(c) {}
@@ -76,11 +79,13 @@ class queue_work {
     std::vector<machine::entry_end> ends;   // of this turn
     std::size_t running = 0;                // of those that are held
     bool tells_places = false;              // one command at a time
+    bool tells_progress = false;            // likewise
   };
   using queues = std::map<std::string, queue>;
   struct word {  // on its way to the log
     std::string queue;
-    std::vector<std::uint64_t> ended{};  // by fence; none: it tells the places
+    std::vector<std::uint64_t> ended{};  // by fence; none: it tells the places or the progress
+    bool is_progress = false;
   };
 
   queue& look_at(const std::string& name);
@@ -89,6 +94,7 @@ class queue_work {
   void begin_waiting(const std::string& name, queue&);
   void tell_ends(const std::string& name, queue&);
   void tell_places(const std::string& name, queue&);
+  void replicate_progress(const std::string& name, queue&);
   void keep_until_deadline(const std::string& name, holding&);
   void finish(const std::string& name, queue&, holding&, machine::entry_end);
   void refuse_workers(queue&, const machine::answer&);

@@ -1,0 +1,157 @@
+// Changes to a queue that come from an operator or from the passing of time, not from producers and workers.
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "machine/queue.hpp"
+
+namespace coterie::machine {
+
+void queue::control(const turn& t, const queue_control& c) {
+  auto& now = lanes_.record.controls;
+  now = {c.paused.value_or(now.paused),
+         c.max_concurrency.value_or(now.max_concurrency),
+         c.rate_limit.value_or(now.rate_limit),
+         c.rate_period.value_or(now.rate_period),
+         c.handler_timeout.value_or(now.handler_timeout),
+         c.result_ttl.value_or(now.result_ttl)};
+  if (now.rate_limit == 0) lanes_.record.recent.clear();
+  if (!c.handler_timeout) return;
+  // Deliveries from before level 5 have no start time.
+  for (const auto& [session, has] : deliveries_.by_session())
+    for (const auto id : has.active)
+      if (lanes_.find(id)->details.started == wall_time()) lanes_.change(id).details.started = t.lived;
+  index_deliveries(t.max);
+}
+
+// ---- retrying, cancelling and removing entries ---------------------------------------------------------------------
+
+answer queue::order(turn& t, const queue_order& o) {
+  const auto came_to = [](order_outcome what) { return done(static_cast<std::uint64_t>(what)); };
+  const bool retry = o.what == entry_order::retry;
+  if (const auto* c = lanes_.find(o.id)) {
+    if (retry) return came_to(order_outcome::nothing);
+    if (c->place == entry_place::taken)
+      return refuse(errc::held, fmt::format("a worker is processing queue entry {}: wait until it completes", o.id));
+    forget(t, lanes_.extract(o.id));
+    return came_to(order_outcome::done);
+  }
+  if (o.card && (retry ? o.card->place != entry_place::aside : o.card->place == entry_place::finished))
+    return came_to(order_outcome::nothing);
+  if (!o.card || !lanes_.is_still_filed(*o.card, o.seen) || !lanes_.extract_filed(t, *o.card))
+    return came_to(order_outcome::moved);
+  act_on(t, *o.card, retry ? entry_action::retry : entry_action::purge);
+  return came_to(order_outcome::done);
+}
+
+// All targets are checked first, because removing one card invalidates the read of the others.
+answer queue::change(turn& t, queue_change& c) {
+  std::uint64_t moved = 0;
+  std::erase_if(c.targets, [&](const entry_target& target) {
+    const auto* card = lanes_.find(target.id);
+    if (card == nullptr && target.card && lanes_.is_still_filed(*target.card, c.seen)) card = &*target.card;
+    if (card == nullptr && moved == 0) moved = target.id;
+    if (card == nullptr || (moved != 0 && c.action == entry_action::retry)) return true;
+    if (card->place == entry_place::taken && card->details.fate == entry_fate::cancelled) return true;
+    return (bit_of(state_of(*card)) & c.states & states_for(c.action)) == 0;
+  });
+  for (auto& target : c.targets) {
+    const auto* card = lanes_.find(target.id);
+    if (card != nullptr && card->place == entry_place::taken)
+      request_stop(t, target.id, entry_fate::cancelled);
+    else if (card != nullptr)
+      act_on(t, lanes_.extract(target.id), c.action);
+    else if (target.card && lanes_.extract_filed(t, *target.card))
+      act_on(t, std::move(*target.card), c.action);
+  }
+  return done(c.targets.size(), moved);
+}
+
+/// The card has left its lane.
+void queue::act_on(turn& t, entry_card c, entry_action action) {
+  if (action == entry_action::purge) return forget(t, c);
+  if (action == entry_action::cancel) return finish(t, std::move(c), entry_fate::cancelled);
+  if (c.place == entry_place::aside) {
+    c.attempt = 1;
+    c.losses = 0;
+    c.ends = {};  // a person wants it done
+  }
+  c.due = t.lived;
+  lanes_.arrive(t, std::move(c));
+}
+
+void queue::request_stop(turn& t, std::uint64_t id, entry_fate why) {
+  auto& c = lanes_.change(id);
+  deliveries_.remove(c, deadline_of(c, t.max));
+  c.details.fate = why;
+  c.details.decided = t.lived;
+  deliveries_.add(c, deadline_of(c, t.max));
+  if (t.max.bug == planted_bug::hasty_cancel && why == entry_fate::cancelled) lanes_.leave_group(c);
+  t.happened.emplace_back(entry_stopped{record().name, c.session, c.fence});
+}
+
+// ---- handler timeouts ----------------------------------------------------------------------------------------------
+
+milliseconds queue::timeout_of(const entry_card& c) const {
+  return c.details.handler_timeout.count() != 0 ? c.details.handler_timeout : record().controls.handler_timeout;
+}
+
+std::optional<wall_time> queue::deadline_of(const entry_card& c, const limits& max) const {
+  if (c.details.fate == entry_fate::timed_out) return elapsed_at(c.details.decided, max.stop_grace);
+  if (c.details.fate != entry_fate::none || timeout_of(c).count() == 0) return std::nullopt;
+  return elapsed_at(c.details.started, timeout_of(c));
+}
+
+void queue::enforce_timeouts(turn& t) {
+  const auto& deadlines = deliveries_.deadlines();
+  for (std::size_t n = 0; n < t.max.entries_per_change && !deadlines.empty() && deadlines.begin()->first <= t.lived;
+       ++n) {
+    auto& c = lanes_.change(deadlines.begin()->second);
+    if (c.details.fate == entry_fate::timed_out) {
+      detach(c);
+      end_delivery(t, c, {});
+    } else {
+      ++lanes_.record.totals.timed_out;
+      c.error = fmt::format("the handler timed out after {} ms", timeout_of(c).count());
+      request_stop(t, c.id, entry_fate::timed_out);
+    }
+  }
+}
+
+std::optional<wall_time> queue::next_tick() const {
+  const auto& deadlines = deliveries_.deadlines();
+  if (deadlines.empty()) return resume_at_;
+  return std::min(deadlines.begin()->first, resume_at_.value_or(wall_time::max()));
+}
+
+// ---- finished entries ----------------------------------------------------------------------------------------------
+
+bool queue::has_too_many_finished(const limits& max, std::uint64_t percent) const {
+  return record().finished.count * 100 > max.finished_entries * percent ||
+         record().finished_bytes * 100 > max.finished_bytes * percent;
+}
+
+std::optional<wall_time> queue::next_eviction(const limits& max) const {
+  constexpr milliseconds batching{1'000};  // so that one log entry erases many
+  if (record().finished.count == 0) return std::nullopt;
+  if (has_too_many_finished(max)) return wall_time();
+  return time_of_order(record().finished.from) + record().controls.result_ttl + batching;
+}
+
+bool queue::evict_finished(turn& t, const queue_load& load) {
+  auto& r = lanes_.record;
+  if (r.finished.shrunk > load.seen) return false;
+  const bool was_full = has_too_many_finished(t.max);
+  for (const auto& c : load.cards) {
+    r.finished.from = c.order;
+    const bool is_old = elapsed_at(time_of_order(c.order), r.controls.result_ttl) <= t.lived;
+    if (!is_old && !(was_full && has_too_many_finished(t.max, 90))) return true;
+    if (lanes_.extract_filed(t, c)) forget(t, c);
+  }
+  // If the leader saw no further entry, others may have finished since.
+  if (load.next != ~0ull) r.finished.from = load.next;
+  return true;
+}
+
+}  // namespace coterie::machine
