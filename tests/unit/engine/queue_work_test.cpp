@@ -1,4 +1,5 @@
 // Workers of queues on a node: when an entry goes to another one, and that none waits in vain.
+#include <numeric>
 #include <string>
 #include <vector>
 
@@ -106,4 +107,68 @@ TEST_CASE("texts are read in the order of taking: an urgent entry waits for no b
   REQUIRE(given.size() == 4);
   CHECK(given.front().entry.id == urgent);
   CHECK(given.front().entry.item.message == large);
+}
+
+TEST_CASE("a listing returns each entry once, from memory and from disk, in either order", "[queues]") {
+  work_world w;
+  w.add_entries(1'100, {.message = "m", .delay = 1h});
+  w.add_entries(2'100);
+  const auto needle = w.add_entries(1, {.message = "a Needle", .priority = 9});
+  const auto list = [&](const wire::entry_filter& filter, bool newest_first) {
+    std::vector<std::uint64_t> all;
+    for (wire::list_entries next{"q", filter, 700, newest_first}; !next.filter.range.empty();) {
+      const auto page = expect<wire::entry_page>(w.ask(1, next));
+      for (const auto& e : page.entries) all.push_back(e.entry.id);
+      next.filter.range = page.rest;
+    }
+    if (newest_first) std::ranges::reverse(all);
+    return all;
+  };
+  std::vector<std::uint64_t> everything(needle);
+  std::iota(everything.begin(), everything.end(), 1);
+  for (const bool newest_first : {false, true}) {
+    CHECK(list({}, newest_first) == everything);
+    CHECK(list({.search = "nEEDLE"}, newest_first) == std::vector{needle});
+    CHECK(list({.states = bit_of(machine::entry_state::delayed)}, newest_first).size() == 1'100);
+  }
+
+  const auto worker = w.work(2, 1);
+  std::vector<std::uint64_t> pages;
+  for (wire::change_entries purge{"q", machine::entry_action::purge}; !purge.filter.range.empty();) {
+    const auto changed = expect<wire::entries_changed>(w.ask(1, purge));
+    pages.push_back(changed.count);
+    purge.filter.range = changed.rest;
+    w.add_entries(1);
+  }
+  CHECK(pages == std::vector<std::uint64_t>{1'000, 1'000, 1'000, 201});
+  CHECK(list({}, false) == std::vector{needle, needle + 1, needle + 2, needle + 3, needle + 4});
+  CHECK(w.told<wire::stop_entry>(worker).size() == 1);
+  CHECK(w.same_state());
+}
+
+TEST_CASE("another node sees an entry's progress, warns about its group and waits for its result", "[queues]") {
+  work_world w;
+  const auto id = w.add_entries(2, {.group = "g"});
+  CHECK(expect<failure>(w.ask(0, wire::wait_entry{"q", id, 1h})).code == errc::bad_argument);
+  w.ask(0, wire::control_queue{{.queue = "q", .result_ttl = 5s}});
+  w.ask(0, wire::set_queue{"q", {.warn_age = 10s}});
+  const auto look_up = [&] {
+    return expect<wire::entry_page>(w.ask(0, wire::list_entries{"q", {wire::entry_range::of(id)}})).entries;
+  };
+  const auto waiter = w.call(0, wire::wait_entry{"q", id, 1h});
+  const auto fence = w.given(w.work(1, 2)).at(0).entry.fence;
+  w.ask(1, wire::tell_progress{"q", fence, "half"});
+  w.run(40s);
+  CHECK(look_up().at(0).progress == "half");
+  CHECK(look_up().at(0).worker == "b");
+  CHECK(expect<wire::queue_list>(w.ask(0, wire::list_queues{}))
+            .queues.at(0)
+            .warning.ends_with("'g' is blocked by entry 1"));
+  CHECK(w.answers(waiter).list.empty());
+  w.ask(1, wire::end_entry{"q", {.fence = fence, .message = "42"}});
+  w.run(4s);
+  CHECK(w.told<wire::done>(waiter).size() == 1);
+  CHECK(look_up().at(0).result == "42");
+  w.run(3s);
+  CHECK(look_up().empty());
 }

@@ -2,110 +2,11 @@
 #include <set>
 
 #include "catch.hpp"
-#include "unit/machine/world.hpp"
+#include "unit/machine/queue_world.hpp"
 
 using namespace coterie;
 using namespace coterie::machine;
-
-namespace {
-
-using ids = std::vector<std::uint64_t>;
-
-queue_item in_group(std::string group, std::uint8_t priority = 4) {
-  return {.type = "t", .message = "m", .group = std::move(group), .priority = priority};
-}
-queue_item plain(std::uint8_t priority = 4) { return in_group("", priority); }
-queue_item with_key(std::string key) { return {.type = "t", .message = "m", .key = std::move(key)}; }
-queue_item delayed(milliseconds by) { return {.type = "t", .message = "m", .delay = by}; }
-
-limits few_cards() {
-  limits max;
-  max.line_cards = 4;
-  max.group_cards = 2;
-  return max;
-}
-
-/// With the queue "q", a leader that loads when it is told to, and workers that keep what they are given.
-struct queue_world : world {
-  limits max;
-  client c;
-  std::vector<entry_card> given;  ///< and not ended
-
-  explicit queue_world(limits l = {}, feature_level level = newest_level) : world(l), max(l) {
-    duty(raise_level{level});
-    c = open(1);
-  }
-  answer noted(answer a) {
-    for (const auto& t : seen<entry_taken>()) given.push_back(t.card);
-    return a;
-  }
-  answer add(std::vector<queue_item> items) { return noted(ask(c, queue_add{"q", std::move(items)})); }
-  void work(client& who, std::uint32_t places) { noted(ask(who, queue_work{"q", places})); }
-  answer end(client& who, std::uint64_t id, work_outcome what = work_outcome::done) {
-    const auto it = std::ranges::find(given, id, &entry_card::id);
-    REQUIRE(it != given.end());
-    const auto fence = it->fence;
-    given.erase(it);
-    return noted(ask(who, queue_end{"q", {{id, fence, what, "why"}}}));
-  }
-  ids given_ids() const {
-    ids out;
-    for (const auto& card : given) out.push_back(card.id);
-    return out;
-  }
-  const queue& q() const { return *m.queues().find("q"); }
-
-  /// What the leader would propose for that lane now.
-  queue_load read(const wanted_load& wanted) const {
-    queue_load load{"q", wanted.lane, q().record().clock, {}, ~0ull};
-    const auto last = disk.records.lower_bound(to_text(lane_key("q", wanted.lane, ~0ull)));
-    for (auto it = disk.records.lower_bound(to_text(lane_key("q", wanted.lane, wanted.from))); it != last; ++it) {
-      const auto& card = std::get<filed_card>(it->second).card;
-      load.next = card.order;
-      if (load.cards.size() == wanted.most || (card.place == entry_place::later && card.due > now)) return load;
-      load.cards.push_back(card);
-    }
-    load.next = ~0ull;
-    return load;
-  }
-  queue_load read_later() const { return read({{entry_place::later}, q().record().later.from, max.line_cards}); }
-  void load() {
-    for (bool more = true; more;) {
-      const auto wanted = q().lanes().wanted_loads(max, 10);
-      const auto timed = m.queues().timed().find("q");
-      const bool is_due = timed != m.queues().timed().end() && timed->second <= now;
-      more = is_due || !wanted.empty();
-      if (more) REQUIRE(noted(duty(is_due ? read_later() : read(wanted.front()))) == done(1));
-    }
-  }
-  /// The worker `c` does all that it gets, the oldest first.
-  ids drain() {
-    ids out;
-    for (load(); !given.empty(); load()) {
-      out.push_back(given.front().id);
-      end(c, out.back());
-    }
-    return out;
-  }
-  queue_order order_for(std::uint64_t id, entry_order what) const {
-    queue_order o{"q", id, what, q().record().clock};
-    if (const auto it = disk.records.find(to_text(card_key("q", id))); it != disk.records.end())
-      o.card = std::get<filed_card>(it->second).card;
-    return o;
-  }
-  order_outcome order(const queue_order& o) { return static_cast<order_outcome>(noted(ask(c, o)).value); }
-  std::size_t rows() const {
-    return disk.all<filed_card>().size() + disk.all<entry_text>().size() + disk.all<queue_group>().size();
-  }
-  /// Goes on with what the disk has.
-  void restart() {
-    const auto before = m.digest();
-    m.restore(disk.in_memory_part());
-    REQUIRE(m.digest() == before);
-  }
-};
-
-}  // namespace
+using namespace coterie::machine::queue_tests;
 
 TEST_CASE("queues: an entry goes to who has most free places, and of equals to who waited longest", "[queues]") {
   queue_world w;

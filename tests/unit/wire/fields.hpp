@@ -120,7 +120,10 @@ constexpr E last_of() {
   if constexpr (std::is_same_v<E, machine::overlap_policy>) return E::cancel_running;
   if constexpr (std::is_same_v<E, machine::role>) return E::operate;
   if constexpr (std::is_same_v<E, machine::job_order>) return E::cancel;
-  if constexpr (std::is_same_v<E, machine::entry_place>) return E::taken;
+  if constexpr (std::is_same_v<E, machine::entry_place>) return E::finished;
+  if constexpr (std::is_same_v<E, machine::entry_fate>) return E::expired;
+  if constexpr (std::is_same_v<E, machine::entry_state>) return E::expired;
+  if constexpr (std::is_same_v<E, machine::entry_action>) return E::purge;
   if constexpr (std::is_same_v<E, machine::work_outcome>) return E::lost;
   if constexpr (std::is_same_v<E, machine::entry_order>) return E::remove;
   if constexpr (std::is_same_v<E, machine::filing>) return E::by_id;
