@@ -64,9 +64,15 @@ constexpr auto all_shapes = std::to_array<shape>({
 
     // Locks and elections
     {"holder", "One holder of a lock, with its fencing token.", "node:string fence:fence label:string"},
-    {"lock", "The state of a lock. `idle` means that a node has cached the unused lock for its next caller.",
+    {"waiter",
+     "A request that waits for a lock. `instance` is a client session's APPLICATION/INSTANCE. Consecutive callers of "
+     "one node that have no session can appear as one waiter.",
+     "node:string instance?:string label:string shared:boolean"},
+    {"lock",
+     "The state of a lock. `idle` means that a node has cached the unused lock for its next caller. The response for a "
+     "single lock lists the first 100 waiters in `waiting`, in order.",
      "name:string mode:(exclusive|shared|semaphore) holders:[holder] held:integer waiters:integer acquired:time? "
-     "idle:boolean delayed:boolean permits?:integer as_of?:as_of"},
+     "idle:boolean delayed:boolean permits?:integer waiting?:[waiter] as_of?:as_of"},
     {"lock_list", "A page of locks.", "items:[lock] next:string? as_of?:as_of"},
     {"held_line",
      "The caller has acquired the lock or won the election. `fence` is the fencing token, `valid_ms` is how long the "

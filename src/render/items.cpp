@@ -113,9 +113,17 @@ json to_json(const machine::token_record& t) {
 }
 
 json lock_in(const std::string& name, const std::vector<wire::lock_info>& found) {
-  if (!found.empty()) return to_json(found.front());
-  return {{"name", name},        {"mode", "exclusive"}, {"holders", json::array()}, {"held", 0}, {"waiters", 0},
-          {"acquired", nullptr}, {"idle", false},       {"delayed", false}};
+  if (found.empty())
+    return {{"name", name},  {"mode", "exclusive"}, {"holders", json::array()},
+            {"held", 0},     {"waiters", 0},        {"acquired", nullptr},
+            {"idle", false}, {"delayed", false},    {"waiting", json::array()}};
+  auto lock = to_json(found.front());
+  auto& waiting = lock["waiting"] = json::array();
+  for (const auto& w : found.front().waiting) {
+    waiting.push_back({{"node", w.node}, {"label", w.label}, {"shared", w.shared}});
+    if (!w.instance.empty()) waiting.back()["instance"] = w.instance;
+  }
+  return lock;
 }
 
 json leader_in(const std::string& election, const std::vector<wire::lock_info>& found) {

@@ -1,6 +1,7 @@
 // Requests and responses for locks. They are plain data, declared as wire/operation.hpp describes.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -13,6 +14,8 @@
 
 namespace coterie::wire {
 
+inline constexpr std::size_t max_listed_waiters = 100;
+
 /// Who uses a grant now, where it is kept.
 struct lock_use {
   std::string name;
@@ -21,6 +24,8 @@ struct lock_use {
   wall_time since;            ///< when the owner got it, or the last one gave it back
   std::string label;          ///< what the owner calls itself
   std::uint32_t waiters = 0;  ///< callers of that node that wait for it; a client that keeps a grant knows of none
+  /// The labels of the first callers that are ahead of the replicated queue. Only a reply about one lock has them.
+  std::vector<std::string> next_labels{};
 };
 
 /// deadline_*: end of local validity on this machine's CLOCK_MONOTONIC_RAW and CLOCK_BOOTTIME; renewed ones are
@@ -49,6 +54,14 @@ struct lock_owner {
   std::string label;
 };
 
+/// One entry can stand for several consecutive callers of a node that does not hold the lock.
+struct waiter_info {
+  std::string node;
+  std::string instance;  ///< APPLICATION/INSTANCE for a client session, otherwise empty.
+  std::string label;
+  bool shared = false;
+};
+
 struct lock_info {
   std::string name, owner;
   std::uint64_t fence = 0;
@@ -57,10 +70,11 @@ struct lock_info {
   std::string label;
   bool idle = false;  ///< granted to `owner`, where nobody uses it: the next who asks gets it
   bool shared = false;
-  std::uint32_t permits = 0;         ///< a semaphore's permits; 0 = a lock
-  std::uint32_t owners = 1;          ///< how many share it
-  std::vector<lock_owner> others{};  ///< the first of them behind `owner`
-  bool delayed = false;              ///< the owner is gone, and its delay not over
+  std::uint32_t permits = 0;           ///< a semaphore's permits; 0 = a lock
+  std::uint32_t owners = 1;            ///< how many share it
+  std::vector<lock_owner> others{};    ///< the first of them behind `owner`
+  bool delayed = false;                ///< the owner is gone, and its delay not over
+  std::vector<waiter_info> waiting{};  ///< The first waiters, in order; only when the lock was asked for by name.
 };
 
 struct lock_list {

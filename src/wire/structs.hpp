@@ -49,6 +49,8 @@ struct least_room<schema::QueueInfo> : room_of<9, 5> {};
 template <>
 struct least_room<schema::LockInfo> : room_of<3, 3> {};
 template <>
+struct least_room<schema::LockUse> : room_of<3, 2> {};
+template <>
 struct least_room<schema::LockWaiter> : room_of<2, 1> {};
 template <>
 struct least_room<schema::Keepalive> : room_of<2, 1> {};

@@ -195,7 +195,7 @@ std::span<const route> lock_routes() {
       {.method = "GET", .path = "locks", .needs = role::read, .serve = list_locks,
        .help = "List the locks that are held.", .options = "after limit stale max_age_ms", .answer = "lock_list"},
       {.method = "GET", .path = "locks/", .needs = role::read, .serve = show_lock,
-       .help = "Get a lock's holders and its number of waiters.", .options = "stale max_age_ms", .answer = "lock"},
+       .help = "Get a lock's holders and its waiters.", .options = "stale max_age_ms", .answer = "lock"},
       {.method = "POST", .path = "locks/", .needs = role::write, .serve = own_lock,
        .help = "Acquire a lock or semaphore permit, and hold it while this request stays open.",
        .options = "wait_ms shared permits label delay_ms beats", .lines = "held_line ending_line"},

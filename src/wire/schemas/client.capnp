@@ -451,6 +451,13 @@ struct LockOwner {
   label @3 :Text;
 }
 
+struct WaiterInfo {
+  node @0 :Text;
+  instance @1 :Text;
+  label @2 :Text;
+  shared @3 :Bool;
+}
+
 struct LockInfo {
   name @0 :Text;
   owner @1 :Text;
@@ -464,6 +471,7 @@ struct LockInfo {
   owners @9 :UInt32 $C.via("at_least_one");  # how many share it; 0 = 1
   others @10 :List(LockOwner) $C.omitEmpty;  # the first of them behind `owner`
   delayed @11 :Bool;  # the owner is gone, and its delay not over
+  waiting @12 :List(WaiterInfo) $C.omitEmpty;
 }
 
 struct ValueInfo {

@@ -44,6 +44,7 @@ struct LockUse {
   since @3 :Int64;
   label @4 :Text;
   waiters @5 :UInt32;
+  nextLabels @6 :List(Text) $C.omitEmpty;
 }
 
 # A key and its value in the state.

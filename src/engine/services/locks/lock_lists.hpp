@@ -23,6 +23,7 @@ class lock_lists {
   struct list {
     call_id call;
     wire::lock_list locks;
+    bool names_waiters = false;
   };
   context& ctx_;
   lock_inquiries& inquiries_;

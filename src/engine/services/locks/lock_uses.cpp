@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "machine/check.hpp"
 #include "machine/types.hpp"
 
 namespace coterie::engine {
@@ -10,6 +11,17 @@ namespace {
 
 constexpr duration question_patience = 200ms;
 constexpr std::size_t max_use_questions = 1'000;
+
+/// Returns the labels of the callers that get the node's grant before it is passed on.
+std::vector<std::string> next_labels_in(const lock_lines::line& l, const lock_callers& callers) {
+  constexpr std::size_t max_label_bytes = 255;
+  std::vector<std::string> labels;
+  for (const auto& [order, call] : l.waiting) {
+    if (!l.held || (l.wanted && order > l.wanted->before) || labels.size() == wire::max_listed_waiters) break;
+    labels.emplace_back(machine::cut_text(callers.waiting().at(call).label, max_label_bytes));
+  }
+  return labels;
+}
 
 }  // namespace
 
@@ -50,10 +62,12 @@ void lock_uses::answer(std::size_t i) {
       q.so_far.uses.push_back({asked.name, q.last ? 0 : h->second.fence, true, h->second.since, h->second.label, 0});
   // Beside those places that everybody sees in the replicated queue.
   for (auto& u : q.so_far.uses)
-    if (const auto it = lines_.find(u.name); it != lines_.end())
+    if (const auto it = lines_.find(u.name); it != lines_.end()) {
       u.waiters = static_cast<std::uint32_t>(
           it->second.waiting.size() -
           std::ranges::count_if(it->second.queue, [](const auto& p) { return static_cast<bool>(p.seq); }));
+      if (q.so_far.uses.size() == 1) u.next_labels = next_labels_in(it->second, callers_);
+    }
   replies_.push_back({q.from, std::move(q.so_far)});
   questions_.erase(questions_.begin() + static_cast<std::ptrdiff_t>(i));
 }
