@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/counters.hpp"
+#include "base/histogram.hpp"
 #include "base/random.hpp"
 #include "engine/options.hpp"
 #include "engine/seam.hpp"
@@ -30,6 +31,7 @@ struct context {
   std::vector<action>* out = nullptr;
   rng random;
   counters stats;
+  histogram commit_latency{}, lock_wait{};
   std::uint64_t last_read = 0, last_ticket = 0, last_round = 0;  ///< handed out
 
   std::shared_ptr<const calendar::zone_set> zones;  ///< null before they are read

@@ -34,6 +34,13 @@ std::uint32_t* max_bytes_of(wire::request& r) {
   return journal != nullptr ? &journal->max_bytes : nullptr;
 }
 
+/// Returns true if the caller has asked the node to hold the request until something happens.
+bool waits_for_event(const wire::request& r) {
+  if (const auto* poll = std::get_if<wire::client_poll>(&r)) return poll->wait > 0ms;
+  if (const auto* journal = std::get_if<wire::read_journal>(&r)) return journal->wait;
+  return std::holds_alternative<wire::wait_entry>(r);
+}
+
 /// Percent-encodes all but printable ASCII, so that a client cannot write control characters to the log.
 std::string loggable(std::string_view text) {
   std::string out;
@@ -294,6 +301,8 @@ bool exchange::has_room_for(std::size_t size) const {
 // Most reads that could be large are small. Such a read is first tried with a size limit, without waiting. Only if it
 // exceeds that limit does it reserve memory for the largest response, and run again.
 call_number exchange::call(wire::request r, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of f) {
+  const bool is_long_poll = waits_for_event(r);
+  is_long_poll_ = is_long_poll_ || is_long_poll;
   const auto size = wire::response_limit(r);
   if (size <= wire::small_payload || is_finished_) return submit(std::move(r), timeout, is_stream, std::move(f));
   // The connection charges the bytes that `f` writes, and `f` may begin the next read.
@@ -302,10 +311,8 @@ call_number exchange::call(wire::request r, std::optional<milliseconds> timeout,
     then(a, last);
   };
   auto limited = r;
-  auto* journal = std::get_if<wire::read_journal>(&r);
-  auto* poll = std::get_if<wire::client_poll>(&r);
-  const bool is_long_poll = (journal != nullptr && std::exchange(journal->wait, false)) ||
-                            (poll != nullptr && std::exchange(poll->wait, 0ms) > 0ms);
+  if (auto* journal = std::get_if<wire::read_journal>(&r)) journal->wait = false;
+  if (auto* poll = std::get_if<wire::client_poll>(&r)) poll->wait = 0ms;
   auto read_all = [=, this, whole = std::move(r)] { submit(whole, timeout, is_stream, deliver); };
   auto* max_bytes = max_bytes_of(limited);
   if (max_bytes == nullptr) return reserve_response(size, std::move(read_all)), 0;
@@ -351,8 +358,15 @@ void exchange::be_named(std::string as) {
   all.named[named_] = this;
 }
 
+// A request that its client abandons counts as well. Otherwise the slowest requests would be missing.
+void exchange::observe_latency() const {
+  if (!all.options.observe_latency || !is_in_ || route_ == nullptr || lasts() || streams_ || is_long_poll_) return;
+  all.options.observe_latency(*route_, all.now() - began_);
+}
+
 void exchange::finish() {
   if (std::exchange(is_finished_, true)) return;
+  observe_latency();
   for (const auto& [number, is_stream] : std::exchange(calls_, {})) all.forget(number, is_stream);
   if (const auto it = all.named.find(named_); it != all.named.end() && it->second == this) all.named.erase(it);
   for (auto* a : {&beat_, &memory_deadline_, &token_expiry_}) a->set(never);

@@ -170,6 +170,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   void write_end(const problem*);
   void log(unsigned status, std::string_view more);
   void on_beat();
+  void observe_latency() const;
 
   connection* client_;  // null when it is answered, or the client is gone
   std::string peer_;
@@ -186,7 +187,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   alarm beat_{all, guarded([this] { on_beat(); })};
   alarm memory_deadline_{all, guarded([this] { on_waited_too_long(); })};
   alarm token_expiry_{all, guarded([this] { watch_expiry(); })};
-  bool is_in_ = false, streams_ = false, has_spoken_ = false, is_finished_ = false;
+  bool is_in_ = false, streams_ = false, has_spoken_ = false, is_finished_ = false, is_long_poll_ = false;
   std::unique_ptr<activity> activity_;
 };
 

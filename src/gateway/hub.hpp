@@ -27,6 +27,7 @@ class exchange;
 class hub;
 class local_clients;
 struct problem;
+struct route;
 
 /// Numbers the calls of one hub.
 using call_number = std::uint64_t;
@@ -61,6 +62,8 @@ struct hub_options {
   std::shared_ptr<memory_budget> budget = std::make_shared<memory_budget>();
   std::size_t max_connections = 20'000;  ///< the size of the table that tokens share
   health_source monitoring{};            ///< if set, the hub serves the pages of `--http` instead of the API
+  /// Receives the duration of each authenticated request to a route, except for streams and long polls.
+  std::function<void(const route&, duration)> observe_latency{};
 };
 
 /// Calls its function once when the time has come that it was set to last.

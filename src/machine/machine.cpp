@@ -231,6 +231,7 @@ applied machine::apply(log_index index, term_number term, command c) {
   }
   turn t{index,          term,    globals_.last_stamp,  c.session, c.seq, max_, out.happened, data_,
          globals_.level, lived(), globals_.grants_ahead};
+  t.is_measured = t.term == measured_term_;
   if (level_of(c.body) > globals_.level)
     out.result =
         refuse(errc::unavailable, "not all members support this operation yet: upgrade the cluster's other nodes");

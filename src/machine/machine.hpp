@@ -65,6 +65,9 @@ class machine {
   std::size_t unsaved() const;
   /// Those of them that are jobs: a small command changes one, and it is written with all its parameters.
   std::size_t unsaved_jobs() const { return jobs_.unsaved(); }
+  /// Records queue latencies for the entries of this term. Only its leader calls this, so no entry is measured twice,
+  /// either by another node or in a replay.
+  void measure_term(term_number term) { measured_term_ = term; }
 
   // ---- what stands there; references and pointers are valid until the next apply ----
   const global_record& globals() const;
@@ -180,6 +183,7 @@ class machine {
   queue_table queues_;
   std::vector<write> data_;  ///< records that are on disk alone, since the last take_writes
   counters stats_;
+  std::optional<term_number> measured_term_;
 };
 
 }  // namespace coterie::machine

@@ -126,6 +126,9 @@ void queue::end_session(turn& t, session_epoch session, const std::vector<std::u
 void queue::end_delivery(turn& t, const entry_card& c, entry_end&& e, std::string_view why_lost) {
   deliveries_.remove(c, deadline_of(c, t.max));
   if (c.details.fate == entry_fate::timed_out) e = {.what = work_outcome::failed, .message = c.error};
+  const bool has_outcome = e.what != work_outcome::handed_back && e.what != work_outcome::lost;
+  if (t.is_measured && has_outcome && c.details.started != wall_time())
+    handler_time_.observe(t.lived - c.details.started);
   if (c.details.fate == entry_fate::cancelled)
     finish(t, lanes_.extract(c.id), entry_fate::cancelled);
   else if (e.what == work_outcome::handed_back)

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/histogram.hpp"
 #include "machine/queue_deliveries.hpp"
 #include "machine/queue_lanes.hpp"
 #include "machine/registry.hpp"
@@ -80,6 +81,10 @@ class queue {
   void collect(std::vector<write>&);
   std::size_t unsaved() const { return 1 + texts_.size() + lanes_.unsaved(); }
 
+  /// These are local to this node and not part of the replicated state: see machine::measure_term().
+  const histogram& wait_time() const { return wait_time_; }
+  const histogram& handler_time() const { return handler_time_; }
+
  private:
   bool may_deliver(const turn&);
   void deliver(turn&, std::uint64_t id, session_epoch);
@@ -104,6 +109,7 @@ class queue {
   void count_done(wall_time lived);
 
   queue_lanes lanes_;
+  histogram wait_time_, handler_time_;
   queue_deliveries deliveries_;
   std::optional<wall_time> resume_at_;  // when serve() may get further than last time; not replicated
   std::map<std::uint64_t, std::shared_ptr<const entry_text>> texts_;  // until they are collected, or the entry is over

@@ -156,6 +156,7 @@ void queue::deliver(turn& t, std::uint64_t id, session_epoch session) {
   auto& worker = r.workers.at(session);
   auto& c = lanes_.take(id);
   ++r.takings;
+  if (t.is_measured) wait_time_.observe(t.lived - c.due);
   c.session = session;
   c.fence = worker.served = lanes_.tick(t);
   if (t.level >= level_with::queue_control) {

@@ -28,6 +28,7 @@ struct turn {
   wall_time lived;           ///< the stamp without leaps: only time that passed makes anything older by it
   std::uint64_t ahead = 0;   ///< a copy of global_record::grants_ahead
   std::uint64_t fences = 0;  ///< handed out in this entry
+  bool is_measured = false;  ///< See machine::measure_term(). It differs between nodes, so no state may depend on it.
 
   grant_id grant() const { return grant_id(index.value + ahead); }
   std::uint64_t next_fence() { return fence_of(log_index(grant().value), fences++); }

@@ -1,5 +1,6 @@
 #include "render/metrics.hpp"
 
+#include <limits>
 #include <map>
 #include <sstream>
 #include <string_view>
@@ -31,6 +32,17 @@ class families {
   void total(const char* name, const char* help, std::uint64_t n, labels l) {
     add(std::string("coterie_") + name + "_total", help, MetricType::Counter, std::move(l)).counter.value =
         static_cast<double>(n);
+  }
+  void durations(const char* name, const char* help, const histogram& h, labels l = {}) {
+    auto& out = add(std::string("coterie_") + name + "_seconds", help, MetricType::Histogram, std::move(l)).histogram;
+    out.sample_sum = h.sum_seconds();
+    for (std::size_t i = 0; i < h.counts().size(); ++i) {
+      out.sample_count += h.counts()[i];
+      auto& bucket = out.bucket.emplace_back();
+      bucket.cumulative_count = out.sample_count;
+      bucket.upper_bound = i < histogram::bounds.size() ? std::chrono::duration<double>(histogram::bounds[i]).count()
+                                                        : std::numeric_limits<double>::infinity();
+    }
   }
   /// Adds `n` to a counter and its alias. The first call for a counter sets its help text.
   void counter(std::string_view counted, std::string_view description, std::uint64_t n) {
@@ -82,10 +94,32 @@ void add_queue(families& f, const wire::queue_info& q) {
           std::chrono::duration<double>(q.oldest).count(), l);
   f.gauge("queue_warning", "1 if the queue has a warning, such as for its length or age, otherwise 0",
           q.warning.empty() ? 0 : 1, l);
+  f.gauge("queue_paused", "1 if the queue is paused, otherwise 0", q.controls.paused ? 1 : 0, l);
+  f.gauge("queue_finished", "Completed, cancelled and expired entries that are kept for the result TTL",
+          number(q.finished), l);
   f.total("queue_added", "Entries added since the queue was created", q.totals.added, l);
   f.total("queue_done", "Queue entries completed successfully", q.totals.done, l);
   f.total("queue_failed", "Failed attempts to process a queue entry", q.totals.failed, l);
   f.total("queue_expired", "Queue entries dropped because they expired before delivery", q.totals.expired, l);
+  f.total("queue_cancelled", "Queue entries that were cancelled, or purged while active", q.totals.cancelled, l);
+  f.total("queue_timed_out", "Deliveries that exceeded their handler timeout", q.totals.timed_out, l);
+}
+
+void add_latencies(families& f, const wire::latencies& all) {
+  f.durations("fsync_duration", "Time to write a batch to this node's write-ahead log and sync it", all.fsync);
+  f.durations("commit_duration", "Time from submitting a command on this node until it is committed and applied here",
+              all.commit);
+  f.durations("lock_wait", "Time from a request to this node until the lock, permit or leadership is granted",
+              all.lock_wait);
+  for (const auto& r : all.routes)
+    f.durations("api_request_duration", "Time to answer an HTTP API request, excluding streams and long polls",
+                r.requests, {{"method", r.method}, {"route", r.route}});
+  for (const auto& q : all.queues) {
+    const labels l{{"queue", q.queue}};
+    f.durations("queue_wait", "Time from when an entry is due until its delivery, recorded by the leader", q.wait, l);
+    f.durations("queue_handler_duration", "Time from a delivery until its outcome, recorded by the leader", q.handler,
+                l);
+  }
 }
 
 // Prometheus has a label `job` of its own.
@@ -113,7 +147,7 @@ constexpr auto gauges_among_counters = std::to_array<std::string_view>(
 
 std::string metrics(const wire::status_info& s, const wire::member_list& all,
                     const std::vector<wire::queue_info>& queues, const std::vector<wire::job_success>& jobs,
-                    std::uint64_t client_sessions) {
+                    std::uint64_t client_sessions, const wire::latencies* measured_latencies) {
   families f;
   f.gauge("node_info", "Always 1; the labels identify the node, its cluster and its version", 1,
           {{"node", s.node}, {"cluster", s.cluster}, {"version", s.version}});
@@ -165,6 +199,7 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all,
   f.gauge("budget_used_bytes", "The part of the memory budget that is reserved or in use", present(budget_used));
   f.gauge("budget_waiting", "Requests that are waiting for the memory budget", present(budget_waiting));
   for (const auto& q : queues) add_queue(f, q);
+  if (measured_latencies != nullptr) add_latencies(f, *measured_latencies);
   for (const auto& j : jobs) add_job(f, j);
   for (const auto& c : known_counters) f.counter(c.name, c.help, 0);
   for (const auto& [name, n] : s.counters)

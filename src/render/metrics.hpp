@@ -12,6 +12,7 @@ namespace coterie::render {
 inline constexpr const char* metrics_type = "text/plain; version=0.0.4; charset=utf-8";
 
 std::string metrics(const wire::status_info&, const wire::member_list&, const std::vector<wire::queue_info>& = {},
-                    const std::vector<wire::job_success>& = {}, std::uint64_t client_sessions = 0);
+                    const std::vector<wire::job_success>& = {}, std::uint64_t client_sessions = 0,
+                    const wire::latencies* = nullptr);
 
 }  // namespace coterie::render

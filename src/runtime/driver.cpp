@@ -559,6 +559,10 @@ void driver::impl::perform(std::vector<engine::action>& todo) {
 
 void driver::impl::answer(engine::answer& a) {
   // What the engine can't know.
+  if (auto* services = std::get_if<wire::services_info>(&a.what); services != nullptr && services->measured) {
+    if (disk_thread) services->measured->fsync = disk_thread->sync_latency();
+    if (api) services->measured->routes = api->latencies();
+  }
   if (auto* s = std::get_if<wire::status_info>(&a.what)) {
     const auto now = read_clocks();
     s->clocks = {now.steady.time_since_epoch().count(), now.boot.time_since_epoch().count()};

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.hpp"
+#include "runtime/clocks.hpp"
 #include "threads/threads.hpp"
 
 namespace coterie::runtime {
@@ -51,6 +52,11 @@ void store_thread::submit(std::vector<task> tasks) {
     wake = idle && urgent_;
   }
   if (wake) more_.notify_one();
+}
+
+histogram store_thread::sync_latency() {
+  const std::scoped_lock lock(mutex_);
+  return sync_latency_;
 }
 
 void store_thread::run() {
@@ -111,7 +117,13 @@ std::size_t store_thread::write_some(std::vector<task>& todo, std::size_t first)
     last = w->sequence;
   }
   ++steps_;
+  const auto began = read_steady();
   if (!check(store_->write(batches, sync))) return i;
+  if (sync) {
+    const auto took = read_steady() - began;
+    const std::scoped_lock lock(mutex_);
+    sync_latency_.observe(took);
+  }
   if (awaited) {
     sink_({engine::written{last}});
     std::this_thread::yield();  // the loop was woken, perhaps on this processor

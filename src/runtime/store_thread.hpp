@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/histogram.hpp"
 #include "engine/seam.hpp"
 #include "store/store.hpp"
 #include "threads/worker_thread.hpp"
@@ -37,6 +38,8 @@ class store_thread {
 
   /// Never blocks on the disk. The engine bounds what is under way. All of one call is seen at once by the thread.
   void submit(std::vector<task>);
+  /// Returns the durations of the synced writes. Any thread may call it.
+  histogram sync_latency();
 
  private:
   struct range_read {
@@ -79,6 +82,7 @@ class store_thread {
   std::size_t quiet_bytes_ = 0;  // quiet bytes in queue_; under mutex_
   bool urgent_ = false;          // something in queue_ may not wait; under mutex_
   bool stop_ = false;            // under mutex_
+  histogram sync_latency_;       // under mutex_
 
   // Reads have their own thread, so that a long one never delays a synced write.
   worker_thread<range_read> reads_;

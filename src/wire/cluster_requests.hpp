@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -14,6 +15,7 @@
 #include "swim/types.hpp"
 #include "wire/client_requests.hpp"
 #include "wire/job_requests.hpp"
+#include "wire/latencies.hpp"
 #include "wire/lock_requests.hpp"
 #include "wire/message_requests.hpp"
 #include "wire/operation.hpp"
@@ -165,6 +167,8 @@ struct services_info {
   std::vector<queue_info> queues{};            ///< all of them, without what runs here
   std::uint64_t clients = 0;
   std::vector<client_info> oldest_clients{};
+  /// The engine and then its driver fill this in for /metrics. It is never encoded, so it is null in other processes.
+  std::shared_ptr<latencies> measured{};
 };
 
 /// Versions by name.

@@ -354,6 +354,7 @@ bool replica::apply_commands(const raft::entry& e) {
         e.index);
     return false;
   }
+  if (core_.leader() == ctx_.self) machine_.measure_term(core_.current_term());
   if (applied_.empty()) applied_.reserve(commands->size());
   for (auto& c : *commands) {
     used_ = used_ || !is_routine(c.body);

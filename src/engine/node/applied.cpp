@@ -83,7 +83,10 @@ void node::on_happening(const machine::happening& h) {
                    activities.look(x.node);
                    leadership.on_activity_changed(x.node);
                  },
-                 [&](const machine::lock_granted& x) { locks.on_granted(x); },
+                 [&](const machine::lock_granted& x) {
+                   locks.on_granted(x);
+                   client_locks.on_granted(x.holder);
+                 },
                  [&](const machine::lock_waited& x) { locks.on_waited(x); },
                  [&](const machine::lock_broken& x) { locks.on_broken(x); },
                  [&](const machine::run_claimed& x) { jobs.on_claimed(x); },
@@ -105,6 +108,7 @@ void node::on_happening(const machine::happening& h) {
                  [&](const machine::client_changed& x) {
                    leadership.on_client_changed(x);
                    client_lists.on_changed(x);
+                   if (x.has_ended()) client_locks.on_client_ended(x.epoch);
                  },
                  [&](const machine::token_changed&) { tokens.on_changed(replica->machine()); },
                  [&](const machine::member_changed& x) {

@@ -26,6 +26,7 @@ void node::on_client_call(call& c, duration timeout) {
                  [&](wire::client_update& x) { submit(x.update); },
                  [&](wire::client_acquire& x) { client_locks.acquire(id, header, x, ctx.now.steady + timeout); },
                  [&](wire::client_release& x) {
+                   client_locks.on_withdrawn(header.session, x.request);
                    submit(machine::lock_cancel{x.name, x.request});
                  },
                  [&](wire::client_work& x) { submit(std::move(x.work)); },

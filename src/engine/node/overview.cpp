@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -24,6 +25,19 @@ constexpr std::uint16_t tells_since = 2;  // feature level
 std::uint64_t ms_between(instant then, instant now) {
   return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now - then).count());
 }
+
+// Prometheus misses the first increase of a series that does not start at zero. Empty histograms are therefore
+// included, unless there are so many queues that they would bloat every scrape.
+wire::latencies latencies_of(const context& ctx, const std::optional<replica>& r) {
+  constexpr std::size_t few_queues = 100;
+  wire::latencies out{.commit = ctx.commit_latency, .lock_wait = ctx.lock_wait};
+  if (!r) return out;
+  const auto& all = r->machine().queues().all();
+  for (const auto& [name, q] : all)
+    if (all.size() <= few_queues || !q.wait_time().empty() || !q.handler_time().empty())
+      out.queues.push_back({name, q.wait_time(), q.handler_time()});
+  return out;
+}
 }  // namespace
 
 void overview::get(call_id id, const std::optional<replica>& r) {
@@ -39,6 +53,7 @@ void overview::get(call_id id, const std::optional<replica>& r) {
     out.clients = r->machine().clients().all().size();
     out.oldest_clients = page_of_clients({.max = max_shown}, r->machine(), all_.names).clients;
   }
+  out.measured = std::make_shared<wire::latencies>(latencies_of(ctx_, r));
   add_caches(out);
   for (const auto& [who, h] : reports_) out.heard[all_.names.of(who)] = ms_between(h.at, ctx_.now.steady);
   out.events = all_.events.last(max_events);

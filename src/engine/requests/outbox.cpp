@@ -100,12 +100,13 @@ void outbox::erase(std::map<ticket, item>::iterator it) {
 }
 
 void outbox::submit_quietly(machine::command_body body) {
-  queue_[ticket(++ctx_.last_ticket)] = {.body = std::move(body), .deadline = never, .wanted = false};
+  queue_[ticket(++ctx_.last_ticket)] = {
+      .body = std::move(body), .deadline = never, .queued = ctx_.now.steady, .wanted = false};
 }
 
 ticket outbox::submit_in_any_case(machine::command_body body) {
   const ticket id(++ctx_.last_ticket);
-  queue_[id] = {.body = std::move(body), .deadline = never};
+  queue_[id] = {.body = std::move(body), .deadline = never, .queued = ctx_.now.steady};
   return id;
 }
 
@@ -280,6 +281,7 @@ void outbox::on_refused(const wire::forward_refused& r) {
 }
 
 void outbox::finish(std::map<ticket, item>::iterator it, machine::answer a, bool is_applied) {
+  if (is_applied) ctx_.commit_latency.observe(ctx_.now.steady - it->second.queued);
   if (it->second.wanted) answers_.push_back({it->first, it->second.seq, std::move(a), is_applied});
   if (it->second.seq) {
     by_seq_.erase(it->second.seq);

@@ -25,6 +25,7 @@
 #include "runtime/doors/api_mail.hpp"
 #include "runtime/doors/control_names.hpp"
 #include "runtime/doors/process_identity.hpp"
+#include "runtime/doors/route_latencies.hpp"
 #include "runtime/start.hpp"
 #include "secure/safe_file.hpp"
 #include "threads/threads.hpp"
@@ -46,22 +47,19 @@ std::size_t most_api_clients() {
 
 std::size_t max_monitoring_clients() { return std::clamp<std::size_t>(most_api_clients() / 4, 2, 128); }
 
-std::string user_at(int fd) {
-  ucred who{};
-  socklen_t size = sizeof who;
-  return ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &size) == 0 ? fmt::format("uid {}", who.uid) : "uid ?";
-}
-
-int pid_at(int fd) {
-  ucred who{};
-  socklen_t size = sizeof who;
-  return ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &size) == 0 ? who.pid : 0;
-}
-
 std::string address_at(int fd) {
   asio::ip::tcp::endpoint e;
   auto size = static_cast<socklen_t>(e.capacity());
   return ::getpeername(fd, e.data(), &size) == 0 ? net::to_address(e).str() : "?";
+}
+
+/// Identifies the peer of a connection. Only Unix sockets have a role.
+gateway::door entrance_at(int fd, std::optional<machine::role> role, bool is_surplus) {
+  if (!role) return {address_at(fd), role, is_surplus, 0};
+  ucred who{};
+  socklen_t size = sizeof who;
+  if (::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &size) != 0) return {"uid ?", role, is_surplus, 0};
+  return {fmt::format("uid {}", who.uid), role, is_surplus, who.pid};
 }
 
 }  // namespace
@@ -85,6 +83,7 @@ class api_server::impl final : gateway::surroundings {
     if (mail_.add(from, what, last)) read_mail_soon();
   }
   address port;
+  route_latencies latencies;
 
  private:
   struct door {
@@ -198,9 +197,11 @@ result<void> api_server::impl::open(int own) {
     port = at->at;
     take(doors_.emplace_back(door{any_socket::acceptor(io_), std::nullopt}), at->fd);
   }
-  hub_.emplace(static_cast<surroundings&>(*this),
-               gateway::hub_options{node_.session_ttl, opt_.names, opt_.audit, bool(opt_.port), random_word(),
-                                    node_.budget, std::max(most_api_clients(), kept_for_sockets) - kept_for_sockets});
+  hub_.emplace(
+      static_cast<surroundings&>(*this),
+      gateway::hub_options{node_.session_ttl, opt_.names, opt_.audit, bool(opt_.port), random_word(), node_.budget,
+                           std::max(most_api_clients(), kept_for_sockets) - kept_for_sockets, nullptr,
+                           [this](const gateway::route& r, duration took) { latencies.observe(r, took); }});
   thread_ = start_thread("coterie-api", [this] { run(); });
   return {};
 }
@@ -332,9 +333,7 @@ void api_server::impl::admit(const door& d, any_socket::socket s) {
       !evicts && (clients_.size() - refused_.size() + (d.role ? 0 : kept_for_sockets) >= most_api_clients() ||
                   net::few_descriptors_left(fd, 2 * most_refused));
   if (is_surplus && refused_.size() >= most_refused) refused_.front()->on_over();
-  auto& c = clients_.emplace_back(
-      *this, std::move(s),
-      gateway::door{d.role ? user_at(fd) : address_at(fd), d.role, is_surplus, d.role ? pid_at(fd) : 0});
+  auto& c = clients_.emplace_back(*this, std::move(s), entrance_at(fd, d.role, is_surplus));
   c.place = std::prev(clients_.end());
   if (is_surplus) refused_.push_back(&c);
   if (!d.role) c.stream->monitor_peer();
@@ -367,6 +366,7 @@ api_server::~api_server() = default;
 void api_server::listen(int own) { impl_->listen(own); }
 void api_server::look_at_certificate() { impl_->look_at_certificate(); }
 void api_server::on_passive(bool is) { impl_->on_passive(is); }
+std::vector<wire::route_latency> api_server::latencies() const { return impl_->latencies.snapshot(); }
 const address& api_server::port() const { return impl_->port; }
 
 void api_server::on_halted() {

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/log.hpp"
 #include "base/memory_budget.hpp"
@@ -15,6 +16,7 @@
 #include "gateway/monitoring.hpp"
 #include "runtime/api_options.hpp"
 #include "runtime/lease_page.hpp"
+#include "wire/latencies.hpp"
 
 namespace coterie::runtime {
 
@@ -51,6 +53,7 @@ class api_server {
   void on_passive(bool is);
   /// With the real port; empty when there is none.
   const address& port() const;
+  std::vector<wire::route_latency> latencies() const;
 
  private:
   class impl;

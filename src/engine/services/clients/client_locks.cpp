@@ -14,6 +14,8 @@ void client_locks::acquire(call_id id, const machine::client_header& header, con
   if (const auto ok = machine::check(command, ctx_.opt->limits); !ok) return ctx_.reply(id, ok.error());
   if (inquiring_.size() + awaiting_return_.size() >= ctx_.opt->max_calls)
     return ctx_.refuse(id, errc::limit, "too many lock requests are pending on this node: try again later");
+  if (requested_at_.size() < ctx_.opt->max_calls)
+    requested_at_.try_emplace({header.session, header.seq}, ctx_.now.steady);
   proceed({id, header, std::move(command), deadline});
 }
 
@@ -28,7 +30,10 @@ void client_locks::proceed(attempt a) {
   machine::command_body body = a.command;
   body.client = a.header;
   const auto submitted = outbox_.submit(std::move(body), a.deadline);
-  if (!submitted) return ctx_.reply(a.call, submitted.error());
+  if (!submitted) {
+    on_withdrawn(a.header.session, a.header.seq);
+    return ctx_.reply(a.call, submitted.error());
+  }
   submitted_.emplace(submitted->id, std::move(a));
 }
 
@@ -66,7 +71,10 @@ bool client_locks::on_answer(const outbox::answered& result) {
   const auto& m = replica_->machine();
   if (result.what.code == errc::unavailable && a.command.needs_unused_grant() && m.caching_node(a.command.name)) {
     proceed(std::move(a));
-  } else if (announce_client_outcome(ctx_, a.call, result, replica_->core().applied())) {
+    return true;
+  }
+  if (!result.what.ok()) on_withdrawn(a.header.session, a.header.seq);
+  if (announce_client_outcome(ctx_, a.call, result, replica_->core().applied())) {
     // The stored answer of a retried request may be outdated.
     if (result.what.ok())
       ctx_.reply(a.call, wire::client_lock{a.header.seq, m.fence_held(a.command.name, a.header.session, a.header.seq)});
@@ -74,6 +82,15 @@ bool client_locks::on_answer(const outbox::answered& result) {
       ctx_.refuse(a.call, result.what.code, result.what.text);
   }
   return true;
+}
+
+void client_locks::on_granted(const machine::lock_holder& holder) {
+  if (const auto since = requested_at_.extract({holder.session, holder.request}))
+    ctx_.lock_wait.observe(ctx_.now.steady - since.mapped());
+}
+
+void client_locks::on_client_ended(session_epoch session) {
+  requested_at_.erase(requested_at_.lower_bound({session, {}}), requested_at_.lower_bound({session.next(), {}}));
 }
 
 }  // namespace coterie::engine

@@ -4,6 +4,7 @@
 
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "engine/context.hpp"
@@ -25,6 +26,12 @@ class client_locks {
   void retry();
   bool waits() const { return !awaiting_return_.empty(); }
 
+  /// These end the measurement of a request's wait. Only a grant is recorded in context::lock_wait.
+  void on_granted(const machine::lock_holder&);
+  void on_withdrawn(session_epoch session, request_seq request) { requested_at_.erase({session, request}); }
+  void on_client_ended(session_epoch);
+  void on_installed() { requested_at_.clear(); }
+
  private:
   struct attempt {
     call_id call;
@@ -42,6 +49,7 @@ class client_locks {
   std::map<ticket, attempt> submitted_;
   std::map<inquiry_id, attempt> inquiring_;
   std::vector<attempt> awaiting_return_;  // semaphores whose name is still cached as a lock
+  std::map<std::pair<session_epoch, request_seq>, instant> requested_at_;  // at most options::max_calls
 };
 
 }  // namespace coterie::engine

@@ -87,6 +87,7 @@ void lock_callers::stay(call_id id, instant until) {
 // ---- who holds -----------------------------------------------------------------------------------------------------
 
 void lock_callers::hand_over(call_id id, waiter w, std::uint64_t fence, bool keep) {
+  ctx_.lock_wait.observe(ctx_.now.steady - w.since);
   const auto d = session_.validity();
   hold h;
   h.name = w.in->first;

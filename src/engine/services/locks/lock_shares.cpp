@@ -237,6 +237,7 @@ void lock_shares::tend(shares::iterator it) {
   if (s.told == instant::min()) {
     if (session_.left() < session_.ttl() / 2) return session_.hurry();
     held_.emplace(std::pair(s.what.name, s.fence), id);
+    ctx_.lock_wait.observe(ctx_.now.steady - s.since);
     ctx_.reply(id,
                wire::lock_granted{s.fence, session_.epoch(), d.steady.time_since_epoch().count(),
                                   d.boot.time_since_epoch().count(), false},
