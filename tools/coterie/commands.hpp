@@ -243,7 +243,7 @@ int journal_consumers(const common&, const std::string& name, const std::string&
 int journal_allow(const common&, const std::string& name, std::uint32_t characters);
 int journal_process(const common&, const journal_process_options&);
 
-// ---- queue.cpp, queue_work.cpp: see commands/queue.hpp
+// ---- queues: see commands/queue.hpp and commands/queue_entries.hpp
 
 // ---- kv.cpp
 struct kv_change {
@@ -253,12 +253,19 @@ struct kv_change {
   std::uint64_t fence = 0;
   std::string ttl;  ///< empty = for ever
 };
+struct addressed_message {
+  std::string target, type, message;  ///< The target is a queue or a journal.
+};
 /// Keys with their revision, value or amount.
 struct kv_step_options {
   std::vector<std::pair<std::string, std::uint64_t>> conditions;
   std::vector<std::string> prefixes, removed;
   std::vector<std::pair<std::string, std::string>> values;
   std::vector<std::pair<std::string, std::int64_t>> amounts;
+  std::vector<addressed_message> entries, appends;
+  machine::queue_item item;                    ///< The options of all `entries`.
+  bool if_current = false, completes = false;  ///< Both refer to the delivery that the environment names.
+  std::string result;                          ///< - = standard input
 };
 int kv_get(const common&, const std::string& key, const stale_options&);
 int kv_put(const common&, const std::string& key, const std::string& value, const kv_change&);  ///< - = standard input

@@ -1,41 +1,20 @@
 // The kv store from the shell.
 #include <algorithm>
-#include <array>
-#include <cerrno>
 #include <cstddef>
-
-#include <unistd.h>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "commands.hpp"
+#include "commands/queue_environment.hpp"
+#include "machine/limits.hpp"
 #include "node/restarts.hpp"
 #include "shell/output.hpp"
+#include "shell/text.hpp"
 
 namespace coterie::command {
 
 namespace {
-
-/// Byte for byte.
-std::string standard_input() {
-  constexpr std::size_t most = machine::most_value_bytes;
-  std::string all;
-  std::array<char, 4096> part{};
-  for (;;) {
-    const auto n = ::read(STDIN_FILENO, part.data(), part.size());
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) throw command_error(failed, "can't read standard input: " + reason(errno));
-    if (n == 0) return all;
-    all.append(part.data(), static_cast<std::size_t>(n));
-    if (all.size() > most)
-      throw command_error(
-          failed,
-          fmt::format(
-              "the value is longer than {} bytes: store the data elsewhere, and use a reference to it as the value",
-              most));
-  }
-}
 
 std::optional<machine::lock_guard> guard_of(const kv_change& o) {
   return o.lock.empty() ? std::nullopt : std::optional(machine::lock_guard{o.lock, o.fence});
@@ -68,7 +47,13 @@ wire::kv_set change(const common& c, const std::string& key, std::optional<std::
 }
 
 wire::kv_stepped take_step(const common& c, const machine::step_kv& step) {
-  const auto s = c.connect().ask(wire::step_kv{step}, c.patience());
+  const auto level = step.traits().level;
+  auto node = level < level_with::cross_service_transactions
+                  ? c.connect()
+                  : c.connect_since(level,
+                                    "this node's version does not support queues and journals in transactions: upgrade "
+                                    "it to 0.4.0 or later");
+  const auto s = node.ask(wire::step_kv{step}, c.patience());
   if (s.done) return s;
   const auto& condition = step.conditions.at(static_cast<std::size_t>(s.gives));
   has_other_revision(condition.key, s.revision, condition.revision);
@@ -78,6 +63,22 @@ wire::kv_stepped take_step(const common& c, const machine::kv_op& op, const kv_c
   machine::step_kv step{{}, {op}, guard_of(o)};
   if (o.revision) step.conditions.push_back({op.key, *o.revision});
   return take_step(c, step);
+}
+
+void add_queue_and_journal_parts(const kv_step_options& parts, machine::step_kv& step) {
+  auto item = parts.item;
+  inherit_traceparent(item);
+  for (const auto& m : parts.entries) {
+    item.type = m.type;
+    item.message = m.message;
+    step.entries.push_back({m.target, item});
+  }
+  for (const auto& m : parts.appends) step.appends.push_back({m.target, m.type, m.message});
+  if (!parts.completes && !parts.if_current) return;
+  step.delivery = inherited_delivery(parts.completes ? "--complete" : "--if-current");
+  step.delivery->completes = parts.completes;
+  step.delivery->result =
+      parts.result == "-" ? read_standard_input("result", machine::limits{}.result_bytes) : parts.result;
 }
 
 }  // namespace
@@ -98,7 +99,7 @@ int kv_get(const common& c, const std::string& key, const stale_options& o) {
 
 int kv_put(const common& c, const std::string& key, const std::string& value, const kv_change& o) {
   const auto lasts = ttl_of(o);
-  auto text = value == "-" ? standard_input() : value;
+  auto text = value == "-" ? read_standard_input("value", machine::most_value_bytes) : value;
   // Nodes of earlier versions know no steps.
   const auto revision =
       lasts == ms(0)
@@ -135,13 +136,16 @@ int kv_take_step(const common& c, const kv_step_options& parts, const kv_change&
   for (const auto& key : parts.removed) step.ops.push_back({kv_action::remove, key});
   for (const auto& [key, value] : parts.values) step.ops.push_back({kv_action::put, key, value, 0, lasts});
   for (const auto& [key, amount] : parts.amounts) step.ops.push_back({kv_action::add, key, {}, amount, lasts});
-  if (step.ops.empty())
-    throw command_error(wrong_usage, "a transaction needs a change: specify --put, --add, --remove or --remove-prefix");
-  const auto revision = take_step(c, step).revision;
-  if (c.as_json)
-    print(json{{"revision", revision}});
-  else
-    print_text(fmt::format("{}\n", revision));
+  add_queue_and_journal_parts(parts, step);
+  if (step.ops.empty() && step.additions() == 0 && !parts.completes)
+    throw command_error(wrong_usage,
+                        "a transaction needs a change: specify --put, --add, --remove, --remove-prefix, --enqueue, "
+                        "--append or --complete");
+  const auto s = take_step(c, step);
+  json j{{"revision", s.revision}};
+  for (std::size_t i = 0; i < s.ids.size(); ++i)
+    j[i < step.entries.size() ? "enqueued" : "appended"].push_back(s.ids[i]);
+  c.as_json ? print(j) : print_text(fmt::format("{}\n", s.revision));
   return ok;
 }
 

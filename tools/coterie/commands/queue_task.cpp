@@ -8,22 +8,25 @@
 
 #include <fmt/format.h>
 
+#include "commands/queue_environment.hpp"
+#include "machine/limits.hpp"
+
 namespace coterie::command {
 
 bool queue_task::can_begin(std::chrono::nanoseconds grace) const {
   return !command_ && !stopped_ && until_.left() > grace;
 }
 
-void queue_task::begin(const queue_work_options& o, const watcher& w, shared_output& output) {
+void queue_task::begin(const queue_work_options& o, const std::filesystem::path& socket, const watcher& w,
+                       shared_output& output) {
   const auto line = to_json(o.name, entry_).dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
   std::string().swap(entry_.item.message);  // what this process has makes each fork slower
   spawn_options s;
   s.command = o.command;
-  s.environment = {{"COTERIE_QUEUE", o.name},
-                   {"COTERIE_ENTRY", std::to_string(entry_.id)},
-                   {"COTERIE_ATTEMPT", std::to_string(entry_.attempt)},
-                   {"COTERIE_FENCE", std::to_string(entry_.fence)}};
+  s.environment = delivery_environment(o.name, entry_, socket);
   command_.emplace(std::move(s), line, w, output);
+  // The extra byte lets the cluster discard an oversized result instead of storing a part of it.
+  if (o.stores_result) command_->capture_output(machine::limits{}.result_bytes + 1);
 }
 
 void queue_task::renew(clock_pair until) {
@@ -61,6 +64,7 @@ std::optional<machine::entry_end> queue_task::outcome(bool look) {
   const auto status = look || stopped_ ? command_->ended() : std::nullopt;
   if (!status) return std::nullopt;
   end.what = *status == 0 ? done : *status == EX_DATAERR ? refused : stopped_ ? handed_back : failed;
+  if (end.what == done) end.message = command_->captured_output();
   if (end.what == done || end.what == handed_back) return end;
   end.message = command_->last_line();
   if (end.message.empty()) end.message = fmt::format("exit status {}", *status);

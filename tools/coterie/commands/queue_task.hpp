@@ -15,6 +15,7 @@ class queue_task {
  public:
   queue_task(wire::queue_entry e, clock_pair until) : entry_(std::move(e)), until_(until) {}
 
+  std::uint64_t id() const { return entry_.id; }
   std::uint64_t fence() const { return entry_.fence; }
   /// Null until it has begun.
   piped_command* command() { return command_ ? &*command_ : nullptr; }
@@ -22,7 +23,7 @@ class queue_task {
   /// It has not begun, and more than the grace is left of its lease.
   bool can_begin(std::chrono::nanoseconds grace) const;
   /// Throws command_error when the command can't be started.
-  void begin(const queue_work_options&, const watcher&, shared_output&);
+  void begin(const queue_work_options&, const std::filesystem::path& socket, const watcher&, shared_output&);
   void renew(clock_pair until);
   /// The command gets SIGTERM, or never begins.
   void stop();

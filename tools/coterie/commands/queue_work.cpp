@@ -209,12 +209,21 @@ class shift {
       for (auto& t : w.tasks) t.renew(until);
     } else if (const auto* stop = std::get_if<wire::stop_entry>(&a.what)) {
       for (auto& t : w.tasks)
-        if (t.fence() == stop->fence) t.lose();
+        if (t.fence() == stop->fence) on_stop(t);
     } else if (const auto* f = std::get_if<failure>(&a.what)) {
       lose(w, error_of(*f));
     } else if (a.last) {
       lose(w, command_error(no_node, "the node has stopped this worker"));
     }
+  }
+
+  /// The task reports its outcome only when the command has exited, so its slot and its group stay occupied until then.
+  void on_stop(queue_task& t) {
+    if (t.command() != nullptr)
+      say(fmt::format(
+          "stopping the command for entry {}: the entry was cancelled or has timed out, or the node is giving it up",
+          t.id()));
+    t.lose();
   }
 
   /// One in a turn: starting takes a while. Entries that are lost still count while their commands end.
@@ -230,14 +239,14 @@ class shift {
     if (next == nullptr || running >= opt_.at_a_time) return;
     wake_in(0ns);
     try {
-      next->begin(opt_, at_.children, at_.output);
+      next->begin(opt_, calls_.front().node.socket(), at_.children, at_.output);
     } catch (const command_error& e) {
       end_by(e);
     }
   }
 
   void report(work_call& w, const machine::entry_end& end) {
-    if (!end.message.empty())
+    if (end.what != machine::work_outcome::done && !end.message.empty())
       say(fmt::format("entry {} {}: {}", end.id, end.what == machine::work_outcome::refused ? "is rejected" : "failed",
                       visible(end.message)));
     const auto call = send(w, wire::end_entry{opt_.name, end});
@@ -305,9 +314,10 @@ int queue_work(const common& c, const queue_work_options& o) {
   ::signal(SIGTSTP, SIG_IGN);  // the commands would go on, and nobody would end them with their lease
   raise_descriptor_limit();
   workplace at;
-  const int status = through_restarts([&] { return connect_for_queues(c); },
-                                      {"entries that were active will be delivered again", &at.signals, true},
-                                      [&](client& node) { return shift(c, o, at).run(node); });
+  const int status =
+      through_restarts([&] { return o.stores_result ? connect_for_queue_control(c) : connect_for_queues(c); },
+                       {"entries that were active will be delivered again", &at.signals, true},
+                       [&](client& node) { return shift(c, o, at).run(node); });
   const int s = status == ok ? finish_output(at) : 0;
   return s != 0 ? 128 + s : status;
 }

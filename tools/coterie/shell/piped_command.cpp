@@ -97,6 +97,7 @@ void piped_command::stream::read() {
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
     if (n <= 0) return from.close();
     const std::string_view part(room.data(), static_cast<std::size_t>(n));
+    captured += part.substr(0, max_captured - captured.size());
     rest += part;
     if (const auto end = part.rfind('\n'); end != part.npos)
       give(rest.size() - part.size() + end + 1);

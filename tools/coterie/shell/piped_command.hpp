@@ -41,6 +41,9 @@ class piped_command {
   std::optional<int> ended();
   /// The beginning of the last line that says something: of its standard error, else of its output.
   std::string last_line() const;
+  /// Keeps a copy of the first `max` bytes of its standard output. Call it before pass_on().
+  void capture_output(std::size_t max) { out_.max_captured = max; }
+  const std::string& captured_output() const { return out_.captured; }
 
  private:
   /// Closes it at the end.
@@ -59,6 +62,8 @@ class piped_command {
     descriptor from{};
     std::string rest{};  ///< of a line without its end
     std::string last{};
+    std::string captured{};
+    std::size_t max_captured = 0;
   };
 
   const watcher& watcher_;

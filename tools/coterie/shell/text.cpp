@@ -107,6 +107,24 @@ void text_decoder::convert(std::string& to) {
   rest_.erase(0, at);
 }
 
+std::string read_standard_input(const char* what, std::size_t max) {
+  std::string all;
+  std::array<char, 4096> part{};
+  for (;;) {
+    const auto n = ::read(STDIN_FILENO, part.data(), part.size());
+    if (n < 0 && errno == EINTR) continue;
+    if (n < 0) throw command_error(failed, "can't read standard input: " + reason(errno));
+    if (n == 0) return all;
+    all.append(part.data(), static_cast<std::size_t>(n));
+    if (all.size() > max)
+      throw command_error(
+          failed,
+          fmt::format(
+              "the {0} is longer than {1} bytes: store the data elsewhere, and use a reference to it as the {0}", what,
+              max));
+  }
+}
+
 std::string read_text(const std::string& file) {
   errno = 0;
   std::ifstream in(file, std::ios::binary);
@@ -195,6 +213,10 @@ std::string cut(std::string_view s, std::size_t size) {
     s = s.substr(0, size);
   }
   return std::string(s);
+}
+
+std::string beginning_of(const std::string& text, std::size_t size) {
+  return cut(text, size) + (text.size() > size ? "..." : "");
 }
 
 std::string expand_home(const std::string& path) {

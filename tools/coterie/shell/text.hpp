@@ -26,6 +26,8 @@ class text_decoder {
 
 /// A whole file as UTF-8. Throws command_error when it can't be read, or is no text.
 std::string read_text(const std::string& file);
+/// Returns all of standard input unchanged. Throws an error about the `what` if there are more than `max` bytes.
+std::string read_standard_input(const char* what, std::size_t max);
 
 /// Reads the lines of a descriptor, without their LF or CRLF. In input that has no LF at all, CR ends a line.
 class line_source {
@@ -50,6 +52,8 @@ class line_source {
 
 /// At most so many bytes of UTF-8, and no part of a character.
 std::string cut(std::string_view, std::size_t size);
+/// Like cut(), but appends "..." if the text was longer.
+std::string beginning_of(const std::string&, std::size_t size);
 /// A leading ~ is the user's directory.
 std::string expand_home(const std::string& path);
 /// The one that was probably meant.

@@ -64,6 +64,8 @@ CLI::Validator unsigned_number();
 void check_all_numbers(CLI::App&);
 /// --config, and an option for each row of settings/table.cpp.
 void add_settings(CLI::App*, run_options& to);
+/// Adds the options of a new queue entry that `queue add` and `kv txn` share, and returns them.
+std::vector<CLI::Option*> add_entry_options(CLI::App*, machine::queue_item& to);
 
 void add_node_words(grammar&);
 void add_cluster_words(grammar&);

@@ -81,8 +81,9 @@ class kv_words : word_group {
   }
 
   CLI::App* add_transaction(CLI::App* g, const char* command_name) {
-    auto* s = add(g, command_name, "Change several keys in one atomic transaction, and print the new revision",
-                  [this] { return kv_take_step(c, step_, value_); });
+    auto* s =
+        add(g, command_name, "Change keys, queues and journals in one atomic transaction, and print the new revision",
+            [this] { return kv_take_step(c, step_, value_); });
     const auto add_part = [s](const char* name, auto& all, const char* shape, const char* help) {
       return s->add_option(name, all, help)->type_name(shape)->allow_extra_args(false);
     };
@@ -97,7 +98,33 @@ class kv_words : word_group {
         ->transform(signed_number().application_index(1));
     add_ttl(s, "Set this TTL on the keys written by --put and on any new counters created by --add [default: never]");
     add_lock(s);
+    add_other_services(s);
     return s;
+  }
+
+  static CLI::Option* add_messages(CLI::App* s, const char* name, std::vector<addressed_message>& to,
+                                   const std::string& shape, const char* help) {
+    const auto collect = [&to, name, shape](const std::vector<std::string>& words) {
+      if (words.size() % 3 != 0) throw CLI::ValidationError(name, "expected " + shape);
+      for (std::size_t i = 0; i < words.size(); i += 3) to.push_back({words[i], words[i + 1], words[i + 2]});
+    };
+    return s->add_option_function<std::vector<std::string>>(name, collect, help)
+        ->type_size(3)
+        ->type_name(shape)
+        ->allow_extra_args(false);
+  }
+
+  void add_other_services(CLI::App* s) {
+    add_messages(s, "--append", step_.appends, "JOURNAL TYPE MESSAGE", "Append an entry to a journal");
+    auto* enqueue = add_messages(s, "--enqueue", step_.entries, "QUEUE TYPE MESSAGE", "Add an entry to a queue");
+    for (auto* option : add_entry_options(s, step_.item)) option->needs(enqueue);
+    s->add_flag("--if-current", step_.if_current,
+                "Commit only if the fencing token of the queue entry being processed is still current");
+    auto* complete = s->add_flag("--complete", step_.completes,
+                                 "Complete the queue entry being processed; this implies --if-current");
+    s->add_option("--result", step_.result,
+                  "Store this result with the completed entry, or - to read it from standard input")
+        ->needs(complete);
   }
 
   void lists(CLI::App* g) {
@@ -137,7 +164,13 @@ void add_kv_words(grammar& g) {
   g.add_note("kv txn",
              "The options --if, --remove-prefix, --remove, --put and --add can be repeated, and are applied in that "
              "order. If a condition fails, nothing changes and the exit status is 6.");
+  g.add_note(
+      "kv txn",
+      "You can also repeat --append and --enqueue; --json prints the new IDs. The options from --group to "
+      "--traceparent apply to every enqueued entry. --if-current and --complete are for commands run by 'coterie queue "
+      "work', which sets $COTERIE_DELIVERY. After --complete, the command's exit status is ignored.");
   g.add_example("kv txn", "coterie kv txn --if owner/ann 0 --put owner/ann 17 --put account/17 ann --add accounts 1");
+  g.add_example("kv txn", "coterie kv txn --add balance/ann 5 --enqueue mail receipt ann --complete");
   g.add_example("kv watch", "coterie kv watch config/");
 }
 
