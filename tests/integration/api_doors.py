@@ -15,12 +15,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "page"))
 
 import browser  # noqa: E402
 from api import door  # noqa: E402
-from nodes import COTERIE, check, cluster, eventually, finish, skip  # noqa: E402
+from nodes import COTERIE, check, cluster, eventually, finish, same, skip  # noqa: E402
 from ports import free_ports  # noqa: E402
-
-
-def same(what, seen, wanted):
-    return check(what, seen == wanted, seen)
 
 
 def certify(folder):

@@ -5,7 +5,7 @@ import pathlib
 import tempfile
 
 from api import door
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, same
 from ports import free_ports
 
 SETTINGS = r"""
@@ -13,10 +13,6 @@ SETTINGS = r"""
 command = ["sh", "-c", "echo $COTERIE_PARAM_word"]
 """
 DAILY = {"runner": "say", "cron": "0 0 3 * * ?", "begin": "2090-12-24T00:00:00Z"}
-
-
-def same(what: str, seen: object, wanted: object) -> None:
-    check(what, seen == wanted, seen)
 
 
 def cursors(a: door, b: door) -> None:

@@ -9,14 +9,10 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 from api import door
-from nodes import check, cluster, eventually, finish, skip
+from nodes import check, cluster, eventually, finish, same, skip
 from ports import free_ports
 
 SO_ATTACH_FILTER, BPF_RET = 26, 6
-
-
-def same(what, got, wanted):
-    check(what, got == wanted, got)
 
 
 def budget(at, what):

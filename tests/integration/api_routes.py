@@ -10,15 +10,11 @@ import threading
 
 import session_routes
 from api import door
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, same
 from ports import free_ports
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CHUNKED = {"Transfer-Encoding": "chunked"}
-
-
-def same(what, seen, wanted):
-    return check(what, seen == wanted, seen)
 
 
 def some(line, *keys):

@@ -8,12 +8,8 @@ import tempfile
 import urllib.request
 
 from api import door
-from nodes import check, cluster, eventually, finish
+from nodes import check, cluster, eventually, finish, same
 from ports import free_ports
-
-
-def same(what: str, seen: object, wanted: object) -> None:
-    check(what, seen == wanted, seen)
 
 
 def open_session(api: door, application: str, instance: str) -> tuple[int, str]:

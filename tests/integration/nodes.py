@@ -20,6 +20,10 @@ def check(what, good, seen=""):
     return good
 
 
+def same(what, seen, wanted):
+    return check(what, seen == wanted, seen)
+
+
 def skip(what, why):
     """Reports a check that cannot run on this machine."""
     results["skipped"] += 1

@@ -3,11 +3,7 @@
 import secrets
 
 from api import door
-from nodes import check
-
-
-def same(what, seen, wanted):
-    return check(what, seen == wanted, seen)
+from nodes import check, same
 
 
 class session:
