@@ -16,6 +16,7 @@ public final class Main {
     groups.put("upgrade", () -> last.add(Protocol.beginUpgrade()));
     groups.put("protocol", Protocol::run);
     groups.put("mocks", Mocks::run);
+    groups.put("queues", Queues::run);
     groups.put("services", Services::run);
     groups.put("management", Management::run);
     groups.put("instances", Instances::run);

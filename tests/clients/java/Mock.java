@@ -34,7 +34,12 @@ final class Mock implements AutoCloseable {
     }
 
     void refuse(int status, String code, String repeat, String more) throws IOException {
-      var json = "{'code':'" + code + "','repeat':'" + repeat + "'}";
+      refuse(status, code, repeat, more, "");
+    }
+
+    void refuse(int status, String code, String repeat, String more, String detail)
+        throws IOException {
+      var json = "{'code':'" + code + "','repeat':'" + repeat + "','detail':'" + detail + "'}";
       raw("HTTP/1.1 " + status + " Failed\r\nContent-Type: application/problem+json\r\n" + more
           + "Content-Length: " + json.length() + "\r\n\r\n" + json);
     }

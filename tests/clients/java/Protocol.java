@@ -38,7 +38,7 @@ final class Protocol {
     nodes();
   }
 
-  private static void scripted(String what, Script script) {
+  static void scripted(String what, Script script) {
     test(what, () -> {
       try (var mock = new SessionMock();
           var client = mock.builder().instance("i").drain(Duration.ofMillis(200)).connect()) {
@@ -242,7 +242,7 @@ final class Protocol {
     });
   }
 
-  private static List<String> results(SessionMock.Call call) {
+  static List<String> results(SessionMock.Call call) {
     return call.first().json().objects("results", j -> j.text("ticket") + " " + j.text("what"));
   }
 

@@ -57,6 +57,9 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     var state = session.state();
     state.stop().stream().map(deliveries::get).filter(Objects::nonNull)
         .forEach(WorkItem::onStopRequest);
+    if (!state.stop().isEmpty()) {
+      members.forEach(member -> member.worker.requeueStopped());
+    }
     counted.stream().filter(member -> member.worker.isReady())
         .forEach(member -> member.setActive(state.active()));
   }
@@ -104,7 +107,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     }
     var worker = workers(Registration.Target.of(line))
         .max(Comparator.comparingInt(Worker::freeSlots));
-    if (worker.isPresent() && session.state().active()) {
+    if (worker.isPresent() && session.state().active() && !item.wasAskedToStop()) {
       worker.get().offer(item);
       worker.get().advance();
     } else {

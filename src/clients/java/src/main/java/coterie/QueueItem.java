@@ -1,15 +1,32 @@
 package coterie;
 
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.Map;
+import java.util.regex.Pattern;
 
 /** An entry to add to a queue. This builder is not thread-safe. */
 public final class QueueItem {
+  private static final Pattern TRACEPARENT =
+      Pattern.compile("(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}");
+
   private final Map<String, Object> members = new HashMap<>();
 
   public QueueItem(String message) {
     members.put("message", message);
+  }
+
+  /**
+   * Returns an entry whose message consists of arbitrary bytes. Workers get them from
+   * {@link WorkQueue.Work#bytes}.
+   */
+  public static QueueItem ofBytes(byte[] message) {
+    var text = new String(message, StandardCharsets.UTF_8);
+    return Arrays.equals(text.getBytes(StandardCharsets.UTF_8), message) ? new QueueItem(text)
+        : new QueueItem(HexFormat.of().formatHex(message)).with("binary", true);
   }
 
   /** Sets an application-defined type, which workers receive with the message. */
@@ -48,10 +65,29 @@ public final class QueueItem {
     return with("expires_ms", span);
   }
 
+  /** Overrides the queue's {@link QueueControls#handlerTimeout} for this entry. */
+  public QueueItem handlerTimeout(Duration timeout) {
+    return with("handler_timeout_ms", timeout);
+  }
+
+  /**
+   * Sets the W3C trace context that the entry carries to its worker. If the value is null or
+   * invalid, the entry carries none.
+   */
+  public QueueItem traceparent(String traceparent) {
+    if (traceparent != null && TRACEPARENT.matcher(traceparent).matches()) {
+      return with("traceparent", traceparent);
+    }
+    members.remove("traceparent");
+    return this;
+  }
+
+  /** Returns a modifiable copy of the entry's fields. */
   Map<String, Object> members() {
+    var copy = new HashMap<>(members);
     // An empty key would be none, and a repeated request would add the entry twice.
-    members.remove("key", "");
-    return members;
+    copy.remove("key", "");
+    return copy;
   }
 
   private QueueItem with(String name, Object value) {

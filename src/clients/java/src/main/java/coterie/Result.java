@@ -1,7 +1,9 @@
 package coterie;
 
 import coterie.internal.Request;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
@@ -14,13 +16,22 @@ import java.util.Set;
  */
 public final class Result {
   private static final int MOST_CHARACTERS = 1000;
+  /** One byte more than a queue keeps, so that the node discards a result that was cut here. */
+  private static final int MAX_SENT_BYTES = (64 << 10) + 1;
 
   private final String what;
   private final Map<String, ?> more;
+  /** The result of a queue entry. Other work items use the shortened message instead. */
+  private final byte[] value;
 
   private Result(String what, Map<String, ?> more) {
+    this(what, more, new byte[0]);
+  }
+
+  private Result(String what, Map<String, ?> more, byte[] value) {
     this.what = what;
     this.more = more;
+    this.value = value;
   }
 
   /** Reports that the work item was processed successfully. */
@@ -28,9 +39,22 @@ public final class Result {
     return new Result("done", Map.of());
   }
 
-  /** Reports success with a message. For a job run, the message is stored in the job's history. */
+  /**
+   * Reports success with a message. For a job run, the message is stored in the job's history. For
+   * a queue entry, it is the result, which is kept for the queue's result TTL. A result larger than
+   * 64 KiB is discarded, and the entry is completed with an error that says so.
+   */
   public static Result done(String message) {
-    return new Result("done", Map.of("message", shortened(message)));
+    var text = String.valueOf(message);
+    return doneBytes(text.substring(0, Math.min(text.length(), MAX_SENT_BYTES))
+        .getBytes(StandardCharsets.UTF_8));
+  }
+
+  /** Reports success with a binary result. See {@link #done(String)}. */
+  public static Result doneBytes(byte[] result) {
+    var value = Arrays.copyOf(result, Math.min(result.length, MAX_SENT_BYTES));
+    var message = shortened(new String(value, StandardCharsets.UTF_8));
+    return new Result("done", Map.of("message", message), value);
   }
 
   /**
@@ -133,6 +157,11 @@ public final class Result {
     return before == 0 ? retry("entry " + id + " failed") : partial(entries.get(before - 1).id());
   }
 
+  /** Returns the equivalent result that carries a queue entry's whole result. */
+  Result forQueue() {
+    return value.length == 0 ? this : answer(value);
+  }
+
   /** Returns how long a journal consumer waits before its next batch. */
   Duration journalBackoff() {
     return more.get("pause_ms") instanceof Duration backoff ? backoff
@@ -142,7 +171,7 @@ public final class Result {
   /** Returns a modifiable map of this result's fields in the session protocol. */
   Map<String, Object> sessionFields(Object ticket) {
     var all = new HashMap<String, Object>(more);
-    all.keySet().retainAll(Set.of("message", "pause_ms"));
+    all.keySet().retainAll(Set.of("message", "message_hex", "pause_ms"));
     all.put("ticket", ticket);
     all.put("what", switch (what) {
       case "again" -> "retry";
@@ -170,7 +199,7 @@ public final class Result {
   }
 
   /** No text of an exception may keep a result from its node. */
-  private static String shortened(String text) {
+  static String shortened(String text) {
     var out = new StringBuilder();
     String.valueOf(text).codePoints().limit(MOST_CHARACTERS)
         .forEach(c -> out.appendCodePoint(Character.getType(c) == Character.SURROGATE ? '?' : c));

@@ -12,15 +12,21 @@ import java.util.Map;
 
 /** Reports the results of a session's deliveries, in batches for each queue. */
 final class ResultSender {
-  /** A batch of this size stays below 1 MiB, even with the longest messages. */
+  /** A batch of this size stays below 1 MiB, even with the longest error messages. */
   private static final int MAX_BATCH = 128;
+  /** A batch also ends once its encoded results reach this size. Each has about 128 KiB at most. */
+  private static final int MAX_RESULT_BYTES = 1 << 20;
 
   private final Transport transport;
   private final Session session;
   /** A queue has an entry here while one of its batches is in flight. */
   private final Map<String, Deque<Pending>> queues = new HashMap<>();
 
-  private record Pending(Map<String, Object> fields, Runnable then) { }
+  private record Pending(Map<String, Object> fields, Runnable then) {
+    int resultBytes() {
+      return fields.get("message_hex") instanceof String digits ? digits.length() : 0;
+    }
+  }
 
   ResultSender(Transport transport, Session session) {
     this.transport = transport;
@@ -53,7 +59,9 @@ final class ResultSender {
       return;
     }
     var batch = new ArrayList<Pending>();
-    while (!waiting.isEmpty() && batch.size() < MAX_BATCH) {
+    int resultBytes = 0;
+    while (!waiting.isEmpty() && batch.size() < MAX_BATCH && resultBytes < MAX_RESULT_BYTES) {
+      resultBytes += waiting.peek().resultBytes();
       batch.add(waiting.remove());
     }
     var body = Map.of("results", batch.stream().map(Pending::fields).toList());

@@ -14,6 +14,7 @@ public final class Signal {
   private final List<Runnable> actions = new ArrayList<>();
   private final Executor executor;
   private final Runnable look;
+  private volatile QueueTask.Context context;
 
   /** `look` sets it if that is due, so that the answer does not depend on another thread. */
   Signal(Executor executor, Runnable look) {
@@ -53,6 +54,15 @@ public final class Signal {
       }
     }
     action.run();
+  }
+
+  void attach(QueueTask.Context delivery) {
+    context = delivery;
+  }
+
+  /** Returns null unless this is the stop signal of a queue entry's delivery. */
+  QueueTask.Context context() {
+    return context;
   }
 
   void set() {

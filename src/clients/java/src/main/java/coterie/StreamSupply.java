@@ -129,6 +129,7 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
       worker.offer(item);
     } else if (type.equals("stop") && shift.items.containsKey(ticket)) {
       shift.items.get(ticket).onStopRequest();
+      worker.requeueStopped();
     }
     if (line.has("valid_ms")) {
       long until = from.sureUntil(line);

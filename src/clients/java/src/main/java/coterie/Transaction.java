@@ -4,18 +4,22 @@ import coterie.internal.Request;
 import coterie.internal.Transport;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 
 /**
- * A set of key-value operations that {@link #commit()} applies atomically, at one revision. This
+ * A set of changes to keys, queues and journals that {@link #commit()} applies atomically. This
  * builder is not thread-safe.
  */
 public final class Transaction {
   private final Transport transport;
   private final List<Map<String, ?>> conditions = new ArrayList<>();
   private final List<Map<String, ?>> changes = new ArrayList<>();
+  private final List<Map<String, ?>> entries = new ArrayList<>();
+  private final List<Map<String, ?>> appends = new ArrayList<>();
+  private final Map<String, Object> delivery = new HashMap<>();
   private Guard guard;
 
   /**
@@ -23,6 +27,12 @@ public final class Transaction {
    * the counter's new value. Otherwise, it is the number of keys that the last operation affected.
    */
   public record Done(long revision, long result) { }
+
+  /**
+   * The fields of {@link Done}, and the ids of the new queue entries and journal entries in the
+   * order of their operations.
+   */
+  public record Outcome(long revision, long result, List<Long> enqueued, List<Long> appended) { }
 
   Transaction(Transport transport) {
     this.transport = transport;
@@ -85,17 +95,92 @@ public final class Transaction {
     return then(Map.of("op", "touch", "key", key, "ttl_ms", ttl));
   }
 
+  /** Adds an operation that adds a message to a queue. */
+  public Transaction enqueue(String queue, String message) {
+    return enqueue(queue, new QueueItem(message));
+  }
+
+  /** Adds an operation that adds an entry with options to a queue. */
+  public Transaction enqueue(String queue, QueueItem item) {
+    var entry = item.members();
+    entry.put("queue", queue);
+    entries.add(entry);
+    return this;
+  }
+
+  /** Adds an operation that appends an entry to a journal. */
+  public Transaction append(String journal, String type, String message) {
+    appends.add(Map.of("journal", journal, "type", type, "message", message));
+    return this;
+  }
+
+  /**
+   * Makes the commit throw {@link LockLostException} unless the delivery is current. A delivery is
+   * no longer current once its entry is completed, cancelled, timed out or requeued.
+   *
+   * @throws IllegalArgumentException if the transaction already depends on another delivery, or if
+   *     {@code work} did not come from a worker
+   */
+  public Transaction ifCurrent(WorkQueue.Work work) {
+    var context = work.context().orElseThrow(() -> new IllegalArgumentException(
+        "the work item is not a delivery: pass the argument of a queue handler"));
+    Map<String, Object> fields = Map.of("queue", context.queue(), "id", work.entry().id(),
+        "fence", Long.toUnsignedString(work.entry().fence()));
+    if (!delivery.isEmpty() && !delivery.entrySet().containsAll(fields.entrySet())) {
+      throw new IllegalArgumentException(
+          "the transaction already depends on another delivery: use one transaction for each");
+    }
+    delivery.putAll(fields);
+    return this;
+  }
+
+  /**
+   * Adds an operation that completes the delivered entry, and implies {@link #ifCurrent}. After the
+   * commit, the outcome that the handler returns is ignored.
+   */
+  public Transaction complete(WorkQueue.Work work) {
+    return complete(work, "");
+  }
+
+  /** Completes the entry with a result. The commit fails if the result is larger than 64 KiB. */
+  public Transaction complete(WorkQueue.Work work, String result) {
+    return complete(work, Request.utf8(result));
+  }
+
+  /** Completes the entry with a binary result. The commit fails if it is larger than 64 KiB. */
+  public Transaction complete(WorkQueue.Work work, byte[] result) {
+    ifCurrent(work);
+    delivery.putAll(Map.of("complete", true, "result_hex", HexFormat.of().formatHex(result)));
+    return this;
+  }
+
   /**
    * Applies all operations atomically, and returns the new revision and the last operation's
    * result.
    *
    * @throws OtherRevisionException if a key does not have the expected revision
-   * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
+   * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held, or a
+   *     delivery that is no longer current
    */
   public Done commit() {
-    var done = transport.json(new Request("POST", "transactions").guard(guard).exactlyOnce()
-        .json(Map.of("if", conditions, "then", changes)));
-    return new Done(done.number("revision"), done.number("result"));
+    var outcome = commitWithIds();
+    return new Done(outcome.revision(), outcome.result());
+  }
+
+  /** Commits like {@link #commit()}, and also returns the ids of the new entries. */
+  public Outcome commitWithIds() {
+    var request = new Request("POST", "transactions").guard(guard).exactlyOnce();
+    var body = new HashMap<String, Object>(Map.of("if", conditions, "then", changes));
+    if (!entries.isEmpty() || !appends.isEmpty() || !delivery.isEmpty()) {
+      request.requiring("transactions with queues or journals");
+      body.putAll(Map.of("enqueue", entries, "append", appends));
+    }
+    if (!delivery.isEmpty()) {
+      body.put("delivery", delivery);
+    }
+    var done = transport.json(request.json(body));
+    return new Outcome(done.number("revision"), done.number("result"), done.numbers("enqueued"),
+        done.numbers("appended"));
   }
 
   private Transaction then(Map<String, ?> change) {

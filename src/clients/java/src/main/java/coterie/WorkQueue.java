@@ -3,9 +3,11 @@ package coterie;
 import coterie.internal.Failure;
 import coterie.internal.Json;
 import coterie.internal.Request;
+import coterie.internal.Response;
 import coterie.internal.Transport;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -25,6 +27,7 @@ public final class WorkQueue {
   /**
    * An entry of a work queue.
    *
+   * @param message the message, or its hexadecimal digits if it is binary
    * @param key the idempotency key
    * @param attempt the attempt number, which starts at 1 and increases after each failure
    * @param fence a fencing token that increases with each delivery
@@ -38,16 +41,44 @@ public final class WorkQueue {
           (int) j.number("priority"), (int) j.number("attempt"), j.number("fence"),
           j.optionalText("error"));
     }
+
+    byte[] bytes(boolean binary) {
+      return binary ? HexFormat.of().parseHex(message) : Request.utf8(message);
+    }
   }
 
   /**
    * The argument of a queue handler: the entry to process and a {@code stop} signal. Once
-   * {@code stop} is set, the handler should return promptly, because the entry may be delivered to
-   * another worker.
+   * {@code stop} is set, the handler should return promptly, because the entry was cancelled, has
+   * timed out or may be delivered to another worker.
    */
   public record Work(Entry entry, Signal stop) {
     public String message() {
       return entry.message();
+    }
+
+    /** Returns a copy of the message's exact bytes, whether it is text or binary. */
+    public byte[] bytes() {
+      return entry.bytes(context().filter(QueueTask.Context::binary).isPresent());
+    }
+
+    /** Returns the W3C trace context of the entry's producer. */
+    public Optional<String> traceparent() {
+      return context().flatMap(QueueTask.Context::traceparent);
+    }
+
+    /**
+     * Reports progress without blocking. Until the handler returns, the client sends the latest
+     * text up to four times a second. The cluster keeps its first 255 bytes.
+     */
+    public void progress(String text) {
+      Objects.requireNonNull(text, "text");
+      context().ifPresent(context -> context.progress().report(text));
+    }
+
+    /** Returns empty if the application constructed this record, e.g. to test its handler. */
+    Optional<QueueTask.Context> context() {
+      return Optional.ofNullable(stop).map(Signal::context);
     }
   }
 
@@ -101,11 +132,20 @@ public final class WorkQueue {
    *     size limits
    */
   public List<Long> addAll(List<QueueItem> items) {
+    var entries = items.stream().map(QueueItem::members).toList();
     var request = new Request("POST", "queues", name).option("batch", true)
         .key(UUID.randomUUID().toString()).exactlyOnce()
-        .automaticKey(items.stream().noneMatch(item -> item.members().containsKey("key")))
-        .json(Map.of("entries", items.stream().map(QueueItem::members).toList()));
-    return transport.json(request).list("ids").stream().map(Long.class::cast).toList();
+        .automaticKey(entries.stream().noneMatch(entry -> entry.containsKey("key")));
+    // Nodes before 0.4.0 ignore the header, but refuse the field.
+    var traces = entries.stream().map(entry -> entry.get("traceparent")).distinct().toList();
+    if (traces.size() == 1 && traces.get(0) instanceof String shared) {
+      request.header("Traceparent", shared);
+      entries.forEach(entry -> entry.remove("traceparent"));
+    }
+    Stream.of("binary", "handler_timeout_ms", "traceparent")
+        .filter(field -> entries.stream().anyMatch(entry -> entry.containsKey(field))).findFirst()
+        .ifPresent(field -> request.requiring("'" + field + "' on a queue entry"));
+    return transport.json(request.json(Map.of("entries", entries))).numbers("ids");
   }
 
   /**
@@ -121,18 +161,139 @@ public final class WorkQueue {
     var request = new Request("POST", "work/queues", name).option("at_a_time", concurrency);
     return Worker.start(client, request, concurrency,
         worker -> new Registration(worker, new Registration.Target(true, name)),
-        (line, stop) -> handler.handle(new Work(Entry.of(line.object("entry")), stop)));
+        new QueueTask(transport, name, handler));
   }
 
   /** Returns the queue's statistics, or empty if the queue does not exist. */
   public Optional<Info> info() {
-    return Optional.ofNullable(transport.callUnless("not_found", Request.get("queues", name)))
-        .map(answer -> Info.of(answer.json()));
+    return find(Request.get("queues", name)).map(Info::of);
+  }
+
+  /** Returns the queue's statistics, controls and workers, or empty if the queue does not exist. */
+  public Optional<QueueDetails> details() {
+    var found = find(Request.get("queues", name));
+    if (found.isPresent() && !found.get().has("controls")) {
+      throw Failure.unsupported("queue details", null);
+    }
+    return found.map(QueueDetails::of);
   }
 
   /** Replaces the queue's options cluster-wide. Unset options are reset to their defaults. */
   public void configure(QueueOptions options) {
     transport.call(new Request("PUT", "queues", name).json(options.members()).exactlyOnce());
+  }
+
+  /** Stops deliveries cluster-wide. Running handlers continue, and entries can still be added. */
+  public void pause() {
+    control(Map.of("paused", true));
+  }
+
+  /** Resumes deliveries after {@link #pause}. */
+  public void resume() {
+    control(Map.of("paused", false));
+  }
+
+  /** Changes the given controls cluster-wide. {@link #configure} does not reset them. */
+  public void setControls(QueueControls controls) {
+    control(controls.members());
+  }
+
+  /** Returns the entries in all states. See {@link #entries(EntryFilter)}. */
+  public Stream<EntryStatus> entries() {
+    return entries(new EntryFilter());
+  }
+
+  /**
+   * Returns the entries that match, in id order. The stream fetches pages lazily, so it is not a
+   * consistent snapshot.
+   */
+  public Stream<EntryStatus> entries(EntryFilter filter) {
+    var request = Request.get("entries", name).requiring("listing queue entries")
+        .option("newest_first", filter.isNewestFirst());
+    return transport.items(filter.addTo(request, "all"), EntryStatus::new);
+  }
+
+  /**
+   * Returns an entry's status, or empty if there is no such entry. A completed, cancelled or
+   * expired entry is kept only for the queue's result TTL.
+   */
+  public Optional<EntryStatus> entry(long id) {
+    return find(Request.get("entry", name).requiring("looking up queue entries").option("id", id))
+        .map(EntryStatus::new);
+  }
+
+  /**
+   * Blocks until an entry is completed, dead, cancelled or expired, and returns its status. If the
+   * cluster is unreachable, the call fails up to five seconds after the timeout.
+   *
+   * @throws CoterieException with the code {@code timeout} if the timeout elapses,
+   *     {@code not_found} if there is no such entry, or {@code bad_argument} if the queue has no
+   *     result TTL
+   */
+  public EntryStatus wait(long id, Duration timeout) throws InterruptedException {
+    return new EntryWait(transport, name, id, timeout).run();
+  }
+
+  /** Makes a delayed or dead-lettered entry ready. Returns false if there is no such entry. */
+  public boolean retryNow(long id) {
+    return changeAll(action("retry").option("id", id)) > 0;
+  }
+
+  /**
+   * Cancels a waiting or active entry. Returns false if there is no such entry. An active entry's
+   * handler is asked to stop, and its group stays blocked until it returns or its session ends.
+   */
+  public boolean cancel(long id) {
+    return changeAll(action("cancel").option("id", id)) > 0;
+  }
+
+  /** Retries all dead letters, and returns their number. */
+  public long retryAll() {
+    return retryAll(new EntryFilter());
+  }
+
+  /**
+   * Retries the dead letters that match, and returns their number. Set the filter's states to
+   * include delayed entries. Each page of entries is committed separately, so earlier pages stay
+   * changed if this method throws.
+   */
+  public long retryAll(EntryFilter filter) {
+    return changeAll(filter.addTo(action("retry"), "dead"));
+  }
+
+  /**
+   * Cancels the waiting and active entries that match, and returns their number. It works in pages,
+   * like {@link #retryAll(EntryFilter)}.
+   */
+  public long cancelAll(EntryFilter filter) {
+    return changeAll(filter.addTo(action("cancel"), "all"));
+  }
+
+  /** Purges all entries, keeps their idempotency keys, and returns their number. */
+  public long purge() {
+    return purge(new EntryFilter());
+  }
+
+  /** Purges the entries that match, keeps their idempotency keys, and returns their number. */
+  public long purge(EntryFilter filter) {
+    return purge(filter, false);
+  }
+
+  /**
+   * Deletes the entries that match, and returns their number. Active entries are cancelled instead.
+   * It works in pages, like {@link #retryAll(EntryFilter)}.
+   *
+   * @param releaseKeys whether to release the idempotency keys of the entries
+   */
+  public long purge(EntryFilter filter, boolean releaseKeys) {
+    return changeAll(filter.addTo(action("purge"), "all").option("release_keys", releaseKeys));
+  }
+
+  /** Releases an idempotency key, so that it can add an entry again. Returns whether it existed. */
+  public boolean releaseKey(String key) {
+    var request = new Request("DELETE", "queue-keys", name).requiring("releasing idempotency keys")
+        .option("key", Objects.requireNonNull(key, "key")).exactlyOnce();
+    return transport.json(request).number("count") > 0;
   }
 
   /**
@@ -171,6 +332,24 @@ public final class WorkQueue {
   public boolean drop() {
     var request = new Request("DELETE", "queues", name).exactlyOnce();
     return transport.callUnless("not_found", request) != null;
+  }
+
+  private Optional<Json> find(Request request) {
+    return Optional.ofNullable(transport.callUnless("not_found", request)).map(Response::json);
+  }
+
+  private void control(Map<String, ?> changes) {
+    transport.call(new Request("PATCH", "queues", name).requiring("queue controls").json(changes)
+        .exactlyOnce());
+  }
+
+  private Request action(String action) {
+    return new Request("POST", "entries", name).option("action", action)
+        .requiring("the action '" + action + "' on queue entries");
+  }
+
+  private long changeAll(Request request) {
+    return transport.pages(request).mapToLong(page -> page.number("count")).sum();
   }
 
   private boolean order(String method, long id) {

@@ -150,6 +150,15 @@ final class Worker implements Subscription, Client.Part {
     advance();
   }
 
+  /** Requeues the waiting items that the cluster has stopped, even if all slots are in use. */
+  void requeueStopped() {
+    for (var item : waiting.stream().filter(WorkItem::wasAskedToStop).toList()) {
+      waiting.remove(item);
+      waitingBytes -= item.length();
+      report(item, Result.requeue());
+    }
+  }
+
   void interruptHandlers() {
     running.forEach(WorkItem::interrupt);
   }

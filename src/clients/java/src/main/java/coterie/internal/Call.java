@@ -39,6 +39,10 @@ final class Call implements Exchange.Receiver {
     } else if (request.isRepeatable() && attempts.choices() > 1) {
       patience = Math.min(patience, Exchange.PATIENCE + request.nanosTaken());
     }
+    // A node reports an incomplete upgrade only when the request's timeout has elapsed.
+    if (request.feature() != null && patience < Exchange.PATIENCE) {
+      request.respondWithin(patience);
+    }
     new Exchange(transport, attempts.node(), request, false, patience, this);
   }
 

@@ -207,7 +207,7 @@ public final class Exchange implements Link.User {
       failure = Failure.ofProblem(problem,
           problem.has("retry_after") ? problem.number("retry_after") : 0);
     } else if (answer.status() >= 300) {
-      failure = Failure.ofAnswer(node, answer);
+      failure = Failure.ofAnswer(node, answer).forFeature(request.feature());
     }
     if (reusable && link.hasSentAll() && link.isUsable()) {
       transport.pool().put(node, link);

@@ -58,6 +58,12 @@ public record Failure(CoterieException error, Kind kind, long pause, boolean com
     return error("client_closed", "the client was closed");
   }
 
+  /** Returns the error for a feature that nodes before 0.4.0 lack. `cause` may be null. */
+  public static CoterieException unsupported(String feature, Throwable cause) {
+    return new CoterieException("bad_argument",
+        "the node does not support " + feature + ": upgrade all nodes to 0.4.0 or later", cause);
+  }
+
   static Failure ofCut(Address node, IOException why, boolean hasLeft) {
     if (!hasLeft && why instanceof SSLException) {
       var error = new CoterieException("tls",
@@ -102,5 +108,19 @@ public record Failure(CoterieException error, Kind kind, long pause, boolean com
 
   public boolean is(String code) {
     return error.code().equals(code);
+  }
+
+  /** Returns a final failure if the node or cluster lacks this feature, which may be null. */
+  Failure forFeature(String feature) {
+    if (feature == null) {
+      return this;
+    }
+    var message = error.getMessage();
+    if (is("other_method") || is("not_found") && message.startsWith("there is no such route")
+        || is("bad_argument") && message.contains("' is not known here")) {
+      return new Failure(unsupported(feature, error), Kind.FINAL, 0);
+    }
+    boolean awaitsUpgrade = is("unavailable") && message.contains("until all nodes run a version");
+    return awaitsUpgrade ? new Failure(error, Kind.FINAL, 0) : this;
   }
 }

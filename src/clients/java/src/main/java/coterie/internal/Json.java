@@ -82,6 +82,10 @@ public final class Json {
     return members.get(name) instanceof List<?> list ? list : List.of();
   }
 
+  public List<Long> numbers(String name) {
+    return list(name).stream().map(Long.class::cast).toList();
+  }
+
   public List<String> texts(String name) {
     return list(name).stream().map(String::valueOf).toList();
   }

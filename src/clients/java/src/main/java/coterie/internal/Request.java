@@ -25,6 +25,7 @@ public final class Request {
   private boolean identified;
   private String instance;
   private String sessionFeature;
+  private String feature;
   private Address node;
   private Duration timeout;
   private Duration takes = Duration.ZERO;
@@ -154,6 +155,12 @@ public final class Request {
     return exactlyOnce();
   }
 
+  /** Names a feature that nodes before 0.4.0 lack, for the error if one refuses this request. */
+  public Request requiring(String name) {
+    feature = name;
+    return this;
+  }
+
   /** Sets whether the cluster may forget the idempotency key once the write is acknowledged. */
   public Request automaticKey(boolean isAutomatic) {
     automaticKey = isAutomatic;
@@ -179,6 +186,7 @@ public final class Request {
     copy.headers.append(headers);
     copy.body = body;
     copy.automaticKey = automaticKey;
+    copy.feature = feature;
     return copy;
   }
 
@@ -210,6 +218,10 @@ public final class Request {
 
   String sessionFeature() {
     return sessionFeature;
+  }
+
+  String feature() {
+    return feature;
   }
 
   boolean onlyReads() {

@@ -149,9 +149,13 @@ public final class Transport {
 
   /** All items of a list. Each page is read when the one before is used up. */
   public <T> Stream<T> items(Request request, Function<Json, T> convert) {
+    return pages(request).flatMap(page -> page.objects("items", convert).stream());
+  }
+
+  /** Sends the request, and lazily repeats it with the cursor of each response that has one. */
+  public Stream<Json> pages(Request request) {
     return Stream.iterate(json(request), Objects::nonNull,
-            page -> page.has("next") ? json(request.option("after", page.text("next"))) : null)
-        .flatMap(page -> page.objects("items", convert).stream());
+        page -> page.has("next") ? json(request.option("after", page.text("next"))) : null);
   }
 
   /** On the loop. */
