@@ -255,7 +255,7 @@ void fill(T& v, rng& r) {
     fill_alternative(v, r.below(std::variant_size_v<alternatives_of<T>>), r);
   } else if constexpr (is_a<T, std::pair>) {
     fill(v.first, r), fill(v.second, r);
-  } else if constexpr (!std::is_empty_v<T>) {
+  } else if constexpr (!std::is_empty_v<T> && !is_a<T, std::shared_ptr>) {
     std::apply([&](auto&... field) { (fill(field, r), ...); }, tie_fields(v));
   }
 }
