@@ -12,6 +12,7 @@
 
 #include "coterie/async.hpp"
 #include "coterie/common.hpp"
+#include "coterie/queue.hpp"
 
 namespace coterie {
 
@@ -67,42 +68,40 @@ struct kv_change {
   bool more = false;
 };
 
-class kv_step;
-/// Builds an atomic transaction for kv_store::commit(). It can hold up to 1,000 conditions and operations with a total
-/// size of 8 MiB. Each operation sees the effects of the earlier ones. The builder is not thread-safe.
-using kv_transaction = kv_step;
-/// Older name of kv_transaction.
+/// The outcome of a committed transaction.
+struct transaction_result {
+  std::uint64_t revision = 0;             ///< The store revision after the transaction.
+  std::vector<std::uint64_t> enqueued{};  ///< The entry id for each kv_transaction::enqueue(), in order.
+  std::vector<std::uint64_t> appended{};  ///< The entry id for each kv_transaction::append(), in order.
+};
+
+/// The older form of kv_transaction, which holds only operations on keys. It converts to a kv_transaction.
 class kv_step {
  public:
-  /// Adds the condition that the key has this revision. Revision 0 requires that the key does not exist.
-  kv_transaction& if_revision(std::string_view key, std::uint64_t revision) {
+  /// See kv_transaction::if_revision().
+  kv_step& if_revision(std::string_view key, std::uint64_t revision) {
     conditions_.push_back({std::string(key), revision});
     return *this;
   }
-  /// Makes the transaction conditional on a lock, as returned by cluster_mutex::guard(). If the lock has been released
-  /// or lost since then, the commit fails with errc::lock_lost.
-  kv_transaction& only_with(held_lock lock) {
+  /// See kv_transaction::only_with().
+  kv_step& only_with(held_lock lock) {
     lock_ = std::move(lock);
     return *this;
   }
-  /// Sets the key's value and TTL. A `ttl` of 0 means no expiry.
-  kv_transaction& put(std::string_view key, std::string_view value, ms ttl = {}) {
+  /// See kv_transaction::put().
+  kv_step& put(std::string_view key, std::string_view value, ms ttl = {}) {
     return with({action::put, std::string(key), std::string(value), 0, ttl});
   }
-  /// Adds `amount` to the counter stored at `key`, like kv_store::add(). `ttl` applies only if the operation creates
-  /// the key.
-  kv_transaction& add(std::string_view key, std::int64_t amount, ms ttl = {}) {
+  /// See kv_transaction::add().
+  kv_step& add(std::string_view key, std::int64_t amount, ms ttl = {}) {
     return with({action::add, std::string(key), {}, amount, ttl});
   }
-  /// Resets the key's TTL, like kv_store::touch(). A `ttl` of 0 removes the expiry.
-  kv_transaction& touch(std::string_view key, ms ttl) { return with({action::touch, std::string(key), {}, 0, ttl}); }
-  /// Deletes the key.
-  kv_transaction& remove(std::string_view key) { return with({action::remove, std::string(key), {}, 0, {}}); }
-  /// Adds an operation that deletes all keys that start with `prefix`. The commit fails with errc::limit if the
-  /// transaction's remove_all() operations match more than 10,000 keys in total.
-  kv_transaction& remove_all(std::string_view prefix) {
-    return with({action::remove_all, std::string(prefix), {}, 0, {}});
-  }
+  /// See kv_transaction::touch().
+  kv_step& touch(std::string_view key, ms ttl) { return with({action::touch, std::string(key), {}, 0, ttl}); }
+  /// See kv_transaction::remove().
+  kv_step& remove(std::string_view key) { return with({action::remove, std::string(key), {}, 0, {}}); }
+  /// See kv_transaction::remove_all().
+  kv_step& remove_all(std::string_view prefix) { return with({action::remove_all, std::string(prefix), {}, 0, {}}); }
 
  private:
   friend struct detail::kv_steps;
@@ -117,13 +116,109 @@ class kv_step {
     std::int64_t amount;
     ms lasts;
   };
-  kv_transaction& with(change c) {
+  kv_step& with(change c) {
     changes_.push_back(std::move(c));
     return *this;
   }
   std::vector<condition> conditions_;
   std::vector<change> changes_;
   std::optional<held_lock> lock_;
+};
+
+/// Builds an atomic transaction for kv_store::commit(). It can hold up to 1,000 conditions and operations with a total
+/// size of 8 MiB. Each operation sees the effects of the earlier ones. The builder is not thread-safe.
+///
+/// A transaction can span keys, queues and journals. If it uses enqueue(), append(), if_current() or complete(), the
+/// commit fails with errc::unavailable below feature level 5 (see docs/how-to/upgrade.md).
+class kv_transaction {
+ public:
+  kv_transaction() = default;
+  /// Starts with the conditions and operations of a kv_step.
+  kv_transaction(kv_step keys) : keys_(std::move(keys)) {}
+
+  /// Adds the condition that the key has this revision. Revision 0 requires that the key does not exist.
+  kv_transaction& if_revision(std::string_view key, std::uint64_t revision) {
+    keys_.if_revision(key, revision);
+    return *this;
+  }
+  /// Makes the transaction conditional on a lock, as returned by cluster_mutex::guard(). If the lock has been released
+  /// or lost since then, the commit fails with errc::lock_lost.
+  kv_transaction& only_with(held_lock lock) {
+    keys_.only_with(std::move(lock));
+    return *this;
+  }
+  /// Sets the key's value and TTL. A `ttl` of 0 means no expiry.
+  kv_transaction& put(std::string_view key, std::string_view value, ms ttl = {}) {
+    keys_.put(key, value, ttl);
+    return *this;
+  }
+  /// Adds `amount` to the counter stored at `key`, like kv_store::add(). `ttl` applies only if the operation creates
+  /// the key.
+  kv_transaction& add(std::string_view key, std::int64_t amount, ms ttl = {}) {
+    keys_.add(key, amount, ttl);
+    return *this;
+  }
+  /// Resets the key's TTL, like kv_store::touch(). A `ttl` of 0 removes the expiry.
+  kv_transaction& touch(std::string_view key, ms ttl) {
+    keys_.touch(key, ttl);
+    return *this;
+  }
+  /// Deletes the key.
+  kv_transaction& remove(std::string_view key) {
+    keys_.remove(key);
+    return *this;
+  }
+  /// Adds an operation that deletes all keys that start with `prefix`. The commit fails with errc::limit if the
+  /// transaction's remove_all() operations match more than 10,000 keys in total.
+  kv_transaction& remove_all(std::string_view prefix) {
+    keys_.remove_all(prefix);
+    return *this;
+  }
+  /// Adds an item to a queue, like queue::add(). An item whose idempotency key is in use adds no entry, and the rest of
+  /// the transaction is still applied.
+  kv_transaction& enqueue(std::string_view queue_name, queue_item item, enqueue_options options = {}) {
+    entries_.push_back({std::string(queue_name), std::move(item), std::move(options)});
+    return *this;
+  }
+  /// Appends an entry to a journal.
+  kv_transaction& append(std::string_view journal_name, std::string_view message, std::string_view type = {}) {
+    appends_.push_back({std::string(journal_name), std::string(type), std::string(message)});
+    return *this;
+  }
+  /// Makes the transaction conditional on the delivery that a queue handler received. The commit fails with
+  /// errc::lock_lost if the entry has since been completed, cancelled or requeued, or has timed out. It fails with
+  /// errc::bad_argument if the transaction refers to more than one delivery.
+  kv_transaction& if_current(const queue_delivery& delivery) {
+    deliveries_.push_back({delivery.queue_name, delivery.id, delivery.fence, std::nullopt});
+    return *this;
+  }
+  /// Completes the entry under the condition of if_current(), so only one such transaction is applied however often the
+  /// entry is delivered. After the commit, the handler's own outcome is ignored. The commit fails with errc::limit if
+  /// `result` is larger than 64 KiB.
+  kv_transaction& complete(const queue_delivery& delivery, std::string_view result = {}) {
+    deliveries_.push_back({delivery.queue_name, delivery.id, delivery.fence, std::string(result)});
+    return *this;
+  }
+
+ private:
+  friend struct detail::kv_steps;
+  struct queue_addition {
+    std::string queue_name;
+    queue_item item;
+    enqueue_options options;
+  };
+  struct journal_addition {
+    std::string journal_name, type, message;
+  };
+  struct delivery_condition {
+    std::string queue_name;
+    std::uint64_t id, fence;
+    std::optional<std::string> result;  // Set if the transaction completes the entry.
+  };
+  kv_step keys_;
+  std::vector<queue_addition> entries_;
+  std::vector<journal_addition> appends_;
+  std::vector<delivery_condition> deliveries_;
 };
 
 /// A paginated listing, returned by kv_store::pages(). All pages show a consistent snapshot that is taken when the
@@ -221,19 +316,15 @@ class [[gnu::visibility("default")]] kv_store {
   /// deleted in transactions of up to 1,000, so a failed call may have deleted some of them.
   std::uint64_t remove_all(std::string_view prefix);
   std::uint64_t remove_all(std::string_view prefix, std::error_code&);
-  /// Applies all operations of the transaction atomically and returns the new store revision. If one of the
-  /// transaction's conditions is not met, the call changes nothing and returns nullopt.
-  [[nodiscard("check whether the transaction was applied")]] std::optional<std::uint64_t> commit(
-      const kv_transaction& txn) {
-    return change(txn);
-  }
-  [[nodiscard("check whether the transaction was applied")]] std::optional<std::uint64_t> commit(
-      const kv_transaction& txn, std::error_code& ec) {
-    return change(txn, ec);
-  }
-  /// Older name of commit().
-  [[nodiscard("check whether the transaction was applied")]] std::optional<std::uint64_t> change(const kv_transaction&);
-  [[nodiscard("check whether the transaction was applied")]] std::optional<std::uint64_t> change(const kv_transaction&,
+  /// Applies all operations of the transaction atomically, and returns the store revision and the ids of the new
+  /// entries. If an if_revision() condition is not met, the call changes nothing and returns nullopt.
+  [[nodiscard("check whether the transaction was applied")]] std::optional<transaction_result> commit(
+      const kv_transaction&);
+  [[nodiscard("check whether the transaction was applied")]] std::optional<transaction_result> commit(
+      const kv_transaction&, std::error_code&);
+  /// The older form of commit(), which takes a kv_step and returns only the revision.
+  [[nodiscard("check whether the transaction was applied")]] std::optional<std::uint64_t> change(const kv_step&);
+  [[nodiscard("check whether the transaction was applied")]] std::optional<std::uint64_t> change(const kv_step&,
                                                                                                  std::error_code&);
 
   /// A callback that receives the events of a watch.
@@ -267,7 +358,7 @@ class [[gnu::visibility("default")]] kv_store {
   async_call<bool> async_compare_and_remove(std::string_view key, std::uint64_t revision,
                                             const std::optional<held_lock>& only_with = {});
   async_call<std::uint64_t> async_remove_all(std::string_view prefix);
-  async_call<std::optional<std::uint64_t>> async_commit(const kv_transaction& txn) { return async_change(txn); }
+  async_call<std::optional<transaction_result>> async_commit(const kv_transaction&);
   /// Starts async_get() with an Asio completion token, such as asio::use_awaitable. Include coterie/asio.hpp to use any
   /// overload that takes a token.
   auto async_get(std::string_view key, auto token) const { return async_get(key)(std::move(token)); }
@@ -326,9 +417,9 @@ class [[gnu::visibility("default")]] kv_store {
   auto async_put_for(std::string_view key, std::string_view value, ms ttl, const kv_options& how, auto token) {
     return async_put_for(key, value, ttl, how)(std::move(token));
   }
-  /// Older name of async_commit().
-  async_call<std::optional<std::uint64_t>> async_change(const kv_transaction&);
-  auto async_change(const kv_transaction& txn, auto token) { return async_change(txn)(std::move(token)); }
+  /// The asynchronous form of change(). It returns only the revision.
+  async_call<std::optional<std::uint64_t>> async_change(const kv_step&);
+  auto async_change(const kv_step& txn, auto token) { return async_change(txn)(std::move(token)); }
 
  private:
   friend struct detail::maker;

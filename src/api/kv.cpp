@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "api/core/under_way.hpp"
+#include "api/queue_types.hpp"
 
 namespace coterie {
 
@@ -209,12 +210,34 @@ struct detail::kv_steps {
                                  kv_action::remove_all};
     return actions.at(static_cast<std::size_t>(a));
   }
-  static errand<std::optional<std::uint64_t>> take(const kv_step& step) {
+  /// `make` receives the response if the transaction was applied.
+  template <class T, class Make>
+  static errand<std::optional<T>> submit(const kv_transaction& txn, Make make) {
+    const auto& step = txn.keys_;
     wire::step_kv s{{{}, {}, guard_of(step.lock_)}};
     for (const auto& c : step.conditions_) s.step.conditions.push_back({c.key, c.revision});
     for (const auto& c : step.changes_) s.step.ops.push_back({action_of(c.what), c.key, c.value, c.amount, c.lasts});
-    return asking<std::optional<std::uint64_t>>(
-        std::move(s), [](const wire::kv_stepped& x) { return x.done ? std::optional(x.revision) : std::nullopt; });
+    for (const auto& e : txn.entries_) s.step.entries.push_back({e.queue_name, to_machine(e.item, e.options)});
+    for (const auto& a : txn.appends_) s.step.appends.push_back({a.journal_name, a.type, a.message});
+    auto& guard = s.step.delivery;
+    for (const auto& d : txn.deliveries_) {
+      if (guard && (guard->queue != d.queue_name || guard->id != d.id || guard->fence != d.fence))
+        return fail(errc::bad_argument,
+                    "the transaction refers to more than one delivery: use one transaction for each");
+      if (!guard || d.result) guard = {d.queue_name, d.id, d.fence, d.result.has_value(), d.result.value_or("")};
+    }
+    return asking<std::optional<T>>(
+        std::move(s), [make](const wire::kv_stepped& x) { return x.done ? std::optional(make(x)) : std::nullopt; });
+  }
+  static errand<std::optional<std::uint64_t>> take(const kv_step& step) {
+    return submit<std::uint64_t>(step, [](const wire::kv_stepped& x) { return x.revision; });
+  }
+  static errand<std::optional<transaction_result>> commit(const kv_transaction& txn) {
+    return submit<transaction_result>(txn, [entries = txn.entries_.size()](const wire::kv_stepped& x) {
+      transaction_result r{x.revision};
+      for (const auto id : x.ids) (r.enqueued.size() < entries ? r.enqueued : r.appended).push_back(id);
+      return r;
+    });
   }
 };
 
@@ -337,6 +360,12 @@ std::uint64_t kv_store::remove_all(std::string_view prefix) {
 std::uint64_t kv_store::remove_all(std::string_view prefix, std::error_code& ec) {
   return or_code(core_->calls.wait_for(remove_values(prefix)), ec);
 }
+std::optional<transaction_result> kv_store::commit(const kv_transaction& txn) {
+  return or_throw(core_->calls.wait_for(detail::kv_steps::commit(txn)));
+}
+std::optional<transaction_result> kv_store::commit(const kv_transaction& txn, std::error_code& ec) {
+  return or_code(core_->calls.wait_for(detail::kv_steps::commit(txn)), ec);
+}
 std::optional<std::uint64_t> kv_store::change(const kv_step& step) {
   return or_throw(core_->calls.wait_for(detail::kv_steps::take(step)));
 }
@@ -389,6 +418,9 @@ async_call<bool> kv_store::async_compare_and_remove(std::string_view key, std::u
 }
 async_call<std::uint64_t> kv_store::async_remove_all(std::string_view prefix) {
   return not_waiting(core_, remove_values(prefix));
+}
+async_call<std::optional<transaction_result>> kv_store::async_commit(const kv_transaction& txn) {
+  return not_waiting(core_, detail::kv_steps::commit(txn));
 }
 async_call<std::optional<std::uint64_t>> kv_store::async_change(const kv_step& step) {
   return not_waiting(core_, detail::kv_steps::take(step));

@@ -27,6 +27,7 @@ sources = files(
   'node.cpp',
   'questions.cpp',
   'queue.cpp',
+  'queue_control.cpp',
   'queue_worker.cpp',
   'released_0_3.cpp',
   'shared_home.cpp',

@@ -1,8 +1,6 @@
 // Queues behind the public API: the calls. What a worker does is in queue_worker.cpp.
 #include "coterie/queue.hpp"
 
-#include <algorithm>
-
 #include "api/core/under_way.hpp"
 #include "api/queue_types.hpp"
 #include "api/queue_worker.hpp"
@@ -12,19 +10,19 @@ namespace coterie::detail {
 namespace {
 
 errand<std::vector<std::uint64_t>> add_items(const node_core& n, const std::string& name,
-                                             std::span<const queue_item> items) {
+                                             std::span<const queue_item> items, const enqueue_options& options) {
   using ids = std::vector<std::uint64_t>;
   if (items.empty() && n.life.over()) return tl::unexpected(node_closed(n.calls.here()));
   if (items.empty()) return errand<ids>(ids());
   wire::add_entries what{name};
   what.items.reserve(items.size());
-  for (const auto& i : items) what.items.push_back(to_machine(i));
+  for (const auto& i : items) what.items.push_back(to_machine(i, options));
   return asking<ids>(std::move(what), [](wire::appended a) { return std::move(a.ids); });
 }
 
-errand<std::uint64_t> add_item(const std::string& name, const queue_item& item) {
+errand<std::uint64_t> add_item(const std::string& name, const queue_item& item, const enqueue_options& options) {
   wire::add_entries what{name};
-  what.items.push_back(to_machine(item));
+  what.items.push_back(to_machine(item, options));
   return asking<std::uint64_t>(std::move(what), [](const wire::appended& a) { return a.ids.at(0); });
 }
 
@@ -55,10 +53,27 @@ errand<queue_info> look_at_queue(const std::string& name) {
   return asking<queue_info>(wire::list_queues{name}, info_of_queue);
 }
 
+queue_details details_of_queue(wire::queue_list list) {
+  if (list.queues.empty()) return {};
+  auto& q = list.queues.front();
+  const auto& c = q.controls;
+  queue_details r{info_of_queue(list),
+                  {c.paused, c.max_concurrency, c.rate_limit, c.rate_period, c.handler_timeout, c.result_ttl},
+                  q.finished,
+                  q.totals.cancelled,
+                  q.totals.timed_out};
+  for (auto& w : q.workers) r.workers.push_back({std::move(w.name), w.concurrency, w.active, w.stopping});
+  return r;
+}
+
+errand<queue_details> read_queue_details(const std::string& name) {
+  return asking<queue_details>(wire::list_queues{name}, details_of_queue);
+}
+
 errand<std::vector<queue_entry>> entries_aside(const std::string& name, std::uint64_t after, std::size_t max) {
   using entries = std::vector<queue_entry>;
   const auto page_of_aside = [name](std::uint64_t behind, std::size_t wanted) {
-    return wire::list_aside{name, behind, static_cast<std::uint32_t>(std::min<std::size_t>(wanted, 1'000))};
+    return wire::list_aside{name, behind, entry_page_size(wanted)};
   };
   if (max == 0) return errand<entries>(entries());
   return reading<entries>(
@@ -87,29 +102,46 @@ using runtime::or_throw;
 queue::queue(std::shared_ptr<detail::node_core> c, std::string name) noexcept
     : core_(std::move(c)), name_(std::move(name)) {}
 
-std::uint64_t queue::add(const queue_item& item) {
-  return or_throw(core_->calls.wait_for(detail::add_item(name_, item)));
+std::uint64_t queue::add(const queue_item& item) { return add(item, enqueue_options()); }
+std::uint64_t queue::add(const queue_item& item, const enqueue_options& options) {
+  return or_throw(core_->calls.wait_for(detail::add_item(name_, item, options)));
 }
-std::uint64_t queue::add(const queue_item& item, std::error_code& ec) {
-  return or_code(core_->calls.wait_for(detail::add_item(name_, item)), ec);
+std::uint64_t queue::add(const queue_item& item, std::error_code& ec) { return add(item, enqueue_options(), ec); }
+std::uint64_t queue::add(const queue_item& item, const enqueue_options& options, std::error_code& ec) {
+  return or_code(core_->calls.wait_for(detail::add_item(name_, item, options)), ec);
 }
-std::vector<std::uint64_t> queue::add(std::span<const queue_item> items) {
-  return or_throw(core_->calls.wait_for(detail::add_items(*core_, name_, items)));
+std::vector<std::uint64_t> queue::add(std::span<const queue_item> items) { return add(items, enqueue_options()); }
+std::vector<std::uint64_t> queue::add(std::span<const queue_item> items, const enqueue_options& options) {
+  return or_throw(core_->calls.wait_for(detail::add_items(*core_, name_, items, options)));
 }
 std::vector<std::uint64_t> queue::add(std::span<const queue_item> items, std::error_code& ec) {
-  return or_code(core_->calls.wait_for(detail::add_items(*core_, name_, items)), ec);
+  return add(items, enqueue_options(), ec);
+}
+std::vector<std::uint64_t> queue::add(std::span<const queue_item> items, const enqueue_options& options,
+                                      std::error_code& ec) {
+  return or_code(core_->calls.wait_for(detail::add_items(*core_, name_, items, options)), ec);
 }
 
 subscription queue::work(work_handler f, std::uint32_t at_a_time, executor e) {
-  return or_throw(detail::start_worker(core_, name_, std::move(f), at_a_time, std::move(e)));
+  return start_worker(std::move(f), at_a_time, std::move(e));
 }
 subscription queue::work(work_handler f, std::uint32_t at_a_time, executor e, std::error_code& ec) {
-  return or_code(detail::start_worker(core_, name_, std::move(f), at_a_time, std::move(e)), ec);
+  return start_worker(std::move(f), at_a_time, std::move(e), ec);
+}
+subscription queue::start_worker(delivery_handler f, std::uint32_t concurrency, executor e) {
+  return or_throw(detail::start_worker(core_, name_, std::move(f), concurrency, std::move(e)));
+}
+subscription queue::start_worker(delivery_handler f, std::uint32_t concurrency, executor e, std::error_code& ec) {
+  return or_code(detail::start_worker(core_, name_, std::move(f), concurrency, std::move(e)), ec);
 }
 
 queue_info queue::info() const { return or_throw(core_->calls.wait_for(detail::look_at_queue(name_))); }
 queue_info queue::info(std::error_code& ec) const {
   return or_code(core_->calls.wait_for(detail::look_at_queue(name_)), ec);
+}
+queue_details queue::details() const { return or_throw(core_->calls.wait_for(detail::read_queue_details(name_))); }
+queue_details queue::details(std::error_code& ec) const {
+  return or_code(core_->calls.wait_for(detail::read_queue_details(name_)), ec);
 }
 std::vector<queue_entry> queue::aside(std::uint64_t after, std::size_t max) const {
   return or_throw(core_->calls.wait_for(detail::entries_aside(name_, after, max)));
@@ -141,13 +173,19 @@ bool queue::drop(std::error_code& ec) {
 
 // ---- without a thread that waits ------------------------------------------------------------------------------------
 
-async_call<std::uint64_t> queue::async_add(const queue_item& item) {
-  return not_waiting(core_, detail::add_item(name_, item));
+async_call<std::uint64_t> queue::async_add(const queue_item& item) { return async_add(item, enqueue_options()); }
+async_call<std::uint64_t> queue::async_add(const queue_item& item, const enqueue_options& options) {
+  return not_waiting(core_, detail::add_item(name_, item, options));
 }
 async_call<std::vector<std::uint64_t>> queue::async_add(std::span<const queue_item> items) {
-  return not_waiting(core_, detail::add_items(*core_, name_, items));
+  return async_add(items, enqueue_options());
+}
+async_call<std::vector<std::uint64_t>> queue::async_add(std::span<const queue_item> items,
+                                                        const enqueue_options& options) {
+  return not_waiting(core_, detail::add_items(*core_, name_, items, options));
 }
 async_call<queue_info> queue::async_info() const { return not_waiting(core_, detail::look_at_queue(name_)); }
+async_call<queue_details> queue::async_details() const { return not_waiting(core_, detail::read_queue_details(name_)); }
 async_call<std::vector<queue_entry>> queue::async_aside(std::uint64_t after, std::size_t max) const {
   return not_waiting(core_, detail::entries_aside(name_, after, max));
 }

@@ -1,6 +1,8 @@
 // Between the public types of queues and those inside.
 #pragma once
 
+#include <algorithm>
+
 #include "coterie/queue.hpp"
 #include "wire/queue_requests.hpp"
 
@@ -14,8 +16,9 @@ inline queue_options options_of(const machine::queue_options& o) {
   return {o.attempts, o.pause, o.longest_pause, o.key_window, o.warn_age, o.most_entries, o.most_bytes, o.warn_length};
 }
 
-inline machine::queue_item to_machine(const queue_item& i) {
-  return {i.type, i.message, i.key, i.group, i.priority, i.delay, i.expires};
+inline machine::queue_item to_machine(const queue_item& i, const enqueue_options& o) {
+  return {i.type,    i.message,         i.key,         i.group, i.priority, i.delay,
+          i.expires, o.handler_timeout, o.traceparent, o.binary};
 }
 
 inline queue_entry entry_of(wire::queue_entry e) {
@@ -27,6 +30,15 @@ inline queue_entry entry_of(wire::queue_entry e) {
       e.attempt,
       e.created,
       std::move(e.error)};
+}
+
+inline queue_delivery delivery_of(const std::string& queue_name, wire::queue_entry e) {
+  enqueue_options o{e.item.handler_timeout, std::move(e.item.traceparent), e.item.binary};
+  return {entry_of(std::move(e)), queue_name, o.handler_timeout, std::move(o.traceparent), o.binary};
+}
+
+inline std::uint32_t entry_page_size(std::size_t wanted) {
+  return static_cast<std::uint32_t>(std::min<std::size_t>(wanted, 1'000));
 }
 
 }  // namespace coterie::detail

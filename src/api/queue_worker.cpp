@@ -33,7 +33,7 @@ work_result or_failed(const F& f) {
 /// quick entries share a thread's waking, and none waits behind a slow one.
 class queue_worker final : public subscription_state, public std::enable_shared_from_this<queue_worker> {
  public:
-  queue_worker(std::shared_ptr<node_core> n, std::string name, work_handler f, std::uint32_t at_a_time, executor e)
+  queue_worker(std::shared_ptr<node_core> n, std::string name, delivery_handler f, std::uint32_t at_a_time, executor e)
       : node_(std::move(n)), name_(std::move(name)), at_a_time_(at_a_time), on_(std::move(e)), handler_(std::move(f)) {
     if (!on_) node_->add_worker_threads(at_a_time_);
   }
@@ -51,7 +51,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
 
   // The call stays open: what is on its way here still has to be handed back.
   void close() noexcept override {
-    work_handler released;  // outside of the lock
+    delivery_handler released;  // outside of the lock
     std::vector<std::stop_source> stops;
     std::unique_lock lock(mutex_);
     if (std::exchange(is_closed_, true)) return;
@@ -69,7 +69,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
 
  private:
   struct given {
-    queue_entry entry;
+    queue_delivery entry;
     session_epoch epoch;
   };
   struct begun {
@@ -84,7 +84,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
 
   // ---- on the loop
   void on(const wire::response& r) {
-    if (const auto* g = std::get_if<wire::entry_given>(&r)) return on_given({entry_of(g->entry), g->epoch});
+    if (const auto* g = std::get_if<wire::entry_given>(&r)) return on_given({delivery_of(name_, g->entry), g->epoch});
     if (const auto* s = std::get_if<wire::stop_entry>(&r)) return on_stop(s->fence);
     if (const auto* f = std::get_if<failure>(&r)) on_failure(*f);
   }
@@ -153,7 +153,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
   }
 
   void take_turn() {
-    work_handler released;  // outside of the lock
+    delivery_handler released;  // outside of the lock
     held lock(mutex_);
     --posted_;
     while (!waiting_.empty()) {
@@ -185,7 +185,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
     running_.erase(at);
   }
 
-  work_result call(const queue_entry& e, std::stop_token token) try {
+  work_result call(const queue_delivery& e, std::stop_token token) try {
     const runtime::callback_scope scope(node_->host.get(), true);
     return or_failed([&] {
       const progress show = [weak = weak_from_this(), fence = e.fence](std::string_view text) {
@@ -232,7 +232,9 @@ class queue_worker final : public subscription_state, public std::enable_shared_
     machine::entry_end how{e.id, e.fence};
     if (r.how == work_result::kind::failed && was_cut_off) {
       how.what = work_outcome::handed_back;
-    } else if (r.how != work_result::kind::done) {
+    } else if (r.how == work_result::kind::done) {
+      how.message = r.why;
+    } else {
       how.what = r.how == work_result::kind::failed ? work_outcome::failed : work_outcome::refused;
       how.message = r.why;
       how.pause = r.pause;
@@ -249,7 +251,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
   const std::string name_;
   const std::uint32_t at_a_time_;
   const executor on_;
-  work_handler handler_;      // goes with the subscription, or with the call that ended it
+  delivery_handler handler_;  // goes with the subscription, or with the call that ended it
   std::uint64_t number_ = 0;  // by which the engine knows this worker
 
   std::mutex mutex_;
@@ -263,7 +265,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
 
 }  // namespace
 
-result<subscription> start_worker(std::shared_ptr<node_core> n, std::string queue_name, work_handler f,
+result<subscription> start_worker(std::shared_ptr<node_core> n, std::string queue_name, delivery_handler f,
                                   std::uint32_t at_a_time, executor e) {
   if (!f)
     return fail(errc::bad_argument, "a worker needs a handler: pass the function that processes the queue's entries");

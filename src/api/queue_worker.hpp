@@ -8,7 +8,7 @@
 namespace coterie::detail {
 
 /// See queue::work.
-result<subscription> start_worker(std::shared_ptr<node_core>, std::string queue_name, work_handler,
+result<subscription> start_worker(std::shared_ptr<node_core>, std::string queue_name, delivery_handler,
                                   std::uint32_t at_a_time, executor);
 
 }  // namespace coterie::detail

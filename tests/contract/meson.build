@@ -14,7 +14,7 @@ contracts = {
     'cases': ['async', 'c_interface', 'caches', 'call_limits', 'callbacks', 'config', 'elections', 'index_feed', 'messages', 'outcomes'],
     'apart': ['cache_options', 'instances', 'standard_names'], # One specializes a template; the others include Asio.
   },
-  'queues': {'uses': api_dep, 'cases': ['queues']},
+  'queues': {'uses': api_dep, 'cases': ['queue_control', 'queues']},
 }
 foreach group, contract : contracts
   sources = []

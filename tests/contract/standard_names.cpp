@@ -12,7 +12,7 @@
 using namespace coterie;
 using namespace coterie::test;
 
-static_assert(std::is_same_v<kv_transaction, kv_step> && std::is_same_v<start_options, start_terms> &&
+static_assert(std::is_convertible_v<kv_step, kv_transaction> && std::is_same_v<start_options, start_terms> &&
               std::is_same_v<job_options, job_terms> && std::is_same_v<entry_options, entry_terms>);
 static_assert(COTERIE_RETRY == 1 && COTERIE_TRY_AGAIN == 1 && COTERIE_REJECT == 2 && COTERIE_REFUSED == 2);
 
@@ -47,7 +47,7 @@ TEST_CASE("commit applies a transaction only if its conditions are met") {
   one_node c;
   auto& kv = c.n.kv();
   const auto create = kv_transaction().if_revision("a", 0).put("a", "1").add("count", 1);
-  const auto revision = kv.commit(create);
+  const auto revision = kv.commit(create).value().revision;
   CHECK(revision == kv.get("count").value().revision);
   CHECK(!kv.commit(create));
   CHECK(kv.async_commit(kv_transaction().add("count", 10), asio::use_future).get());

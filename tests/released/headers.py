@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the diagnostics for incompatible compiler options and for discarded results of the public API."""
+"""Checks the diagnostics for incompatible compiler options and for discarded results, and that released source patterns compile."""
 
 import concurrent.futures
 import os
@@ -75,6 +75,21 @@ static_assert(no<cache<int, int>, detail::cache_core> && no<local_cache<int, int
 static_assert(no<cached_reference<int>, detail::cache_core>);
 """
 
+# Programs written against 0.3.0 may declare its types, decompose its structs and pass its functions as callables.
+FORWARD_DECLARATIONS = "namespace coterie { struct queue_item; struct queue_entry; struct queue_info; class kv_step; }\n"
+RELEASED_PATTERNS = """
+subscription released_patterns(queue& q) {
+  [[maybe_unused]] auto [type, message, key, group, priority, delay, expires] = queue_item();
+  [[maybe_unused]] auto [options, length, due, behind, later, taken, aside, bytes, places, oldest, rate,
+                         added, done, failed, expired, warning, here] = q.info();
+  const std::function<work_result()> succeed = work_result::done;
+  return q.work([succeed](const auto& entry, auto, const auto&) {
+    static_assert(std::is_same_v<decltype(entry), const queue_entry&>);
+    return succeed();
+  });
+}
+"""
+
 
 def errors_of(source: str, *options: str) -> tuple[int, list[str]]:
     """What the compiler says of it: exit status, and each warning or error."""
@@ -103,6 +118,7 @@ def main() -> int:
         wrong.append(f"a host hears more than that it needs C++20: {len(said)} errors")
 
     head = "#include <coterie/coterie.hpp>\nusing namespace coterie;\nusing namespace std::chrono_literals;\n" + PRIVATE
+    head = FORWARD_DECLARATIONS + head + RELEASED_PATTERNS
     source = head + "void f(node& n, cluster_mutex& m, journal& j, index_feed& feed, std::error_code& ec) {\n" + "\n".join(IGNORED) + "\n}\n"
     status, said = errors_of(source, "-Wall", "-Wextra")
     if status != 0:

@@ -81,8 +81,8 @@ coterie_call* coterie_kv_commit(coterie_node* n, const coterie_txn* t) {
   using namespace coterie;
   return c::begin_call(
       n, [&](node& x) { return x.kv().async_commit(c::complete_transaction(t)); },
-      [](std::optional<std::uint64_t> revision) {
-        return revision ? c::gift{1, {c::row{.number = *revision}}} : c::gift();
+      [](const std::optional<transaction_result>& applied) {
+        return applied ? c::gift{1, {c::row{.number = applied->revision}}} : c::gift();
       });
 }
 
