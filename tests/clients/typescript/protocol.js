@@ -4,7 +4,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { performance } from "node:perf_hooks";
 
-import { aborted, eventually, finish, gate, open, take, test } from "./harness.js";
+import { aborted, all, eventually, finish, gate, open, take, test } from "./harness.js";
 import { mockNode, state, TTL_MS } from "./session-mock.js";
 
 // A test advances the clock to simulate a frozen process.
@@ -349,6 +349,71 @@ await test("the shared directory must be mounted", async (use) => {
   writeFileSync(`${shared}/.coterie-home`, "");
   assert.equal(await cluster.sharedDirectory("export"), `${shared}/export`);
   assert(existsSync(`${shared}/export`));
+});
+
+await test("large results are split into batches that a proxy accepts", async (use) => {
+  const node = await mockNode(use, QUEUES);
+  const queue = (await node.connect()).queue("q");
+  const work = Array.from({ length: 10 }, (_, id) => entry(id));
+  use(await queue.work((_, { setResult }) => setResult("\0".repeat(65_536)), { concurrency: 10 }));
+  await node.publish(10, { work });
+  await eventually(() => Object.keys(outcomes(node)).length === work.length);
+  for (const { body } of node.seen(RESULTS)) assert(JSON.stringify(body).length < 1 << 20);
+  await node.publish(11);
+});
+
+await test("progress keeps the latest text, and does not delay the outcome", async (use) => {
+  const PROGRESS = "PUT progress";
+  const node = await mockNode(use, QUEUES);
+  const [begun, mayEnd] = [gate(), gate()];
+  use(await (await node.connect()).queue("q").work((_, { progress }) => {
+    for (let i = 0; i <= 100; ++i) progress(`${i}%`);
+    begun.open(progress);
+    return mayEnd;
+  }));
+  await node.publish(10, { work: [entry(1)] });
+  (await node.pending(PROGRESS)).reply({});
+  await eventually(() => node.seen(PROGRESS).at(-1).body === "100%");
+  mayEnd.open();
+  await eventually(() => outcomes(node).t1 === "done");
+  (await begun)("late");
+  await node.publish(11);
+  assert.deepEqual(node.seen(PROGRESS).filter(({ body }) => !/^(0|100)%$/.test(body)), []);
+});
+
+await test("listings and bulk changes continue after an empty page", async (use) => {
+  const page = (call) => call.reply(call.query.after
+    ? { count: 1, items: [{ id: 7 }], next: null }
+    : { count: 0, items: [], next: "5-9" });
+  const node = await mockNode(use, { "GET entries": page, "POST entries": page });
+  const queue = (await node.connect()).queue("q");
+  assert.deepEqual((await all(queue.entries())).map(({ id }) => id), [7]);
+  assert.equal(await queue.purge(), 1);
+});
+
+await test("wait polls again after a lost connection, and can be cancelled", async (use) => {
+  const script = [(call) => call.cut(), (call) => call.reply({ state: "active" })];
+  const dead = (call) => call.reply({ state: "dead" });
+  const node = await mockNode(use, { "GET entry": (call) => (script.shift() ?? dead)(call) });
+  const queue = (await node.connect()).queue("q");
+  assert.equal((await queue.wait(1, { timeoutMs: Infinity })).state, "dead");
+  assert.deepEqual([...new Set(node.seen("GET entry").map((c) => c.query.wait_ms))], ["5000"]);
+  const stop = new AbortController();
+  node.routes["GET entry"] = () => stop.abort(new Error("enough"));
+  await assert.rejects(queue.wait(1, { signal: stop.signal }), /enough/);
+});
+
+await test("a feature that a node lacks is not mistaken for a missing entry", async (use) => {
+  const refuses = (status, code, text) => (call) => call.refuse(status, code, "no", 0, text);
+  const node = await mockNode(use, {
+    "GET entry": refuses(404, "not_found", "there is no such route: /v1/openapi.json has all"),
+    "PATCH queues": refuses(405, "other_method"),
+    "POST queues": refuses(400, "bad_argument", "'binary' is not known here; these are: type"),
+  });
+  const queue = (await node.connect({ sessions: false })).queue("q");
+  const calls = [queue.entry(1), queue.wait(1), queue.pause(), queue.add(Buffer.of(255))];
+  const expected = { code: "bad_argument", message: /upgrade all nodes/ };
+  await Promise.all(calls.map((call) => assert.rejects(call, expected)));
 });
 
 await finish();

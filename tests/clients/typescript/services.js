@@ -169,6 +169,52 @@ await test("queues: done, again, aside", async (use) => {
   await assert.rejects(queue.info(), { code: "not_found" });
 });
 
+await test("return values are ignored, and no result repeats the work", async (use) => {
+  const queue = cluster.queue("results");
+  await queue.setControls({ resultTtlMs: 3_600_000 });
+  const circular = { big: 1n };
+  circular.self = circular;
+  const cases = [
+    ...["secret", binary, circular, Symbol(), null].map((value) => [() => value, ""]),
+    [(set) => set(circular), ""],
+    [(set) => set("a\ud800"), "a\ufffd"],
+    [(set, reused = Buffer.from(binary)) => (set(reused), reused.fill(0)), binary],
+    [(set) => set("ä".repeat(32_768)), "ä".repeat(32_768)],
+    [(set) => set(Buffer.alloc(5 << 20)), "", /discarded/],
+  ];
+  const [seen, errors] = [[], []];
+  use(await queue.work((entry, { setResult }) => {
+    seen.push(entry);
+    return cases[entry.message][0](setResult);
+  }, { concurrency: 10, onError: (error) => errors.push(error.code) }));
+  for (const id of await queue.addAll(Object.keys(cases))) {
+    const { state, message, result, error } = await queue.wait(id);
+    const [, expected, note = /^$/] = cases[message];
+    assert.deepEqual([state, result.bytes], ["completed", Buffer.from(expected)]);
+    assert.match(error ?? "", note);
+  }
+  assert.deepEqual([seen.length, errors], [cases.length, ["bad_argument"]]);
+  assert.deepEqual(JSON.parse(JSON.stringify(seen)), seen);
+});
+
+await test("malformed filters and deliveries change nothing", async () => {
+  const queue = cluster.queue("malformed");
+  const id = await queue.add("kept", { traceparent: "not\nvalid" });
+  const code = "bad_argument";
+  for (const filter of [id, [], null, { state: "dead" }, { states: [] }, { group: "" }]) {
+    await assert.rejects(queue.purge(filter), { code });
+  }
+  await assert.rejects(queue.cancel(undefined), { code });
+  const delivery = { queue: queue.name, id, fence: "1" };
+  const different = { ifCurrent: { ...delivery, fence: "2" }, complete: { delivery } };
+  const enqueue = [{ queue: queue.name, message: "added" }];
+  for (const part of [{ ifCurrent: null }, { complete: {} }, { complete: delivery }, different]) {
+    await assert.rejects(values.transact({ enqueue, ...part }), { code });
+  }
+  const left = await all(queue.entries());
+  assert.deepEqual(left.map((one) => [one.id, one.traceparent]), [[id, undefined]]);
+});
+
 await test("standard names and their aliases have the same effect", async (use) => {
   for (const option of ["concurrency", "atATime"]) {
     const queue = cluster.queue(`names.${option.toLowerCase()}`);

@@ -28,8 +28,8 @@ function callOf(request, response, body) {
     key: request.headers["idempotency-key"],
     isOpen: () => !response.writableEnded && !request.socket.destroyed,
     reply: (value, index) => send(200, "application/json", value, index),
-    refuse: (status, code, repeat, index) =>
-      send(status, "application/problem+json", { status, code, repeat, title: code }, index),
+    refuse: (status, code, repeat, index, title = code) =>
+      send(status, "application/problem+json", { status, code, repeat, title }, index),
     line: (value) => response.write(`${JSON.stringify(value)}\n`),
     cut: () => response.destroy(),
   };

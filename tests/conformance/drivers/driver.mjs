@@ -12,6 +12,8 @@ const ms = (seconds) => (seconds === undefined ? undefined : seconds * 1000);
 const aborted = async (signal) => void (signal.aborted || (await once(signal, "abort")));
 const messages = (entries) => entries.map((entry) => entry.message);
 const keepHold = (r, hold) => ({ ...keep(r, hold), fence: hold.fence });
+const filterOf = ({ states, failed, group, type, search, newest_first: newestFirst }) =>
+  ({ states, failed, group, type, search, newestFirst });
 
 function keep(r, value) {
   objects.set(r.id, value);
@@ -33,11 +35,12 @@ async function forward(r, feed, describe) {
 }
 
 function handler(r, describe) {
-  return async (item, { signal, doneUpTo }) => {
+  return async (item, { signal, doneUpTo, progress, setResult }) => {
     const end = await new Promise((finish) => {
-      objects.set(--lastWorkId, { signal, finish });
+      objects.set(--lastWorkId, { item, signal, progress, finish });
       send({ stream: r.id, event: { object: lastWorkId, ...describe(item) } });
     });
+    if (end.result !== undefined) setResult(end.result);
     if (end.outcome === "partial") doneUpTo(end.last);
     if (end.outcome === "reject") throw new Reject(end.reason);
     if (end.outcome !== "done") throw new Retry(end.reason ?? "", { pauseMs: 1 });
@@ -54,6 +57,37 @@ function describeInstances(instances) {
     ({ session: String(session), instance, address, tags, state, locks, queues, runners }));
 }
 
+function describeDelivery({ message, bytes, attempt, fence, traceparent = null }) {
+  return { message, hex: Buffer.from(bytes).toString("hex"), attempt, fence, traceparent };
+}
+
+function describeStatus({ state, stopping, attempt, progress, error, result }) {
+  return { state, stopping, attempt, progress, error, result: result?.text ?? "" };
+}
+
+function describeControls({ controls: c }) {
+  return {
+    paused: c.paused, max_concurrency: c.maxConcurrency, rate_limit: c.rateLimit,
+    rate_period: c.ratePeriodMs / 1000, handler_timeout: c.handlerTimeoutMs / 1000,
+    result_ttl: c.resultTtlMs / 1000,
+  };
+}
+
+function putsOf(r) {
+  return Object.entries(r.puts).map(([key, value]) => ({ op: "put", key, value }));
+}
+
+async function commit(c, r) {
+  const { enqueued = [], appended = [] } = await c.values.transact({
+    then: putsOf(r),
+    enqueue: r.enqueue?.map(([queue, message]) => ({ queue, message })),
+    append: r.append?.map(([journal, message]) => ({ journal, message })),
+    ifCurrent: objects.get(r.if_current)?.item,
+    complete: r.complete && { delivery: objects.get(r.complete).item, result: r.result },
+  });
+  return { enqueued, appended };
+}
+
 async function openCache(c, r) {
   let loads = 0;
   const options = { maxEntries: r.max_entries, tags: (key) => [`tag-${key}`] };
@@ -64,7 +98,7 @@ const OPERATIONS = {
   connect: async (_, r) => keep(r, await connect({
     addresses: r.addresses, token: r.token, timeoutMs: ms(r.timeout), application: r.application,
     instance: r.instance, tags: r.tags, advertise: r.advertise, sessionTtlMs: ms(r.session_ttl),
-    followNode: r.follow_node,
+    followNode: r.follow_node, sessions: r.sessions,
   })),
   close: (closable) => closable.close(),
   node: async (c) => (await c.status()).node,
@@ -83,8 +117,9 @@ const OPERATIONS = {
     { then: [{ op: "add", key: r.key }] }, { guard: objects.get(r.guard) })).result,
   transact: async (c, r) => (await c.values.transact({
     if: [{ key: r.key, revision: r.if_revision }],
-    then: Object.entries(r.puts).map(([key, value]) => ({ op: "put", key, value })),
+    then: putsOf(r),
   })).revision,
+  commit,
   watch: (c, r) => forward(r, c.values.watch(r.prefix), describeChange),
 
   lock: async (c, r) => keepHold(r, await c.lock(r.name,
@@ -97,12 +132,34 @@ const OPERATIONS = {
   await_lost: (hold) => aborted(hold.lost),
   release: (hold) => hold[Symbol.asyncDispose](),
 
-  add: (c, r) => c.queue(r.name).add(r.message, { key: r.key }),
+  add: (c, r) => c.queue(r.name).add(r.message ?? Buffer.from(r.hex, "hex"), {
+    key: r.key, type: r.type, group: r.group, delayMs: ms(r.delay),
+    handlerTimeoutMs: ms(r.handler_timeout), traceparent: r.traceparent,
+  }),
+  pause: (c, r) => c.queue(r.name).pause(),
+  resume: (c, r) => c.queue(r.name).resume(),
+  set_controls: (c, r) => c.queue(r.name).setControls({
+    maxConcurrency: r.max_concurrency, rateLimit: r.rate_limit, ratePeriodMs: ms(r.rate_period),
+    handlerTimeoutMs: ms(r.handler_timeout), resultTtlMs: ms(r.result_ttl),
+  }),
+  controls: async (c, r) => describeControls(await c.queue(r.name).info()),
+  workers: async (c, r) => (await c.queue(r.name).info()).workers
+    .map(({ concurrency, active, stopping }) => [concurrency, active, stopping]),
+  entries: async (c, r) =>
+    (await collect(c.queue(r.name).entries(filterOf(r)))).map((entry) => entry.id),
+  entry: (c, r) => c.queue(r.name).entry(r.entry).then((found) => found && describeStatus(found)),
+  wait: (c, r) => c.queue(r.name).wait(r.entry, { timeoutMs: ms(r.timeout) }).then(describeStatus),
+  retry_now: (c, r) => c.queue(r.name).retryNow(r.entry),
+  cancel: (c, r) => c.queue(r.name).cancel(r.entry),
+  retry_all: (c, r) => c.queue(r.name).retryAll(filterOf(r)),
+  cancel_all: (c, r) => c.queue(r.name).cancelAll(filterOf(r)),
+  purge: (c, r) => c.queue(r.name).purge(filterOf(r), { releaseKeys: r.release_keys }),
+  release_key: (c, r) => c.queue(r.name).releaseKey(r.key),
   dead_letters: async (c, r) =>
     (await collect(c.queue(r.name).deadLetters())).map((entry) => [entry.message, entry.error]),
   work: async (c, r) => keep(r, await c.queue(r.name).work(
-    handler(r, ({ message, attempt, fence }) => ({ message, attempt, fence })),
-    { concurrency: r.concurrency })),
+    handler(r, describeDelivery), { concurrency: r.concurrency })),
+  progress: (item, r) => item.progress(r.text),
   stopped: (item) => item.signal.aborted,
   await_stop: (item) => aborted(item.signal),
   finish: (item, r) => item.finish(r),

@@ -134,7 +134,7 @@ export class Door {
     const sentAt = now();
     const answer = head.then(async (response) => {
       response.on("error", ignore);
-      if ((response.statusCode ?? 0) >= 300) throw await refusalOf(response);
+      if ((response.statusCode ?? 0) >= 300) throw await refusalOf(response, request);
       return take(response, sentAt);
     });
     try {
@@ -199,13 +199,24 @@ async function bodyOf(response: http.IncomingMessage): Promise<Buffer> {
   return Buffer.concat(parts);
 }
 
-async function refusalOf(response: http.IncomingMessage): Promise<Error> {
+/** Returns whether a node before 0.4.0 has refused a route, method or field that it lacks. */
+function isUnsupported({ code, message }: CoterieError): boolean {
+  return code === "other_method" ||
+    (code === "not_found" && message.startsWith("there is no such route")) ||
+    (code === "bad_argument" && /^'\w+' is not known here/.test(message));
+}
+
+async function refusalOf(response: http.IncomingMessage, { feature }: Request): Promise<Error> {
   const body = await bodyOf(response);
   const { statusCode: status = 0, headers } = response;
   if (headers["content-type"]?.startsWith("application/problem+json")) {
     const seconds = headers["retry-after"];
     const retryAfterMs = seconds === undefined ? undefined : 1_000 * (Number(seconds) || 1);
     const error = errorOf(fromJson(body) as Problem, retryAfterMs);
+    if (feature && isUnsupported(error)) {
+      const message = `the node does not support ${feature}: upgrade all nodes to 0.4.0`;
+      return new CoterieError("bad_argument", message, { status, cause: error });
+    }
     if (headers["coterie-index"] !== undefined) markCommitted(error);
     return error;
   }

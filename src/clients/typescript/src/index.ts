@@ -18,6 +18,7 @@ export type * from "./loading-cache.js";
 export type { LocalJob, Schedule } from "./local-job.js";
 export type * from "./locks.js";
 export type * from "./messages.js";
+export type * from "./queue-types.js";
 export type * from "./queues.js";
 export type * from "./types.js";
 export type * from "./values.js";

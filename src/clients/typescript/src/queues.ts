@@ -1,131 +1,37 @@
 // A queue: each entry is done by one worker at a time, until it is done.
 import { randomUUID } from "node:crypto";
 
-import { CoterieError, namingKey } from "./errors.js";
-import { CALL, checkInteger, numberOf, warnUnknown, WORKER } from "./options.js";
+import { CoterieError, namingKey, unless } from "./errors.js";
+import { CALL, checkInteger, numberOf, rejectUnknown, warnUnknown, WORKER } from "./options.js";
+import {
+  decodeEntry, decodeStatus, encodeEntry, encodeFilter, entryOf, validTraceparent,
+  type EncodedStatus,
+} from "./queue-codec.js";
+import { adaptHandler } from "./queue-handler.js";
+import type {
+  AddAllOptions, AddOptions, EntryFilter, EntryState, EntryStatus, NewQueueEntry, PurgeOptions,
+  QueueControls, QueueEntry, QueueHandler, QueueInfo, QueueSettings, QueueWorkerOptions,
+  ReceivedEntry,
+} from "./queue-types.js";
 import { sessionConnector } from "./session-worker.js";
 import type { Sessions } from "./sessions.js";
 import type { Trade } from "./shift.js";
 import type { Transport } from "./transport.js";
-import type { CallOptions } from "./types.js";
-import { headerOf, toJson } from "./wire.js";
-import { Worker, type WorkContext, type WorkerOptions } from "./worker.js";
+import type { CallOptions, Data } from "./types.js";
+import { now } from "./waiting.js";
+import { fromJson, headerOf, toJson, type Request } from "./wire.js";
+import { reporterOf, Worker } from "./worker.js";
 
-export interface NewQueueEntry {
-  message: string;
-  type?: string;
-  /**
-   * An idempotency key. Within the queue's deduplication window, adding an entry with the same key
-   * adds nothing and returns the original id. An empty key is the same as no key.
-   */
-  key?: string;
-  /** The name of the entry's group. Entries in the same group are processed one at a time. */
-  group?: string;
-  /** The priority, from 0 to 9. Higher priorities are delivered first. Defaults to 4. */
-  priority?: number;
-  /** How long to wait before the entry becomes ready for delivery. */
-  delayMs?: number;
-  /**
-   * Sets the entry's time to live, measured from when it is added. The entry is discarded if no
-   * worker has started processing it by then.
-   */
-  expiresMs?: number;
-}
+const ENTRY_FIELDS = [
+  "type", "key", "group", "priority", "delayMs", "expiresMs", "handlerTimeoutMs", "traceparent",
+] as const;
+const CONTROLS = ["maxConcurrency", "rateLimit", "ratePeriodMs", "handlerTimeoutMs", "resultTtlMs"];
+const FINAL_STATES: EntryState[] = ["dead", "completed", "cancelled", "expired"];
 
-/** The options of `Queue.add`. Fields that the entry itself specifies take precedence. */
-export interface AddOptions extends CallOptions, Omit<NewQueueEntry, "message"> {}
-
-export interface AddAllOptions extends CallOptions {
-  /**
-   * An idempotency key for the batch. Each entry without a key of its own gets this key, followed
-   * by a slash and its index. If it is empty or omitted, the client generates a key.
-   */
-  key?: string | undefined;
-}
-
-const ENTRY_FIELDS = ["type", "key", "group", "priority", "delayMs", "expiresMs"] as const;
-
-function entryOf(entry: string | NewQueueEntry): NewQueueEntry {
-  if (typeof entry === "string") return { message: entry };
-  // An empty key would replace the key of the request, so a retry would add the entry again.
-  return entry.key === "" ? { ...entry, key: undefined } : entry;
-}
-
-export interface QueueEntry {
-  id: number;
-  queue: string;
-  created: string;
-  type: string;
-  message: string;
-  key: string | null;
-  group: string | null;
-  priority: number;
-  /** The attempt number, which starts at 1 and increases after each failure. */
-  attempt: number;
-  /** A fencing token that increases with each delivery, or null while no worker has the entry. */
-  fence: string | null;
-  /** The reason for the last failure, if any. */
-  error: string | null;
-}
-
-export interface QueueSettings {
-  /** The number of failed attempts after which an entry is dead-lettered. Defaults to 10. */
-  attempts: number;
-  /** The backoff before the first retry; it doubles each time. Defaults to 10 seconds. */
-  pauseMs: number;
-  /** The maximum retry backoff. Defaults to one hour. */
-  longestPauseMs: number;
-  /** The deduplication window: how long idempotency keys are kept. Defaults to 10 minutes. */
-  keyWindowMs: number;
-  /** The maximum number of entries, including dead letters. Defaults to 1,000,000. */
-  mostEntries: number;
-  /** The maximum total size of the entries, including dead letters. Defaults to 1 GiB. */
-  mostBytes: number;
-  /**
-   * The cluster reports a warning if more than this many entries are waiting. Defaults to 100,000.
-   */
-  warnLength: number;
-  /**
-   * The cluster reports a warning if a ready entry waits longer than this duration. Defaults to 1
-   * hour.
-   */
-  warnAgeMs: number;
-}
-
-export interface QueueInfo {
-  name: string;
-  /**
-   * The total number of waiting entries, whether they are ready (`due`), blocked by another entry
-   * of their group (`behind`), or delayed (`later`).
-   */
-  length: number;
-  /** The number of entries that are ready for delivery. */
-  due: number;
-  /** The number of entries that are waiting for another entry with the same `group` to finish. */
-  behind: number;
-  /** The number of delayed entries. */
-  later: number;
-  /** The number of entries that workers are processing. */
-  taken: number;
-  /** The number of dead letters. */
-  aside: number;
-  bytes: number;
-  /** The number of entries that all of the queue's workers together can process at once. */
-  places: number;
-  /** The age of the oldest entry that is ready for delivery. */
-  oldestMs: number;
-  donePerS: number;
-  totals: { added: number; done: number; failed: number; expired: number };
-  warning: string | null;
-  options: QueueSettings;
-}
-
-export interface QueueWorkerOptions extends WorkerOptions {
-  /** The maximum number of entries that the worker processes at once. Defaults to 1. */
-  concurrency?: number | undefined;
-  /** Alias of `concurrency`. */
-  atATime?: number | undefined;
-}
+/** The longest single poll of `wait`, which bounds the time that a frozen node can cost. */
+const POLL_MS = 5_000;
+/** How long after the deadline of `wait` a node may respond to the last poll. */
+const POLL_MARGIN_MS = 2_000;
 
 /** A durable work queue. Each entry is delivered at least once, to one worker at a time. */
 export class Queue {
@@ -144,13 +50,14 @@ export class Queue {
    * Adds an entry and returns its id once it is durable. Throws a `CoterieError` with the code
    * `limit` if the queue is full.
    */
-  async add(entry: string | NewQueueEntry, options: AddOptions = {}): Promise<number> {
+  async add(entry: Data | NewQueueEntry<Data>, options: AddOptions = {}): Promise<number> {
     warnUnknown("queue.add", options, [...CALL, ...ENTRY_FIELDS]);
     const own = entryOf(entry);
     const fields = ENTRY_FIELDS.map((field) => [field, own[field] ?? options[field]] as const);
-    const merged = entryOf({ ...own, ...Object.fromEntries(fields) });
+    const { traceparent, ...merged } = entryOf({ ...own, ...Object.fromEntries(fields) });
     const key = randomUUID();
-    const [id] = await namingKey(merged.key ?? `${key}/0`, this.#add([merged], key, true, options));
+    const added = this.#add([merged], key, true, traceparent, options);
+    const [id] = await namingKey(merged.key ?? `${key}/0`, added);
     if (id === undefined) throw new CoterieError("bad_answer", "the response has no entry id");
     return id;
   }
@@ -159,10 +66,14 @@ export class Queue {
    * Adds the entries atomically and returns their ids. Throws a `CoterieError` with the code
    * `limit` if the entries would exceed the queue's size limits.
    */
-  async addAll(all: (string | NewQueueEntry)[], options: AddAllOptions = {}): Promise<number[]> {
-    warnUnknown("queue.addAll", options, [...CALL, "key"]);
+  async addAll(
+    all: (Data | NewQueueEntry<Data>)[],
+    options: AddAllOptions = {},
+  ): Promise<number[]> {
+    warnUnknown("queue.addAll", options, [...CALL, "key", "traceparent"]);
     const key = options.key || randomUUID();
-    return namingKey(key, this.#add(all.map(entryOf), key, !options.key, options));
+    const added = this.#add(all.map(entryOf), key, !options.key, options.traceparent, options);
+    return namingKey(key, added);
   }
 
   /**
@@ -171,21 +82,17 @@ export class Queue {
    * If the handler returns, the entry is complete. If it throws, the entry is retried after a
    * backoff, and dead-lettered after its last attempt. Throw `Reject` to dead-letter it
    * immediately. Once the handler's `signal` is aborted, errors other than `Reject` requeue the
-   * entry without counting a failed attempt.
+   * entry without counting a failed attempt. If the entry was cancelled, has timed out or was
+   * completed by a transaction, the handler's outcome is ignored.
    */
-  async work(
-    handler: (entry: QueueEntry, context: WorkContext) => unknown,
-    options: QueueWorkerOptions = {},
-  ): Promise<Worker> {
+  async work(handler: QueueHandler, options: QueueWorkerOptions = {}): Promise<Worker> {
     warnUnknown("queue.work", options, [...WORKER, "concurrency", "atATime"]);
     const atATime = numberOf(options.concurrency ?? options.atATime);
     checkInteger("concurrency", atATime, 1);
     const { name } = this;
     const trade: Trade<{ entry: QueueEntry }> = {
       request: { path: "work/queues", name, query: { atATime } },
-      async perform({ entry }, { signal }) {
-        await handler(entry, { signal });
-      },
+      perform: adaptHandler(this.#transport, handler, reporterOf(options)),
     };
     const subscription = { kind: "queues", name, concurrency: atATime ?? 1, trade } as const;
     return Worker.start(this.#transport, options, sessionConnector(this.#sessions, subscription));
@@ -202,7 +109,7 @@ export class Queue {
 
   /**
    * Replaces the queue's settings cluster-wide and returns them. Omitted settings are reset to
-   * their defaults.
+   * their defaults. The queue's controls do not change.
    */
   async configure(
     settings: Partial<QueueSettings>,
@@ -213,13 +120,132 @@ export class Queue {
     return this.#sessions.json({ method: "PUT", path: "queues", name: this.name, body }, options);
   }
 
+  /** Stops deliveries cluster-wide. Running handlers continue, and entries can still be added. */
+  pause(options: CallOptions = {}): Promise<void> {
+    return this.#control("queue.pause", { paused: true }, options);
+  }
+
+  /** Resumes deliveries after `pause`. */
+  resume(options: CallOptions = {}): Promise<void> {
+    return this.#control("queue.resume", { paused: false }, options);
+  }
+
+  /** Changes the given controls cluster-wide. Omitted controls keep their values. */
+  async setControls(controls: Partial<QueueControls>, options: CallOptions = {}): Promise<void> {
+    rejectUnknown("queue.setControls", controls, CONTROLS);
+    await this.#control("queue.setControls", controls, options);
+  }
+
+  /**
+   * Iterates in id order over the entries that match. They are fetched in pages, so they are not a
+   * consistent snapshot, and `timeoutMs` applies to each page.
+   */
+  async *entries(
+    filter: EntryFilter = {},
+    options: CallOptions = {},
+  ): AsyncIterableIterator<EntryStatus> {
+    rejectUnknown("queue.entries", options, CALL);
+    const query = { ...encodeFilter(filter, "all"), newestFirst: filter.newestFirst };
+    const request = { path: "entries", name: this.name, query, feature: "queue.entries" };
+    const all = this.#transport.list<EncodedStatus>(request, options);
+    for await (const status of all) yield decodeStatus(status);
+  }
+
+  /**
+   * Returns an entry's status, or `undefined` if there is no such entry. A finished entry is kept
+   * only for the queue's result TTL.
+   */
+  async entry(id: number, options: CallOptions = {}): Promise<EntryStatus | undefined> {
+    rejectUnknown("queue.entry", options, CALL);
+    const request = { path: "entry", name: this.name, query: { id }, feature: "queue.entry" };
+    const status = await unless("not_found", this.#transport.read<EncodedStatus>(request, options));
+    return status && decodeStatus(status);
+  }
+
+  /**
+   * Waits until an entry is completed, dead, cancelled or expired, and returns its status. Throws a
+   * `CoterieError` with the code `timeout` after `timeoutMs`, which may be 0 or `Infinity`. The
+   * code is `not_found` if there is no such entry, and `bad_argument` without a result TTL.
+   */
+  async wait(id: number, options: CallOptions = {}): Promise<EntryStatus> {
+    rejectUnknown("queue.wait", options, CALL);
+    const timeoutMs = options.timeoutMs === 0 ? 0 : this.#transport.timeoutOf(options);
+    const deadline = now() + timeoutMs;
+    let cause: CoterieError | undefined;
+    try {
+      do {
+        const status = await this.#poll(id, deadline, options.signal);
+        if (FINAL_STATES.includes(status.state)) return decodeStatus(status);
+      } while (now() < deadline);
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      const isTransient = error instanceof CoterieError && error.repeat === "safe";
+      if (!isTransient || now() < deadline) throw error;
+      cause = error;
+    }
+    const message = `timed out after ${timeoutMs} ms waiting for entry ${id} of '${this.name}'`;
+    throw new CoterieError("timeout", message, { repeat: "safe", cause });
+  }
+
+  /** Makes a delayed or dead-lettered entry ready. Returns false if there is no such entry. */
+  async retryNow(id: number, options: CallOptions = {}): Promise<boolean> {
+    return (await this.#change("queue.retryNow", { action: "retry", id }, options)) > 0;
+  }
+
+  /**
+   * Cancels a waiting or active entry. Returns false if there is no such entry. An active entry's
+   * handler is asked to stop, and its group stays blocked until it returns or its session ends.
+   */
+  async cancel(id: number, options: CallOptions = {}): Promise<boolean> {
+    return (await this.#change("queue.cancel", { action: "cancel", id }, options)) > 0;
+  }
+
+  /**
+   * Retries the dead letters that match, and returns their number. Set `states` to include delayed
+   * entries. Each page is one commit with its own `timeoutMs`, and an error does not undo it.
+   */
+  async retryAll(filter: EntryFilter = {}, options: CallOptions = {}): Promise<number> {
+    const query = { ...encodeFilter(filter, "dead"), action: "retry" };
+    return this.#change("queue.retryAll", query, options);
+  }
+
+  /**
+   * Cancels the waiting and active entries that match, and returns their number. It works in pages,
+   * like `retryAll`.
+   */
+  async cancelAll(filter: EntryFilter = {}, options: CallOptions = {}): Promise<number> {
+    const query = { ...encodeFilter(filter, "all"), action: "cancel" };
+    return this.#change("queue.cancelAll", query, options);
+  }
+
+  /**
+   * Deletes the entries that match (by default, all entries), and returns their number. Active
+   * entries are cancelled instead. It works in pages, like `retryAll`.
+   */
+  async purge(filter: EntryFilter = {}, options: PurgeOptions = {}): Promise<number> {
+    rejectUnknown("queue.purge", options, [...CALL, "releaseKeys"]);
+    const { releaseKeys, ...call } = options;
+    const query = { ...encodeFilter(filter, "all"), action: "purge", releaseKeys };
+    return this.#change("queue.purge", query, call);
+  }
+
+  /** Releases an idempotency key, so that it can add an entry again. Returns whether it existed. */
+  async releaseKey(key: string, options: CallOptions = {}): Promise<boolean> {
+    const feature = "queue.releaseKey";
+    rejectUnknown(feature, options, CALL);
+    const request: Request =
+      { method: "DELETE", path: "queue-keys", name: this.name, query: { key }, feature };
+    return (await this.#sessions.json<{ count: number }>(request, options)).count > 0;
+  }
+
   /**
    * Iterates over the queue's dead letters: entries that a worker rejected or that failed too many
    * times.
    */
-  deadLetters(options: CallOptions = {}): AsyncIterableIterator<QueueEntry> {
+  async *deadLetters(options: CallOptions = {}): AsyncIterableIterator<ReceivedEntry> {
     warnUnknown("queue.deadLetters", options, CALL);
-    return this.#transport.list({ path: "aside", name: this.name }, options);
+    const all = this.#transport.list<QueueEntry>({ path: "aside", name: this.name }, options);
+    for await (const entry of all) yield decodeEntry(entry);
   }
 
   /** Alias of `deadLetters`. */
@@ -252,21 +278,61 @@ export class Queue {
   }
 
   async #add(
-    entries: NewQueueEntry[],
+    all: NewQueueEntry<Data>[],
     key: string,
     isGenerated: boolean,
+    traceparent: string | undefined,
     options: CallOptions,
   ): Promise<number[]> {
+    const entries = all.map(encodeEntry);
+    // Nodes before 0.4.0 ignore the header, but refuse these fields.
+    const trace = validTraceparent(traceparent);
+    const newField = (["binary", "handlerTimeoutMs", "traceparent"] as const)
+      .find((field) => entries.some((entry) => entry[field] !== undefined));
     const { ids } = await this.#sessions.json<{ ids: number[] }>({
       method: "POST",
       path: "queues",
       name: this.name,
       query: { batch: true },
-      headers: { "Idempotency-Key": headerOf(key) },
+      headers: { "Idempotency-Key": headerOf(key), ...(trace && { Traceparent: trace }) },
+      feature: newField && `'${newField}' on a queue entry`,
       hasAutomaticKey: isGenerated && entries.every((entry) => !entry.key),
       body: toJson({ entries }),
     }, options);
     return ids;
+  }
+
+  async #control(feature: string, controls: object, options: CallOptions): Promise<void> {
+    rejectUnknown(feature, options, CALL);
+    const [name, body] = [this.name, toJson(controls)];
+    await this.#sessions.write({ method: "PATCH", path: "queues", name, body, feature }, options);
+  }
+
+  /** Returns an entry's status once it is final, or after one long poll. */
+  #poll(id: number, deadline: number, signal: AbortSignal | undefined): Promise<EncodedStatus> {
+    const leftMs = (): number => Math.max(deadline - now(), 0);
+    const course = { kind: "free", signal, timeoutMs: leftMs() + POLL_MARGIN_MS } as const;
+    return this.#transport.persist(course, async (turn) => {
+      const waitMs = Math.min(leftMs(), POLL_MS);
+      const query = { id, waitMs };
+      const request: Request =
+        { method: "GET", path: "entry", name: this.name, query, waitMs, feature: "queue.wait" };
+      return fromJson((await this.#transport.attempt(request, turn)).body) as EncodedStatus;
+    });
+  }
+
+  /** Applies an action to every page of the selection, and returns the number of changes. */
+  async #change(feature: string, query: Request["query"], options: CallOptions): Promise<number> {
+    rejectUnknown(feature, options, CALL);
+    const request = { method: "POST", path: "entries", name: this.name, feature } as const;
+    let count = 0;
+    for (let after: string | null | undefined; after !== null; ) {
+      const page: { count: number; next: string | null } =
+        await this.#transport.json({ ...request, query: { ...query, after } }, options);
+      count += page.count;
+      after = page.next;
+    }
+    return count;
   }
 
   async #order(method: "POST" | "DELETE", id: number, options: CallOptions): Promise<boolean> {

@@ -2,18 +2,20 @@
 import { indexOf } from "./door.js";
 import { hasCode, ignore } from "./errors.js";
 import type { Delivery, Session } from "./session.js";
+import type { Data } from "./types.js";
 import { pause } from "./waiting.js";
-import { toJson, type Request } from "./wire.js";
+import { hexOf, toJson, type Request } from "./wire.js";
 
-/** With messages of 1,000 characters, this many results stay below the 1 MiB limit of a body. */
 const MAX_BATCH = 128;
+/** A node accepts a body of 4 MiB, but proxies often accept only 1 MiB. */
+const MAX_BATCH_BYTES = 1_000_000;
 const REFUSED_PAUSE_MS = 1_000;
 
 export type WorkKind = "queues" | "runners";
 
 export interface Outcome {
   what: "done" | "retry" | "reject" | "requeue" | "lost";
-  message?: string | undefined;
+  message?: Data | undefined;
   pauseMs?: number | undefined;
   tookMs?: number;
   stopped?: boolean;
@@ -36,7 +38,7 @@ export class Registration {
   #confirmed: { concurrency?: number; index: number } = { concurrency: 0, index: 0 };
   #updates: Promise<unknown> = Promise.resolve();
   #reports: Promise<unknown> = Promise.resolve();
-  #batch: { results: object[]; sent: Promise<unknown> } | undefined;
+  #batch: { results: string[]; bytes: number; sent: Promise<unknown> } | undefined;
   readonly #onUnused: () => void;
   /** For each pending update, the function to call when passive nodes refuse a change. */
   readonly #pendingUpdates: ((error: Error) => void)[] = [];
@@ -70,28 +72,32 @@ export class Registration {
   /** Reports an outcome, and resolves once it is committed. */
   async report({ ticket, run }: Delivery, outcome: Outcome): Promise<void> {
     const { what, message, pauseMs, tookMs = 0, stopped } = outcome;
+    const content = typeof message === "object" ? { messageHex: hexOf(message) } : { message };
     if (run) {
-      const body = toJson({ ticket, job: run.job, what, message, tookMs, stopped });
+      const body = toJson({ ticket, job: run.job, what, ...content, tookMs, stopped });
       await this.#session.settle({ method: "POST", path: "session/runs", body });
     } else {
-      await this.#addToBatch({ ticket, what, message, pauseMs });
+      await this.#addToBatch(toJson({ ticket, what, ...content, pauseMs }));
     }
     this.#session.started.delete(ticket);
   }
 
   /** A batch collects results until the previous batch has been committed. */
-  #addToBatch(result: object): Promise<unknown> {
-    if (!this.#batch || this.#batch.results.length >= MAX_BATCH) {
-      const results: object[] = [];
+  #addToBatch(result: string): Promise<unknown> {
+    const bytes = Buffer.byteLength(result);
+    if (!this.#batch || this.#batch.results.length >= MAX_BATCH ||
+      this.#batch.bytes + bytes > MAX_BATCH_BYTES) {
+      const results: string[] = [];
       const sent = this.#reports.then(() => {
         if (this.#batch?.results === results) this.#batch = undefined;
-        const [name, body] = [this.#name, toJson({ results })];
+        const [name, body] = [this.#name, `{"results":[${results.join()}]}`];
         return this.#session.settle({ method: "POST", path: "session/entries", name, body });
       });
-      this.#batch = { results, sent };
+      this.#batch = { results, bytes: 0, sent };
       this.#reports = sent.catch(ignore);
     }
     this.#batch.results.push(result);
+    this.#batch.bytes += bytes;
     return this.#batch.sent;
   }
 

@@ -196,7 +196,8 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     let what: Outcome["what"] = OUTCOMES[result.what];
     if (what === "requeue" && this.#trade.startsOnce) what = stopped ? "reject" : "lost";
     // One invalid field would make the node refuse the results of other handlers in the same batch.
-    const message = result.message && Buffer.from(result.message).toString();
+    let { message } = result;
+    if (typeof message === "string") message = Buffer.from(message).toString();
     const pauseMs = Math.min(result.pauseMs ?? NaN, MAX_PAUSE_MS);
     return { what, message, stopped, pauseMs: pauseMs >= 0 ? pauseMs : undefined };
   }

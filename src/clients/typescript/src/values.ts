@@ -1,11 +1,14 @@
 // Values by key: single ones, lists, transactions and watches.
 import { CoterieError, unless } from "./errors.js";
 import { Feed, type Cut } from "./feed.js";
+import type { NewJournalEntry } from "./journals.js";
 import { FEED, GUARDED, READ, warnUnknown } from "./options.js";
+import type { NewQueueEntry, QueueDelivery } from "./queue-types.js";
 import type { Sessions } from "./sessions.js";
+import { transactionRequest } from "./transaction-codec.js";
 import type { Transport } from "./transport.js";
 import type { Content, Data, FeedOptions, GuardedOptions, ReadOptions } from "./types.js";
-import { contentOf, fromJson, guardQuery, hexOf, MOST_BYTES, toJson } from "./wire.js";
+import { contentOf, fromJson, guardQuery, MOST_BYTES } from "./wire.js";
 import type { Request } from "./wire.js";
 
 /** A key with its value and the revision at which it was last written. */
@@ -50,6 +53,27 @@ export interface Transaction {
   if?: { key: string; revision: number }[];
   /** The operations to apply, in order. */
   then: Change[];
+  /** The entries to add to queues. */
+  enqueue?: (NewQueueEntry<Data> & { queue: string })[];
+  /** The entries to append to journals. */
+  append?: (NewJournalEntry & { journal: string })[];
+  /**
+   * Makes the transaction fail with the error code `lock_lost` if this delivery's entry has
+   * finished or timed out, or was cancelled or requeued.
+   */
+  ifCurrent?: QueueDelivery;
+  /** Completes a delivery's entry, with a result of at most 64 KiB. It implies `ifCurrent`. */
+  complete?: { delivery: QueueDelivery; result?: Data | undefined };
+}
+
+export interface TransactionOutcome {
+  revision: number;
+  result: number;
+  exactResult?: string;
+  /** The ids of the entries in `enqueue`, in order. It is absent if there were none. */
+  enqueued?: number[];
+  /** The ids of the entries in `append`, in order. It is absent if there were none. */
+  appended?: number[];
 }
 
 export interface WatchOptions extends FeedOptions {
@@ -193,23 +217,17 @@ export class Values {
    * code `other_revision` and changes nothing. Returns the new revision and a `result`. If the last
    * operation was `add`, `result` is the counter's new value. Otherwise, it is the number of keys
    * that the last operation affected. If a counter is too large for a `number`, `result` is rounded
-   * and `exactResult` contains its decimal digits.
+   * and `exactResult` contains its decimal digits. The changes to queues and journals are part of
+   * the same commit.
    */
   async transact(
-    transaction: Transaction,
+    transaction: Partial<Transaction>,
     options: GuardedOptions = {},
-  ): Promise<{ revision: number; result: number; exactResult?: string }> {
+  ): Promise<TransactionOutcome> {
     warnUnknown("values.transact", options, GUARDED);
-    const then = transaction.then.map((change) =>
-      change.op === "put" && typeof change.value !== "string"
-        ? { ...change, value: undefined, valueHex: hexOf(change.value) }
-        : change,
-    );
-    const body = toJson({ ...transaction, then });
-    const query = guardQuery(options.guard);
-    const request = { method: "POST", path: "transactions", query, body } as const;
+    const request = { ...transactionRequest(transaction), query: guardQuery(options.guard) };
     const answer = await this.#sessions.write(request, options);
-    const done = fromJson(answer.body) as { revision: number; result: number };
+    const done = fromJson(answer.body) as TransactionOutcome;
     if (Number.isSafeInteger(done.result)) return done;
     return { ...done, exactResult: /"result":\s*(-?\d+)/.exec(answer.body.toString())?.[1] };
   }

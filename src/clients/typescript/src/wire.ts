@@ -12,6 +12,8 @@ export interface Request {
   hasAutomaticKey?: boolean;
   /** Parameters that are omitted for nodes before 0.4.0, which refuse them. */
   newQuery?: Request["query"];
+  /** Names the feature for the error message, if nodes before 0.4.0 refuse this request. */
+  feature?: string | undefined;
   /** How long the node is expected to delay its response. */
   waitMs?: number;
   method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";

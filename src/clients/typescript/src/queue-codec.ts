@@ -1,0 +1,66 @@
+// Converts queue entries and filters to and from their form in the HTTP API.
+import { isUtf8 } from "node:buffer";
+import { types } from "node:util";
+
+import { CoterieError } from "./errors.js";
+import { rejectUnknown } from "./options.js";
+import type {
+  EntryFilter, EntryStatus, NewQueueEntry, QueueEntry, ReceivedEntry,
+} from "./queue-types.js";
+import type { Data } from "./types.js";
+import { contentOf, type Request } from "./wire.js";
+
+const TRACEPARENT = /^(?!ff)[\da-f]{2}-(?!0{32})[\da-f]{32}-(?!0{16})[\da-f]{16}-[\da-f]{2}$/;
+
+export type EncodedEntry = NewQueueEntry & { binary?: true };
+export type EncodedStatus =
+  Omit<EntryStatus, "bytes" | "result"> & { result?: string; resultHex?: string };
+
+/** Converts a bare message to an entry, and removes an empty key. */
+export function entryOf(entry: Data | NewQueueEntry<Data>): NewQueueEntry<Data> {
+  if (typeof entry === "string" || types.isUint8Array(entry)) return { message: entry };
+  // An empty key would replace the key of the request, so a retry would add the entry again.
+  return entry.key === "" ? { ...entry, key: undefined } : entry;
+}
+
+/** Returns `undefined` for an invalid value, which W3C Trace Context requires to be ignored. */
+export function validTraceparent(value = ""): string | undefined {
+  return TRACEPARENT.test(value) ? value : undefined;
+}
+
+export function encodeEntry({ message, ...fields }: NewQueueEntry<Data>): EncodedEntry {
+  fields.traceparent = validTraceparent(fields.traceparent);
+  if (!types.isUint8Array(message)) return { ...fields, message };
+  const bytes = Buffer.from(message);
+  if (isUtf8(bytes)) return { ...fields, message: bytes.toString() };
+  return { ...fields, message: bytes.toString("hex"), binary: true };
+}
+
+/** Adds `bytes`. It is not enumerable, so that a logged or serialized entry has one message. */
+export function decodeEntry<E extends QueueEntry>(entry: E): E & ReceivedEntry {
+  const { message, binary } = entry;
+  let bytes: Uint8Array | undefined;
+  return Object.defineProperty(entry, "bytes", {
+    get: () => (bytes ??= Buffer.from(message, binary ? "hex" : "utf8")),
+    set: (value: Uint8Array) => (bytes = value),
+  }) as E & ReceivedEntry;
+}
+
+export function decodeStatus({ result, resultHex, ...status }: EncodedStatus): EntryStatus {
+  const isCompleted = status.state === "completed";
+  return decodeEntry({ ...status, result: isCompleted ? contentOf(result, resultHex) : null });
+}
+
+/** Throws `bad_argument` for a malformed filter, which would otherwise select every entry. */
+export function encodeFilter(filter: EntryFilter, defaultState: "all" | "dead"): Request["query"] {
+  if (Object.prototype.toString.call(filter) !== "[object Object]") {
+    throw new CoterieError("bad_argument", 'the filter must be an object, e.g. { type: "mail" }');
+  }
+  const known = ["states", "failed", "group", "type", "search", "newestFirst"];
+  rejectUnknown("the filter", filter, known);
+  const { states = [defaultState], failed, group, type, search } = filter;
+  if (!Array.isArray(states) || states.length === 0) {
+    throw new CoterieError("bad_argument", "'states' must be an array of at least one state");
+  }
+  return { state: states.join(), failed, group, type, search };
+}

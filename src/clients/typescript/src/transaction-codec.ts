@@ -1,0 +1,46 @@
+// Converts a transaction to its request in the HTTP API.
+import { CoterieError } from "./errors.js";
+import { rejectUnknown } from "./options.js";
+import { encodeEntry } from "./queue-codec.js";
+import type { QueueDelivery } from "./queue-types.js";
+import type { Change, Transaction } from "./values.js";
+import { hexOf, toJson, type Request } from "./wire.js";
+
+function encodeChange(change: Change): object {
+  if (change.op !== "put" || typeof change.value === "string") return change;
+  return { ...change, value: undefined, valueHex: hexOf(change.value) };
+}
+
+function identify(delivery: QueueDelivery | undefined): QueueDelivery {
+  if (delivery?.fence) return { queue: delivery.queue, id: delivery.id, fence: delivery.fence };
+  throw new CoterieError("bad_argument",
+    "the transaction's delivery has no fencing token: pass the entry that the handler received");
+}
+
+function encodeDelivery({ ifCurrent, complete }: Partial<Transaction>): object | undefined {
+  const checked = ifCurrent === undefined ? undefined : identify(ifCurrent);
+  if (complete === undefined) return checked;
+  rejectUnknown("complete", complete, ["delivery", "result"]);
+  const completed = identify(complete.delivery);
+  if (checked && toJson(checked) !== toJson(completed)) {
+    throw new CoterieError("bad_argument", "ifCurrent and complete must name the same delivery");
+  }
+  return { ...completed, complete: true, resultHex: hexOf(complete.result ?? "") };
+}
+
+/** Omits the parts for queues and journals if they are empty, since older nodes refuse them. */
+export function transactionRequest(transaction: Partial<Transaction>): Request {
+  const { then = [], enqueue = [], append = [], ifCurrent, complete, ...rest } = transaction;
+  const delivery = encodeDelivery({ ifCurrent, complete });
+  const parts = {
+    ...(enqueue.length > 0 && { enqueue: enqueue.map(encodeEntry) }),
+    ...(append.length > 0 && { append }),
+    ...(delivery && { delivery }),
+  };
+  return {
+    method: "POST",
+    path: "transactions",
+    body: toJson({ ...rest, then: then.map(encodeChange), ...parts }),
+    feature: Object.keys(parts).length > 0 ? "queues and journals in a transaction" : undefined,
+  };
+}
