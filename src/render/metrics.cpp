@@ -90,7 +90,7 @@ void add_queue(families& f, const wire::queue_info& q) {
   f.gauge("queue_aside", "Dead-lettered queue entries; coterie queue show lists them", number(q.aside), l);
   f.gauge("queue_bytes", "Size of all entries of the queue, including dead letters", number(q.bytes), l);
   f.gauge("queue_places", "Combined concurrency of all workers of the queue", number(q.places), l);
-  f.gauge("queue_oldest_seconds", "Time for which the oldest ready entry has been waiting",
+  f.gauge("queue_oldest_seconds", "Time for which the oldest entry has been ready or blocked",
           std::chrono::duration<double>(q.oldest).count(), l);
   f.gauge("queue_warning", "1 if the queue has a warning, such as for its length or age, otherwise 0",
           q.warning.empty() ? 0 : 1, l);

@@ -47,9 +47,9 @@ def pages_from_node(folder: pathlib.Path) -> dict[str, str]:
             sys.exit("the cluster did not become ready")
         for command in ("queue add mail welcome ada", "job add report --every 1h --runner report"):
             output(*nodes.command("a", "--timeout", "60s", *command.split()))
+        openapi = fetch("--unix-socket", folder / "a/api.sock", "http://localhost/v1/openapi.json")
         if not (metrics := eventually(lambda: metrics_page(address), 60)):
             sys.exit("tools/metrics_reference did not accept the node's metrics")
-        openapi = fetch("--unix-socket", folder / "a/api.sock", "http://localhost/v1/openapi.json")
         return {"metrics.md": metrics, "http-api.md": output(ROOT / "tools/api_reference", text=openapi)}
     finally:
         nodes.end()

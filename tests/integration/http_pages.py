@@ -12,6 +12,7 @@ import subprocess
 import tempfile
 import time
 
+import latency_metrics
 from api import door
 from nodes import COTERIE, check, cluster, eventually, finish, skip
 from ports import free_ports
@@ -122,7 +123,7 @@ def pages():
     lint_metrics(body)
     used = {m for f in MONITORING.iterdir() for m in re.findall(r"\bcoterie_[a-z_]+", f.read_text())}
     known = "".join(ask(n, "/metrics")[1] for n in "abc")  # some counters stand on the leader alone
-    missing = {m for m in used if f"# TYPE {m} " not in known}
+    missing = {m for m in used if not re.search(rf"^{m}[ {{]", known, re.M)}
     missing -= {"coterie_round_trip_seconds", "coterie_longest_turn_seconds"}  # after the first probe, and the first slow turn
     check("rules and dashboard use metrics that there are", len(used) > 10 and not missing, missing)
     status, body, headers = ask("a", "/status", "HEAD")
@@ -163,6 +164,7 @@ def main():
             check("a node lives as soon as it listens", eventually(lambda: ask("a", "/health/live")[0] == 200))
             client = slow_client()
             check("all are ready", all(eventually(lambda n=n: is_ready(n), 30) for n in PORTS))
+            latency_metrics.check_all(lambda n: ask(n, "/metrics")[1], *(door(c.folder / n / "api.sock") for n in "abc"))
             pages()
             connections()
             events(door(c.folder / "a/api.sock"))

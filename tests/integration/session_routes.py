@@ -44,6 +44,7 @@ def writes_and_locks(a, b):
     refused = second.write(b, "POST", "session/locks/s.lock", **{"try": True})
     same("a committed refusal has the index", [refused.code, "Coterie-Index" in refused.headers], ["held", True])
     same("a second request waits", second.write(b, "POST", "session/locks/s.lock").body, {"fence": None})
+    same("the lock lists that waiter", [(w["node"], w["shared"]) for w in a("GET", "locks/s.lock").body["waiting"]], [("b", False)])
     same("the lock is released at another node", first.write(b, "DELETE", "session/locks/s.lock", request=first.seq).body, {"released": True})
     check("the waiter learns of its grant", int(second.poll_until(a, lambda s: s["locks"][0]["fence"])) > int(fence))
     second.write(a, "PUT", "values/session/alive", "1", ephemeral=True)
