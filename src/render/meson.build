@@ -6,7 +6,8 @@ sources = files(
 )
 
 # The dashboard is served as one document, so a load balancer cannot mix the files of two versions.
-# Its modules are joined in the order of the #include lines, without their imports and exports.
+# Its modules are joined in the order of the #include lines, without imports, exports, comment lines
+# and indentation. tests/integration/page/mock.py does the same.
 page_lines = []
 foreach line : import('fs').read('page/index.html').split('\n')
   if not line.startswith('#include ')
@@ -14,8 +15,9 @@ foreach line : import('fs').read('page/index.html').split('\n')
     continue
   endif
   foreach included : import('fs').read('page' / line.split()[1]).split('\n')
-    if not included.startswith('import ')
-      page_lines += included.startswith('export ') ? included.substring(7) : included
+    code = included.strip()
+    if not code.startswith('import ') and not code.startswith('//')
+      page_lines += code.startswith('export ') ? code.substring(7) : code
     endif
   endforeach
 endforeach

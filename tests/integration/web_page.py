@@ -278,7 +278,7 @@ def main():
         if len(sys.argv) > 1:
             any_cluster(b, sys.argv[1], "this cluster")
             return finish()
-        size = mock.PAGE.stat().st_size
+        size = len(mock.page())
         check("the page has less than 100 KB", size < 100_000, size)
         server = mock.mock()
         for name in mock.CLUSTERS:

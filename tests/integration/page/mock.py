@@ -9,13 +9,22 @@ import http.server
 import json
 import pathlib
 import random
+import re
 import sys
 import threading
 import time
 
-PAGE = pathlib.Path(__file__).resolve().parents[3] / "src/render/page/index.html"
+SOURCES = pathlib.Path(__file__).resolve().parents[3] / "src/render/page"
 POLICY = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'; img-src data:"
 EVIL = "<img src=x onerror=document.title='broken'>"
+
+
+def page():
+    """Assembles the dashboard from its sources, as src/render/meson.build does."""
+    def included(match):
+        lines = map(str.strip, (SOURCES / match[1]).read_text(encoding="utf-8").split("\n"))
+        return "\n".join(line.removeprefix("export ") for line in lines if not line.startswith(("import ", "//")))
+    return re.sub(r"^#include (.*)", included, (SOURCES / "index.html").read_text(encoding="utf-8"), flags=re.M).encode()
 
 
 def text(at):
@@ -245,7 +254,7 @@ class handler(http.server.BaseHTTPRequestHandler):
             d = self.server.document if name == "given" else CLUSTERS[name](time.time(), self.server.start)
             body, kind = json.dumps(d).encode(), "application/json"
         else:
-            body, kind = PAGE.read_bytes(), "text/html; charset=utf-8"
+            body, kind = page(), "text/html; charset=utf-8"
         self.send_response(200)
         self.send_header("Content-Type", kind)
         self.send_header("Content-Length", str(len(body)))

@@ -1,0 +1,27 @@
+// Maps views to URL fragments of the form #/KIND/NAME?QUERY, which work under any path prefix.
+import {h} from './dom.js';
+
+/// Encodes the parameters that have a value.
+export function queryString(parameters) {
+  const text = String(new URLSearchParams(Object.entries(parameters).filter(([, value]) => value != null && value !== '')));
+  return text && `?${text}`;
+}
+
+export const href = (kind, subject = '', query = {}) => `#/${kind}${subject && `/${encodeURIComponent(subject)}`}${queryString(query)}`;
+export const link = (kind, subject) => h('a', {href: href(kind, subject)}, h('bdi.name', null, subject));
+
+/// The current view. Its `kind` is empty on the overview.
+export let route = {kind: '', name: '', query: {}};
+
+export function readRoute() {
+  const [, kind = '', subject = '', query = ''] = /^#\/([^/?]*)\/?([^?]*)(.*)/.exec(location.hash) ?? [];
+  route = {kind, name: subject, query: Object.fromEntries(new URLSearchParams(query))};
+  try {
+    route.name = decodeURIComponent(subject);
+  } catch {
+    // A link that was typed by hand may contain a literal percent sign.
+  }
+}
+
+/// Returns the link to the first page of the current view, with some parameters changed.
+export const hrefWith = changes => href(route.kind, route.name, {...route.query, after: null, ...changes});
