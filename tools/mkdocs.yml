@@ -23,6 +23,7 @@ nav:
       - Queues: services/queues.md
       - Journals: services/journals.md
       - Key-value store: services/key-value.md
+      - Transactions: services/transactions.md
       - Caches: services/caches.md
       - Publish/subscribe: services/pub-sub.md
       - Client sessions: services/client-sessions.md
@@ -37,11 +38,14 @@ nav:
       - Run across regions: how-to/multi-region.md
       - Use a load balancer: how-to/load-balancers.md
       - Monitor a cluster: how-to/monitoring.md
+      - Investigate with the dashboard: how-to/dashboard.md
       - TLS and authentication: how-to/tls-and-authentication.md
       - Rotate keys: how-to/rotate-keys.md
       - Upgrade: how-to/upgrade.md
       - Backup and disaster recovery: how-to/backup-and-disaster-recovery.md
       - Troubleshooting: how-to/troubleshooting.md
+      - Run queue workers: how-to/queue-workers.md
+      - Handle a queue incident: how-to/queue-incidents.md
       - Use the CLI in scripts: how-to/scripting.md
       - Use the HTTP API: how-to/use-the-http-api.md
       - Embed a node: how-to/embedding.md
@@ -91,3 +95,4 @@ nav:
           - internals/decisions/0030-turns-do-bounded-work.md
           - internals/decisions/0031-codecs-are-generated.md
           - internals/decisions/0032-client-sessions-are-not-attached.md
+          - internals/decisions/0033-deliveries-outlive-their-entries.md
