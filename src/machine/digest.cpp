@@ -161,14 +161,15 @@ void digest_builder::add(const queue_record& r) {
          o.most_bytes, o.warn_length);
   fields(r.clock, r.entries, r.bytes, r.later, r.aside, r.later_grown, r.later_lowest, r.workers.size());
   for (const auto& line : r.lines) field(line);
-  for (const auto& [session, w] : r.workers) fields(session, w.places, w.served, w.served_at, std::string_view(w.name));
+  for (const auto& [session, w] : r.workers)
+    fields(session, w.places, w.served, w.served_at, w.succeeded_at, std::string_view(w.name));
   fields(r.totals.added, r.totals.done, r.totals.failed, r.totals.expired, r.takings, r.period, r.done_now,
          r.done_before, r.key_shift, r.last_expiry);
   const auto& c = r.controls;
   fields(c.paused, c.max_concurrency, c.rate_limit, c.rate_period, c.handler_timeout, c.result_ttl);
   fields(r.totals.cancelled, r.totals.timed_out, r.finished, r.finished_bytes, r.last_finished);
   for (const auto& bucket : r.recent) fields(bucket.last, bucket.count);
-  for (const auto& [fence, d] : r.detached) fields(fence, d.session, d.id, d.timed_out);
+  for (const auto& [fence, d] : r.detached) fields(fence, d.session, d.id, d.timed_out, d.since);
 }
 
 void digest_builder::add(const queue_group& r) { fields('p', std::string_view(r.name), r.head, r.behind); }

@@ -78,7 +78,7 @@ struct limits {
   std::size_t entries_per_change = 1'000;
   /// A handler that timed out has this long to stop before its entry is retried regardless.
   milliseconds stop_grace{5'000};
-  /// A retry waits for a busy worker only if that worker got an entry this recently.
+  /// How long a retry waits for a worker that makes no progress.
   milliseconds retry_patience{30'000};
 
   std::size_t tokens = 1'000, names_per_token = 32;

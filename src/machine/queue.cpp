@@ -104,7 +104,7 @@ bool queue::end(turn& t, entry_end&& e) {
 
 void queue::complete(turn& t, std::uint64_t id, std::string result) {
   const auto& c = *lanes_.find(id);
-  detach(c);
+  detach(t, c);
   end_delivery(t, c, {.what = work_outcome::done, .message = std::move(result)});
 }
 
@@ -118,6 +118,8 @@ void queue::end_session(turn& t, session_epoch session, const std::vector<std::u
   for (const auto id : had.active) {
     const auto& c = *lanes_.find(id);
     const bool is_lost = started == nullptr || std::ranges::binary_search(*started, c.fence);
+    // The timeout was only a symptom of the crash, which another entry may have caused.
+    if (is_lost && c.details.fate == entry_fate::timed_out) set_fate(t, id, entry_fate::none);
     end_delivery(t, c, {.what = is_lost ? work_outcome::lost : work_outcome::handed_back}, why);
   }
 }
@@ -141,8 +143,8 @@ void queue::end_delivery(turn& t, const entry_card& c, entry_end&& e, std::strin
     fail(t, lanes_.extract(c.id), e);
 }
 
-void queue::detach(const entry_card& c) {
-  const detached_delivery d{c.session, c.id, c.details.fate == entry_fate::timed_out};
+void queue::detach(const turn& t, const entry_card& c) {
+  const detached_delivery d{c.session, c.id, c.details.fate == entry_fate::timed_out, t.index};
   if (lanes_.record.detached.try_emplace(c.fence, d).second) deliveries_.add(c.fence, d);
 }
 
@@ -154,6 +156,9 @@ bool queue::end_detached(std::uint64_t fence) {
 
 // The work is done, so a result that is too large must not cause a retry.
 void queue::succeed(turn& t, entry_card c, std::string result) {
+  auto& workers = lanes_.record.workers;
+  if (const auto w = workers.find(c.session); w != workers.end() && t.level >= level_with::queue_control)
+    w->second.succeeded_at = t.lived;
   count_done(t.lived);
   c.error.clear();
   if (result.size() <= t.max.result_bytes)
@@ -246,7 +251,9 @@ double queue::rate(wall_time lived) const {
 void queue::restored(const limits& max) {
   lanes_.restored();
   index_deliveries(max);
-  const auto has_failed = [](const auto& c) { return !c.second.details.failed_by.empty(); };
+  const auto has_failed = [](const auto& c) {
+    return c.second.details.started != wall_time() && needs_particular_worker(c.second);
+  };
   if (!record().recent.empty() || std::ranges::any_of(lanes_.in_memory(), has_failed)) resume_at_ = wall_time();
 }
 

@@ -23,6 +23,8 @@ milliseconds pause_after(const queue_options&, std::uint64_t id, std::uint32_t a
 /// Stamps are rounded down, so a duration that begins at one has certainly passed a millisecond later.
 constexpr wall_time elapsed_at(wall_time begin, milliseconds span) { return begin + span + milliseconds(1); }
 
+inline bool needs_particular_worker(const entry_card& c) { return c.losses != 0 || !c.details.failed_by.empty(); }
+
 class queue {
  public:
   /// One that is about to be restored.
@@ -93,12 +95,13 @@ class queue {
   milliseconds timeout_of(const entry_card&) const;
   std::optional<wall_time> deadline_of(const entry_card&, const limits&) const;
   void index_deliveries(const limits&);
+  const entry_card& set_fate(const turn&, std::uint64_t id, entry_fate);
   void request_stop(turn&, std::uint64_t id, entry_fate);
   void act_on(turn&, entry_card, entry_action);
   bool evict_finished(turn&, const queue_load&);
 
   void end_delivery(turn&, const entry_card&, entry_end&&, std::string_view why_lost = "its worker was lost");
-  void detach(const entry_card&);
+  void detach(const turn&, const entry_card&);
   bool end_detached(std::uint64_t fence);
   void succeed(turn&, entry_card, std::string result);
   void fail(turn&, entry_card, const entry_end&);

@@ -81,12 +81,17 @@ void queue::act_on(turn& t, entry_card c, entry_action action) {
   lanes_.arrive(t, std::move(c));
 }
 
-void queue::request_stop(turn& t, std::uint64_t id, entry_fate why) {
+const entry_card& queue::set_fate(const turn& t, std::uint64_t id, entry_fate fate) {
   auto& c = lanes_.change(id);
   deliveries_.remove(c, deadline_of(c, t.max));
-  c.details.fate = why;
+  c.details.fate = fate;
   c.details.decided = t.lived;
   deliveries_.add(c, deadline_of(c, t.max));
+  return c;
+}
+
+void queue::request_stop(turn& t, std::uint64_t id, entry_fate why) {
+  const auto& c = set_fate(t, id, why);
   if (t.max.bug == planted_bug::hasty_cancel && why == entry_fate::cancelled) lanes_.leave_group(c);
   t.happened.emplace_back(entry_stopped{record().name, c.session, c.fence});
 }
@@ -109,7 +114,7 @@ void queue::enforce_timeouts(turn& t) {
        ++n) {
     auto& c = lanes_.change(deadlines.begin()->second);
     if (c.details.fate == entry_fate::timed_out) {
-      detach(c);
+      detach(t, c);
       end_delivery(t, c, {});
     } else {
       ++lanes_.record.totals.timed_out;
@@ -141,13 +146,14 @@ std::optional<wall_time> queue::next_eviction(const limits& max) const {
 
 bool queue::evict_finished(turn& t, const queue_load& load) {
   auto& r = lanes_.record;
-  if (r.finished.shrunk > load.seen) return false;
+  if (r.finished.shrunk > load.seen || r.finished.count < load.cards.size()) return false;
   const bool was_full = has_too_many_finished(t.max);
   for (const auto& c : load.cards) {
     r.finished.from = c.order;
     const bool is_old = elapsed_at(time_of_order(c.order), r.controls.result_ttl) <= t.lived;
     if (!is_old && !(was_full && has_too_many_finished(t.max, 90))) return true;
-    if (lanes_.extract_filed(t, c)) forget(t, c);
+    lanes_.evict(t, c);
+    forget(t, c);
   }
   // If the leader saw no further entry, others may have finished since.
   if (load.next != ~0ull) r.finished.from = load.next;

@@ -21,7 +21,7 @@ void queue_deliveries::remove(const entry_card& c, std::optional<wall_time> dead
   --active_;
   s.active.erase(c.id);
   if (c.losses != 0) s.losses.erase(s.losses.find(c.losses));
-  s.stopping.erase(c.fence);
+  if (!s.detached.contains(c.fence)) s.stopping.erase(c.fence);
   if (deadline) deadlines_.erase({*deadline, c.id});
   if (s.active.empty() && s.detached.empty()) sessions_.erase(c.session);
 }

@@ -32,26 +32,25 @@ class worker_choice {
 
   /// Returns the worker for an entry that has failed or was lost, or zero if the entry must wait.
   session_epoch for_retry(const entry_card& c) {
-    const auto& all = queue_.record().workers;
+    const auto is_available = [&](const worker& w) {
+      return may_get_entries(w) && (free_slots(w, c.losses) > 0 || is_recent(w.second.served_at));
+    };
     auto least = std::numeric_limits<std::ptrdiff_t>::max();
-    for (const auto& w : all)
-      if (is_worth_waiting_for(w)) least = std::min(least, blame(c, w));
-    const auto is_preferred = [&](const worker& w) { return blame(c, w) == least && is_worth_waiting_for(w); };
-    if (const auto session = freest(c.losses, is_preferred)) return session;
+    for (const auto& w : queue_.record().workers)
+      if (is_available(w)) least = std::min(least, blame(c, w));
+    if (const auto session = freest(c.losses, [&](const worker& w) { return blame(c, w) == least; })) return session;
 
-    const worker* emptiest = nullptr;
-    for (const auto& w : all) {
-      if (!is_preferred(w)) continue;
-      if (free_slots(w, 0) == 0)
-        patience_end_ = std::min(patience_end_.value_or(wall_time::max()), patience_for(w));
-      else if (emptiest == nullptr || active_at(w) < active_at(*emptiest))
-        emptiest = &w;
-    }
-    if (emptiest != nullptr && !draining_) draining_ = emptiest->first;
-    return {};
+    // The preferred workers are busy. A worker that has succeeded since is not broken, and one that has been idle for
+    // long gets a chance to show that.
+    const auto may_have_recovered = [&](const worker& w) {
+      return w.second.succeeded_at > c.details.started || !is_recent(std::max(w.second.served_at, c.due));
+    };
+    const auto session = freest(c.losses, may_have_recovered);
+    if (!session && !draining_) drain_for(c);
+    return session;
   }
 
-  /// Returns when a retry stops waiting for a busy worker.
+  /// Returns the time at which for_retry() may choose differently.
   std::optional<wall_time> patience_end() const { return patience_end_; }
 
  private:
@@ -63,15 +62,27 @@ class worker_choice {
     return failed_by.rend() - std::find(failed_by.rbegin(), failed_by.rend(), w.first);
   }
 
-  wall_time patience_for(const worker& w) const { return w.second.served_at + turn_.max.retry_patience; }
   bool may_get_entries(const worker& w) const { return w.first != draining_ && who_.may_work(w.first); }
-  bool is_worth_waiting_for(const worker& w) const {
-    return (patience_for(w) > turn_.lived || free_slots(w, 0) > 0) && may_get_entries(w);
+
+  bool is_recent(wall_time time) {
+    const auto end = time + turn_.max.retry_patience;
+    if (end <= turn_.lived) return false;
+    patience_end_ = std::min(patience_end_.value_or(end), end);
+    return true;
   }
 
-  std::size_t active_at(const worker& w) const {
-    const auto* has = queue_.deliveries().find(w.first);
-    return has == nullptr ? 0 : has->active.size();
+  /// Reserves the emptiest worker that has too many entries to run this one. A long-running handler disqualifies its
+  /// worker, because it may never return.
+  void drain_for(const entry_card& c) {
+    auto fewest = std::numeric_limits<std::size_t>::max();
+    for (const auto& w : queue_.record().workers) {
+      const auto* has = queue_.deliveries().find(w.first);
+      if (has == nullptr || has->active.empty() || has->active.size() >= fewest) continue;
+      if (free_slots(w, 0) == 0 || free_slots(w, c.losses) > 0 || !who_.may_work(w.first)) continue;
+      if (!is_recent(queue_.lanes().find(*has->active.begin())->details.started)) continue;
+      fewest = has->active.size();
+      draining_ = w.first;
+    }
   }
 
   std::size_t free_slots(const worker& w, std::uint32_t losses) const {
@@ -127,7 +138,7 @@ void queue::serve(turn& t, const registry& who) {
       finish(t, lanes_.extract(c->id), entry_fate::expired);
       continue;
     }
-    if (c->losses != 0 || !c->details.failed_by.empty()) session = choice.for_retry(*c);
+    if (t.level >= level_with::queue_control && needs_particular_worker(*c)) session = choice.for_retry(*c);
     if (session) {
       deliver(t, c->id, session);
     } else {
@@ -135,7 +146,7 @@ void queue::serve(turn& t, const registry& who) {
       ++skips;
     }
   }
-  if (const auto end = choice.patience_end()) resume_by(*end);
+  if (const auto end = choice.patience_end(); end && skipped != line_skips{}) resume_by(*end);
 }
 
 bool queue::may_deliver(const turn& t) {

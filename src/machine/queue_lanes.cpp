@@ -216,6 +216,11 @@ bool queue_lanes::extract_filed(turn& t, const entry_card& c) {
   return true;
 }
 
+void queue_lanes::evict(turn& t, const entry_card& c) {
+  unfile_loaded(t, record.finished, c);
+  record.finished.shrunk = tick(t);
+}
+
 // ---- loads ---------------------------------------------------------------------------------------------------------
 
 // Only loads and removals take cards from the disk, and each leaves its mark: without one the cards are still there.

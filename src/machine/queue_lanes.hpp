@@ -69,6 +69,8 @@ class queue_lanes {
   bool is_still_filed(const entry_card&, std::uint64_t seen) const;
   /// Takes such a card from the disk, which invalidates all earlier reads of its lane. Fails if the lane is empty.
   bool extract_filed(turn&, const entry_card&);
+  /// Takes the first finished card from the disk. Like a load, this invalidates only reads of the lane's front.
+  void evict(turn&, const entry_card&);
   /// False when it is void.
   bool load(turn&, queue_load&&);
 

@@ -302,7 +302,7 @@ struct queue_worker {
   std::uint32_t places = 0;
   std::uint64_t served = 0;  ///< the queue's clock when it last got an entry
   // These are set from level 5 on.
-  wall_time served_at{};
+  wall_time served_at{}, succeeded_at{};
   std::string name{};
 };
 
@@ -312,6 +312,7 @@ struct detached_delivery {
   session_epoch session{};
   std::uint64_t id = 0;
   bool timed_out = false;
+  log_index since{};
 };
 
 /// The deliveries of a tenth of the rate period. They count toward the rate limit until a period after the last one.

@@ -193,6 +193,7 @@ struct QueueWorker {
   served @2 :UInt64 $C.member("second.served");
   servedAt @3 :Int64 $C.member("second.served_at");
   name @4 :Text $C.member("second.name") $C.omitEmpty;
+  succeededAt @5 :Int64 $C.member("second.succeeded_at");
 }
 
 struct DetachedDelivery {
@@ -200,6 +201,7 @@ struct DetachedDelivery {
   session @1 :UInt64 $C.member("second.session");
   id @2 :UInt64 $C.member("second.id");
   timedOut @3 :Bool $C.member("second.timed_out");
+  since @4 :UInt64 $C.member("second.since");
 }
 
 struct RateBucket {

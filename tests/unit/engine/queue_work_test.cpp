@@ -172,3 +172,13 @@ TEST_CASE("another node sees an entry's progress, warns about its group and wait
   w.run(3s);
   CHECK(look_up().empty());
 }
+
+TEST_CASE("a retry prefers another worker of the same node", "[queues]") {
+  work_world w;
+  const auto broken = w.work(1, 8), healthy = w.work(1, 1);
+  w.add_entries(1);
+  w.run(1s);
+  w.end(1, w.given(broken).at(0), machine::work_outcome::failed);
+  w.run(13s);
+  CHECK(w.given(healthy).size() == 1);
+}

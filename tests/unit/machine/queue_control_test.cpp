@@ -35,10 +35,18 @@ TEST_CASE("queues: one busy worker drains for a suspect entry while the others c
   w.end(w.c, 1, work_outcome::lost);
   w.end(other, 3);
   CHECK(w.given_ids() == ids{2, 4, 5, 6});
-  w.end(w.c, 2);
-  CHECK(w.given_ids() == ids{4, 5, 6, 1});
-  w.end(w.c, 1);
-  CHECK(w.given_ids() == ids{4, 5, 6, 7, 8});
+  SECTION("its last handler returns") {
+    w.end(w.c, 2);
+    CHECK(w.given_ids() == ids{4, 5, 6, 1});
+    w.end(w.c, 1);
+    CHECK(w.given_ids() == ids{4, 5, 6, 7, 8});
+  }
+  SECTION("its last handler hangs") {
+    w.restart();
+    w.advance(30s);
+    w.end(w.c, 7);
+    CHECK(w.given_ids() == ids{2, 4, 5, 6, 8});
+  }
 }
 
 TEST_CASE("queues: a retry waits for a busy worker at which it has not failed, but not forever", "[queues]") {
@@ -58,6 +66,22 @@ TEST_CASE("queues: a retry waits for a busy worker at which it has not failed, b
   becomes_free ? void(w.end(healthy, 1)) : w.advance(1s);
   CHECK(w.given.back().id == 2);
   CHECK(w.given.back().session == (becomes_free ? healthy : w.c).epoch);
+}
+
+TEST_CASE("queues: after an outage, retries do not all wait for the slowest worker", "[queues]") {
+  queue_world w;
+  auto slow = w.open(2);
+  w.send(queue_set{"q", {.pause = 0ms}});
+  w.work(slow, 1);
+  w.add(std::vector(50, plain()));
+  w.work(w.c, 100);
+  for (std::uint64_t id = 2; id <= 50; ++id) w.end(w.c, id, work_outcome::failed);
+  w.advance(20s);
+  w.end(slow, 1);
+  w.advance(11s);
+  CHECK(w.given_ids() == ids{2, 3});
+  w.end(w.c, 3);
+  CHECK(w.given.size() == 48);
 }
 
 TEST_CASE("queues: a pause and a concurrency limit apply to all workers, and survive a declaration", "[queues]") {
@@ -105,6 +129,7 @@ TEST_CASE("queues: a timeout counts as an attempt and fences off the late result
   w.restart();
   w.advance(hangs ? 5'001ms : 5'000ms);
   w.advance(hangs ? 1ms : 0ms);
+  CHECK(w.q().deliveries().find(w.c.epoch)->stopping.contains(fence));
   w.restart();
   CHECK(state_of(*w.q().lanes().find(1)) == (hangs ? entry_state::ready : entry_state::active));
   CHECK(w.given.size() == 1);  // the handler still occupies the only slot

@@ -120,9 +120,10 @@ client_polls::selection client_polls::select(const poll& p) const {
     for (const auto id : has->active)
       if (const auto* card = q.lanes().find(id); is_new({id, card->fence})) out.entries.emplace_back(&q, card);
     std::vector<machine::entry_end> missed;
+    // A poll that was sent before the detachment may have been overtaken by one that delivered the entry.
     for (const auto fence : has->detached)
-      if (const auto id = q.record().detached.at(fence).id; is_new({id, fence}))
-        missed.push_back({id, fence, machine::work_outcome::handed_back});
+      if (const auto& d = q.record().detached.at(fence); is_new({d.id, fence}) && p.request.after >= d.since)
+        missed.push_back({d.id, fence, machine::work_outcome::handed_back});
     if (!missed.empty()) out.missed.push_back({name, std::move(missed)});
   }
   std::ranges::stable_sort(out.entries, {}, [](const auto& e) { return e.second->fence; });

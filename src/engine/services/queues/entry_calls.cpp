@@ -51,7 +51,9 @@ bool entry_calls::keeps_results(const std::string& queue) const {
 void entry_calls::begin(call_id id, request r, instant deadline) {
   const auto& m = replica_->machine();
   if (const auto ok = check_query(query_for(r, ctx_.opt->limits)); !ok) return ctx_.reply(id, ok.error());
-  if (calls_.size() >= max_entry_calls)
+  // Waits pile up when a queue is stuck, which is when the other requests are needed most.
+  const bool is_wait = std::holds_alternative<wire::wait_entry>(r);
+  if ((is_wait ? awaited_.size() : calls_.size() - awaited_.size()) >= max_entry_calls)
     return ctx_.refuse(id, errc::limit,
                        "too many requests for queue entries are pending on this node: try again later");
   if (auto* change = std::get_if<wire::change_entries>(&r)) {
@@ -73,7 +75,9 @@ void entry_calls::begin(call_id id, request r, instant deadline) {
 
 // ---- scans ---------------------------------------------------------------------------------------------------------
 
-bool entry_calls::may_start() const { return !unstarted_.empty() && scans_ < max_scans && !replica_->installing(); }
+bool entry_calls::may_start() const {
+  return !unstarted_.empty() && scans_ < max_scans && !replica_->installing() && !replica_->is_saving();
+}
 
 void entry_calls::settle() {
   while (may_start()) {

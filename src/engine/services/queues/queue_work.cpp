@@ -79,7 +79,7 @@ void queue_work::end(call_id id, const wire::end_entry& e) {
   } else {
     refuse();
   }
-  if (const auto over = q.workers.on_ended(fence)) queue_of_.erase(over);
+  if (const auto over = q.workers.on_ended(fence, e.end.what)) queue_of_.erase(over);
 }
 
 void queue_work::finish(const std::string& name, queue& q, holding& h, machine::entry_end end) {

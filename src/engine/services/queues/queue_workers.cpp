@@ -1,6 +1,7 @@
 #include "engine/services/queues/queue_workers.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 namespace coterie::engine {
@@ -62,7 +63,9 @@ std::size_t queue_workers::places_for_log(std::size_t running) const {
 }
 
 bool queue_workers::give(wire::entry_given entry) {
-  const auto best = std::ranges::max_element(all_, {}, deliverable);
+  const auto best = std::ranges::max_element(all_, {}, [&](const map::value_type& w) {
+    return std::tuple(deliverable(w) > 0, entry.entry.attempt > 1 ? -w.second.failures : 0, deliverable(w));
+  });
   if (best == all_.end() || deliverable(*best) == 0) return false;
   best->second.unacknowledged += entry.entry.item.message.size();
   best->second.has.insert(entry.entry.fence);
@@ -90,12 +93,14 @@ bool queue_workers::is_retired(std::uint64_t fence) const {
   return it != by_fence_.end() && all_.at(it->second).places == 0;
 }
 
-call_id queue_workers::on_ended(std::uint64_t fence) {
+call_id queue_workers::on_ended(std::uint64_t fence, machine::work_outcome what) {
   const auto by = by_fence_.extract(fence);
   if (!by) return {};
   const auto it = all_.find(by.mapped());
   it->second.has.erase(fence);
   it->second.lost.erase(fence);
+  if (what == machine::work_outcome::failed) ++it->second.failures;
+  if (what == machine::work_outcome::done) it->second.failures = 0;
   return end_if_done(it) ? by.mapped() : call_id();
 }
 

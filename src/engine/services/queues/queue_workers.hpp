@@ -34,7 +34,8 @@ class queue_workers {
   /// none.
   std::size_t places_for_log(std::size_t running) const;
 
-  /// To the one with most room; false when none has any.
+  /// Delivers to the worker with the most room, except that a retry prefers one that has not been failing. Returns
+  /// false if no worker has room.
   bool give(wire::entry_given);
   void ask_to_stop(std::uint64_t fence);
   void tell_renewal(const wire::lock_renewed&);
@@ -43,13 +44,14 @@ class queue_workers {
   /// Whether the entry is with a worker that was retired.
   bool is_retired(std::uint64_t fence) const;
   /// Its worker has ended it. Gives that worker's call if it is over now, else zero.
-  call_id on_ended(std::uint64_t fence);
+  call_id on_ended(std::uint64_t fence, machine::work_outcome);
 
  private:
   struct worker {
     std::uint32_t places = 0;                      // 0 = it is retired
     std::set<std::uint64_t> has{}, lost{};         // by fence; the second are among the first
     std::uint64_t window = 0, unacknowledged = 0;  // bytes of messages; see wire::work_queue
+    std::int64_t failures = 0;                     // since its last success
   };
   using map = std::map<call_id, worker>;
   static std::size_t room(const map::value_type&);
