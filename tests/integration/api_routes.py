@@ -32,7 +32,9 @@ def locks(a, b):
     guard = {"lock": "shop/deploy", "fence": first["fence"]}
     same("its fence guards a change", b("PUT", "values/guarded", "1", **guard).status, 200)
     check("it is renewed", held.line(beats=True)["valid_ms"] > 0)
-    waits = b("POST", "locks/shop/deploy", beats=True)
+    waits = b("POST", "locks/shop/deploy", beats=True, label="green")
+    check("a lock shows its waiters",
+          eventually(lambda: a("GET", "locks/shop/deploy").body.get("waiting") == [{"node": "b", "label": "green", "shared": False}], 30))
     held.close()
     second = waits.line()
     check("closing gives it to the next", int(second["fence"]) > int(first["fence"]), second)
@@ -183,6 +185,40 @@ def journals(a, b):
     same("the retention is set", a("PATCH", "journals/orders", {"retention_ms": 3_600_000}).status, 204)
 
 
+def queue_entries(a, b):
+    trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+    a("PATCH", "queues/pay", {"paused": True, "result_ttl_ms": 3_600_000})
+    a("PUT", "queues/pay", {"attempts": 2})
+    same("options leave the controls alone", some(b("GET", "queues/pay").body["controls"], "paused", "result_ttl_ms"), [True, 3_600_000])
+    first, = a("POST", "queues/pay", b"\xff\x00", {"Traceparent": trace}, binary=True, handler_timeout_ms=600_000).body["ids"]
+    second, = a("POST", "queues/pay", "two", {"Idempotency-Key": "k", "Traceparent": "invalid"}).body["ids"]
+    page = b("GET", "entries/pay", state="ready", limit=1).body
+    same("entries are listed in pages", [some(e, "id", "traceparent") for e in page["items"] + a("GET", "entries/pay", after=page["next"]).body["items"]],
+         [[first, trace], [second, None]])
+    same("an entry is cancelled", [a("POST", "entries/pay", action="cancel", id=second).body, b("GET", "entry/pay", id=second).body["state"]],
+         [{"count": 1, "next": None}, "cancelled"])
+    same("its key is released once", [n("DELETE", "queue-keys/pay", key="k").body["count"] for n in (a, b)], [1, 0])
+    work = b("POST", "work/queues/pay")
+    work.line()
+    a("PATCH", "queues/pay", {"paused": False})
+    job = work.line()
+    same("a delivery has the entry's options", some(job["entry"], "message", "binary", "traceparent", "handler_timeout_ms"), ["ff00", True, trace, 600_000])
+    same("the queue shows its worker", a("GET", "queues/pay").body["workers"], [{"name": "b", "concurrency": 1, "active": 1, "stopping": 0}])
+    delivery = {"id": first, "fence": job["entry"]["fence"]}
+    a("PUT", "progress/pay", "40%", **delivery)
+    same("a wait that expires returns the current state", some(b("GET", "entry/pay", id=first, wait_ms=1).body, "state", "worker", "progress"),
+         ["active", "b", "40%"])
+    step = {"enqueue": [{"queue": "receipts", "message": "r"}], "append": [{"journal": "ledger", "message": "l"}],
+            "delivery": {"queue": "pay", **delivery, "complete": True, "result_hex": "fe"}}
+    done = a("POST", "transactions", step).body
+    same("a completed delivery is fenced", [a("POST", "transactions", step).code, a("PUT", "progress/pay", "late", **delivery).code], ["lock_lost"] * 2)
+    same("a transaction returns the IDs of its entries", [[e["id"] for e in b("GET", path).body["items"]] for path in ("entries/receipts", "journals/ledger")],
+         some(done, "enqueued", "appended"))
+    b("POST", "results", {"ticket": job["ticket"], "what": "reject"})
+    same("the transaction decides the result", some(b("GET", "entry/pay", id=first, wait_ms=30_000).body, "state", "result_hex"), ["completed", "fe"])
+    work.close()
+
+
 def talk(a, b):
     here, there, others = a("GET", "messages/hints"), b("GET", "messages/hints"), a("GET", "messages/hints", remote=True)
     for x in (here, there, others):
@@ -296,7 +332,7 @@ def main():
             nodes.wait(3, seconds="60s")
             check("the cluster has its level", eventually(lambda: all(nodes.json(n, "status")["level"] >= 5 for n in "abc"), 30))
             a, b = (door(nodes.folder / n / "api.sock") for n in "ab")
-            for part in (locks, elections, values, queues, journals, talk, jobs):
+            for part in (locks, elections, values, queues, journals, queue_entries, talk, jobs):
                 part(a, b)
             session_routes.check_all(a, b, port)
             the_cluster(nodes, a, b)

@@ -35,6 +35,7 @@ scripts = [
   'operating.py',
   'package_scripts.py',
   'questions.py',
+  'queue_control.py',
   'queues.py',
   'released_words.py',
   'restart_memory.py',
@@ -48,6 +49,7 @@ scripts = [
   'unread.py',
   'replace.py',
   'upgrade.py',
+  'web_details.py',
   'web_page.py',
 ]
 if scripts.length() > 0 and is_variable('coterie_command')
