@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Callable, Generic, Iterable
 
 from .. import aio
-from .._core.cache_store import Bounds, Cached
+from .._core.cache_store import Bounds, Cached, Lookup
 from ..aio._caches import K, LocalCache, V
 from .facade import Facade
 
@@ -29,20 +29,14 @@ class LoadingCache(LocalCache[K, V]):
         feed, text = self._feeds.get(), self._encode_key(key)
         if not feed.is_ready():
             self._cluster._thread.run(feed.prepare)
-        # Without a lease, a load that began before this call may have missed an invalidation.
-        may_share = feed.store.is_trusted()
-        while True:
-            found, must_load = feed.store.find(text)
-            if isinstance(found, Cached):
-                return found.value
-            if must_load:
-                with found:
-                    value = self._loader(key)
-                    return found.succeed(value, self._tags(key, value))
-            found.finished.wait()
-            if may_share and (entry := found.result()):
-                return entry.value
-            may_share = True
+        lookup = Lookup(feed.store, text)
+        while load := lookup.load_to_await():
+            load.finished.wait()
+        if isinstance(lookup.found, Cached):
+            return lookup.found.value
+        with lookup.found:
+            value = self._loader(key)
+            return lookup.found.succeed(value, self._tags(key, value))
 
     def invalidate(self, key: K, *, wait: bool = False) -> None:
         """Removes the key from this cache immediately, and then from the other caches of its name.

@@ -75,6 +75,9 @@ class Load(Generic[V]):
         self.entry = Cached(value, frozenset([tags] if isinstance(tags, str) else tags), 0, 0)
         return value
 
+    async def wait(self) -> None:
+        await self.bell.until(lambda: self.finished.is_set)
+
     def result(self) -> Cached[V] | None:
         if self.error:
             raise self.error
@@ -90,6 +93,29 @@ class Load(Generic[V]):
         self._store.finish(self)
         self.finished.set()
         self.bell.ring()
+
+
+class Lookup(Generic[V]):
+    """Decides whether one call of `get` uses an entry, waits for another's load, or loads."""
+
+    def __init__(self, store: Store[V], key: str) -> None:
+        self._store = store
+        self._key = key
+        # Without a lease, a load that began before this call may have missed an invalidation.
+        self._may_share = store.is_trusted()
+        self.found, self._must_load = store.find(key)
+
+    def load_to_await(self) -> Load[V] | None:
+        """Returns another caller's load, or None once `found` is an entry or this caller's load."""
+        while isinstance(self.found, Load) and not self._must_load:
+            if not self.found.finished.is_set:
+                return self.found
+            if self._may_share and (entry := self.found.result()):
+                self.found = entry
+            else:
+                self._may_share = True
+                self.found, self._must_load = self._store.find(self._key)
+        return None
 
 
 class Store(Generic[V]):

@@ -6,7 +6,7 @@ import weakref
 from typing import Awaitable, Callable, Generic, Iterable, TypeVar
 
 from .._core.cache_feed import CacheFeed
-from .._core.cache_store import Bounds, Cached
+from .._core.cache_store import Bounds, Cached, Lookup
 from .._core.owner import Owner, when_collected
 from .._core.process import PerProcess
 from ..records import CacheStats
@@ -68,21 +68,14 @@ class LoadingCache(LocalCache[K, V]):
         feed, text = self._feeds.get(), self._encode_key(key)
         if not feed.is_ready():
             await feed.prepare()
-        # Without a lease, a load that began before this call may have missed an invalidation.
-        may_share = feed.store.is_trusted()
-        while True:
-            found, must_load = feed.store.find(text)
-            if isinstance(found, Cached):
-                return found.value
-            if must_load:
-                with found:
-                    value = await self._loader(key)
-                    return found.succeed(value, self._tags(key, value))
-            finished = found.finished
-            await found.bell.until(lambda: finished.is_set)
-            if may_share and (entry := found.result()):
-                return entry.value
-            may_share = True
+        lookup = Lookup(feed.store, text)
+        while load := lookup.load_to_await():
+            await load.wait()
+        if isinstance(lookup.found, Cached):
+            return lookup.found.value
+        with lookup.found:
+            value = await self._loader(key)
+            return lookup.found.succeed(value, self._tags(key, value))
 
     async def invalidate(self, key: K, *, wait: bool = False) -> None:
         """Removes the key from this cache immediately, and then from the other caches of its name.
