@@ -151,7 +151,8 @@ def case_closing_a_worker_finishes_what_has_begun_and_hands_back_the_rest(nodes)
         equal(seen, (True, False, False))
         raises(coterie.LockLost, taken.__enter__)
         until(lambda: (info := queue.info()).due == 4 and info.taken == 0)
-        equal(queue.info().totals, {"added": 5, "done": 1, "failed": 0, "expired": 0})
+        equal(queue.info().totals, {"added": 5, "done": 1, "failed": 0, "expired": 0,
+                                    "cancelled": 0, "timed_out": 0})
 
 
 def case_closing_a_worker_waits_for_a_handler_that_outlasts_the_timeout(nodes):
@@ -400,6 +401,32 @@ def case_asyncio_cancels_bodies_and_waits(nodes):
     asyncio.run(main())
     with nodes.connect() as blocking:
         until(lambda: [run.outcome for run in blocking.jobs.history("aio")] == ["aborted"])
+
+
+def case_asyncio_cancels_the_handler_of_a_cancelled_entry(nodes):
+    async def main():
+        async with coterie.aio.connect(nodes.paths("a"), timeout=PATIENCE) as cluster:
+            queue = cluster.queue("aio.cancel")
+            await queue.set_controls(result_ttl=3600)
+            cancelled, completed = await queue.add_all(["slow", b"\xff"])
+            ran_to_end = False
+            async with queue.work() as worker:
+                async with await worker.take(PATIENCE) as task:
+                    task.progress("started")
+                    await asyncio.to_thread(cancel_after_progress, task)
+                    await asyncio.sleep(PATIENCE)
+                    ran_to_end = True
+                async with await worker.take(PATIENCE) as task:
+                    await task.done(task.body)
+            equal(((await queue.wait(cancelled, PATIENCE)).state, ran_to_end), ("cancelled", False))
+            equal((await queue.wait(completed, PATIENCE)).result, b"\xff")
+
+    def cancel_after_progress(task):
+        with nodes.connect() as operator:
+            until(lambda: operator.queue(task.queue).entry(task.id).progress == "started")
+            operator.queue(task.queue).cancel(task.id)
+
+    asyncio.run(main())
 
 
 def case_tls_with_a_token(nodes):

@@ -13,23 +13,26 @@ from ._blocking.streams import Watch, Worker
 from ._blocking.work import Batch, Question, Run, Task, Work
 from .errors import (
     BadArgument, Busy, Closed, Error, Exists, Indeterminate, Limit, LockLost, NotAllowed, NotFound,
-    OtherRevision, Unavailable)
+    OtherRevision, Timeout, Unavailable)
 from .records import (
-    Add, Answer, Asked, CacheStats, Change, Committed, Consumer, DueRun, Entries, Entry, Event,
-    Gap, Guard, Holder, InstanceInfo, InstanceState, Invalidated, Invalidation, Job, Leader,
-    Listed, LockInfo, Member, Message, Missed, NewEntry, NewTask, Page, PastRun, Put, QueueEntry,
-    QueueInfo, QueueOptions, Remove, RemovePrefix, Removed, Reset, RunOutput, Scheduled, Status,
-    Step, Token, Touch, Value, Verified)
+    Add, Answer, Append, Asked, CacheStats, Change, Committed, Complete, Consumer, DueRun, Enqueue,
+    Entries, Entry, EntryFilter, EntryState, EntryStatus, Event, Gap, Guard, Holder, IfCurrent,
+    InstanceInfo, InstanceState, Invalidated, Invalidation, Job, Leader, Listed, LockInfo, Member,
+    Message, Missed, NewEntry, NewTask, Page, PastRun, Put, QueueControls, QueueEntry, QueueInfo,
+    QueueOptions, Remove, RemovePrefix, Removed, Reset, RunOutput, Scheduled, Status, Step, Token,
+    Touch, Value, Verified, WorkerInfo)
 
 __version__ = "0.4.0"
 __all__ = [
-    "Add", "Admin", "Answer", "Asked", "BadArgument", "Batch", "Busy", "Cache", "CacheStats",
-    "CachedReference", "Change", "Channel", "Closed", "Cluster", "Committed", "Consumer", "DueRun",
-    "Entries", "Entry", "Error", "Event", "Exists", "Gap", "Guard", "Hold", "Holder",
+    "Add", "Admin", "Answer", "Append", "Asked", "BadArgument", "Batch", "Busy", "Cache",
+    "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster", "Committed",
+    "Complete", "Consumer", "DueRun", "Enqueue", "Entries", "Entry", "EntryFilter", "EntryState",
+    "EntryStatus", "Error", "Event", "Exists", "Gap", "Guard", "Hold", "Holder", "IfCurrent",
     "Indeterminate", "Instance", "InstanceInfo", "InstanceState", "Invalidated", "Invalidation",
     "Job", "Jobs", "Journal", "Leader", "Limit", "Listed", "LoadingCache", "LocalJob", "LockInfo",
     "LockLost", "Member", "Message", "Missed", "NewEntry", "NewTask", "NotAllowed", "NotFound",
-    "OtherRevision", "Page", "PastRun", "Put", "Question", "Queue", "QueueEntry", "QueueInfo",
-    "QueueOptions", "Remove", "RemovePrefix", "Removed", "Reset", "Run", "RunOutput", "Scheduled",
-    "Status", "Step", "Subscription", "Task", "Token", "Touch", "Unavailable", "Value", "Values",
-    "Verified", "Watch", "Work", "Worker", "aio", "connect"]
+    "OtherRevision", "Page", "PastRun", "Put", "Question", "Queue", "QueueControls", "QueueEntry",
+    "QueueInfo", "QueueOptions", "Remove", "RemovePrefix", "Removed", "Reset", "Run", "RunOutput",
+    "Scheduled", "Status", "Step", "Subscription", "Task", "Timeout", "Token", "Touch",
+    "Unavailable", "Value", "Values", "Verified", "Watch", "Work", "Worker", "WorkerInfo", "aio",
+    "connect"]

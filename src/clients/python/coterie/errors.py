@@ -99,6 +99,12 @@ class Indeterminate(Error):
     key: str | None = None
 
 
+class Timeout(Error):
+    """A queue entry did not finish within the time given to `Queue.wait`. It may finish later."""
+
+    code = "timeout"
+
+
 class Closed(Error):
     """The client, watch or worker has been closed, or the watch or worker is a parent process's."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Literal, Optional, Union
+from typing import Any, Literal, Optional, Sequence, Union
 
 # ---- locks and elections
 
@@ -154,18 +154,60 @@ class Touch:
 
 
 @dataclass(frozen=True)
+class Enqueue:
+    """A transaction operation that adds an entry to a queue."""
+
+    queue: str
+    item: Union[NewTask, str, bytes]
+
+
+@dataclass(frozen=True)
+class Append:
+    """A transaction operation that appends an entry to a journal."""
+
+    journal: str
+    message: str
+    type: Optional[str] = None
+
+
+@dataclass(frozen=True)
+class IfCurrent:
+    """A transaction condition: the Task in `delivery` must still belong to its handler.
+
+    The transaction raises LockLost if the entry has been completed, cancelled or delivered again,
+    or if the handler has timed out.
+    """
+
+    delivery: QueueEntry
+
+
+@dataclass(frozen=True)
+class Complete:
+    """A transaction operation that completes a Task. It includes the condition IfCurrent.
+
+    The transaction raises Limit if `result` is larger than 64 KiB.
+    """
+
+    delivery: QueueEntry
+    result: Union[bytes, str] = ""
+
+
+@dataclass(frozen=True)
 class Committed:
     """The result of a transaction that was committed at `revision`.
 
-    If the last operation was Add, `result` is the counter's new value. Otherwise, it is the number
-    of keys that the last operation affected.
+    If the last operation on keys was Add, `result` is the counter's new value. Otherwise, it is the
+    number of keys that this operation affected. `enqueued` and `appended` are the ids of the new
+    queue and journal entries, in the order of their operations.
     """
 
     revision: int
     result: int
+    enqueued: tuple[int, ...] = ()
+    appended: tuple[int, ...] = ()
 
 
-Step = Union[Put, Remove, RemovePrefix, Add, Touch]
+Step = Union[Put, Remove, RemovePrefix, Add, Touch, Enqueue, Append, IfCurrent, Complete]
 Change = Union[Value, Removed, Reset, Listed]
 
 # ---- queues and journals
@@ -173,15 +215,17 @@ Change = Union[Value, Removed, Reset, Listed]
 
 @dataclass(frozen=True)
 class NewTask:
-    """An entry for `Queue.add_all`. Its fields match the arguments of `Queue.add`."""
+    """An entry for `Queue.add_all` or Enqueue. Its fields match the arguments of `Queue.add`."""
 
-    message: str
+    message: Union[str, bytes]
     type: Optional[str] = None
     key: Optional[str] = None
     group: Optional[str] = None
     priority: Optional[int] = None
     delay: Optional[float] = None
     expires: Optional[float] = None
+    handler_timeout: Optional[float] = None
+    traceparent: Optional[str] = None
 
 
 @dataclass(frozen=True)
@@ -190,7 +234,8 @@ class QueueEntry:
 
     `attempt` starts at 1 and increases after each failure. `error` is the reason for the last
     failure. `fence` is a fencing token that increases with each delivery; it is None while no
-    worker has the entry. `key` is the idempotency key.
+    worker has the entry. `key` is the idempotency key, and `traceparent` is the producer's W3C
+    trace context. If `binary` is True, `message` consists of hexadecimal digits; use `body`.
     """
 
     id: int
@@ -204,6 +249,80 @@ class QueueEntry:
     attempt: int
     fence: Optional[int]
     error: Optional[str]
+    binary: bool = False
+    handler_timeout: Optional[float] = None
+    traceparent: Optional[str] = None
+
+    @property
+    def body(self) -> bytes:
+        """Returns the exact bytes of the message."""
+        return bytes.fromhex(self.message) if self.binary else self.message.encode()
+
+
+EntryState = Literal[
+    "ready", "blocked", "delayed", "active", "dead", "completed", "cancelled", "expired"]
+
+
+@dataclass(frozen=True)
+class EntryStatus(QueueEntry):
+    """A queue entry in any state.
+
+    Completed, cancelled and expired entries exist only for the queue's result TTL. `stopping` means
+    that an active entry was cancelled or has timed out. `losses` counts crashes of its workers, and
+    `due` is when it became or becomes ready. `started`, `worker` and `progress` describe its last
+    delivery.
+    """
+
+    state: EntryState = "ready"
+    stopping: bool = False
+    losses: int = 0
+    due: Optional[datetime] = None
+    started: Optional[datetime] = None
+    finished: Optional[datetime] = None
+    worker: Optional[str] = None
+    progress: Optional[str] = None
+    result: bytes = b""
+
+
+@dataclass(frozen=True)
+class EntryFilter:
+    """Selects the queue entries that meet all of the given conditions.
+
+    `failed` selects entries that have an error. `search` looks for a substring of the type,
+    message, key, group, error or worker, ignoring ASCII case. `newest_first` affects only listings.
+    """
+
+    states: Union[EntryState, Sequence[EntryState], None] = None
+    failed: bool = False
+    group: Optional[str] = None
+    type: Optional[str] = None
+    search: Optional[str] = None
+    newest_first: bool = False
+
+
+@dataclass(frozen=True)
+class QueueControls:
+    """The settings of `Queue.pause` and `Queue.set_controls`. A value of 0 means "off"."""
+
+    paused: bool
+    max_concurrency: int
+    rate_limit: int
+    rate_period: float
+    handler_timeout: float
+    result_ttl: float
+
+
+@dataclass(frozen=True)
+class WorkerInfo:
+    """A node or client session that works on a queue.
+
+    `stopping` counts handlers that were cancelled or have timed out, and have not returned.
+    """
+
+    name: str
+    concurrency: int
+    active: int
+    stopping: int
 
 
 @dataclass(frozen=True)
@@ -237,6 +356,9 @@ class QueueInfo:
     group (`behind`), or delayed (`later`). `taken` counts entries being processed, and `aside`
     counts dead letters. `places` is the total concurrency of all workers. `oldest` is the age of
     the oldest ready entry in seconds.
+
+    `finished` counts the entries that are kept for the result TTL. Only `Queue.info` fills in
+    `workers`. These two fields and `controls` are None if the node is older than 0.4.0.
     """
 
     name: str
@@ -253,6 +375,9 @@ class QueueInfo:
     totals: dict[str, int]
     warning: Optional[str]
     options: QueueOptions
+    finished: Optional[int] = None
+    controls: Optional[QueueControls] = None
+    workers: Optional[list[WorkerInfo]] = None
 
 
 @dataclass(frozen=True)

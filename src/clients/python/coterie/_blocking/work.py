@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import threading
 from typing import Any, TypeVar
 
 from .. import aio
 from .._core import handlers
+from .._core.progress import Progress
 from .._core.work import Piece
 from ..errors import Closed
 from ..records import Asked, DueRun, Entries, Gap, QueueEntry
@@ -76,6 +78,19 @@ class Task(Work, QueueEntry):
     It has the fields of QueueEntry. Process it inside a `with` block, which reports success or
     failure to the cluster. See Work for details.
     """
+
+    def __init__(self, thread: LoopThread, piece: Piece) -> None:
+        Work.__init__(self, thread, piece)
+        self._progress = Progress(piece)
+
+    def progress(self, text: str) -> None:
+        """Publishes `text` as the entry's progress, without waiting for the cluster.
+
+        The client sends the latest text at most four times per second while the task is active.
+        """
+        if self._progress.update(text):
+            with contextlib.suppress(Closed):
+                self._thread.soon(self._progress.start)
 
 
 class Run(Work, DueRun):

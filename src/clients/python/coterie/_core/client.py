@@ -146,17 +146,22 @@ class Client:
         """Sends a write to a route that a session can execute exactly once."""
         return (await self.sessions.write(request)).json
 
+    async def pages(self, request: Request) -> AsyncIterator[Json]:
+        """Repeats the request with each response's cursor, and yields the responses."""
+        while True:
+            page = await self.json(request)
+            yield page
+            if page["next"] is None:
+                return
+            request.query["after"] = page["next"]
+
     def items(self, kind: type[T], request: Request) -> AsyncIterator[T]:
         """Of all pages."""
-        async def pages(owner: object) -> AsyncIterator[T]:  # The argument keeps the client open.
-            while True:
-                page = await self.json(request)
+        async def parsed(owner: object) -> AsyncIterator[T]:  # The argument keeps the client open.
+            async for page in self.pages(request):
                 for item in page["items"]:
                     yield parse(kind, item)
-                if page["next"] is None:
-                    return
-                request.query["after"] = page["next"]
-        return pages(self.owner())
+        return parsed(self.owner())
 
     # ---- the health of nodes
 

@@ -18,7 +18,7 @@ from .session import Session
 from .shapes import Json, as_bytes, ms
 from .work import Outcome, Piece, Shift, WorkFeed
 
-MAX_MESSAGE = 16 << 10  # A result's message is truncated to this many bytes.
+MAX_MESSAGE = 16 << 10  # An error or a job's note is truncated to this many bytes.
 LOCAL_RETRY = 2.0  # The seconds between attempts to receive a node's local jobs.
 
 _RESULTS = {"again": "retry", "failed": "reject", "back": "requeue"}
@@ -51,6 +51,8 @@ class SessionShift(Shift):
         if isinstance(piece.record, DueRun):
             result.update(job=piece.record.job, took_ms=ms(time.monotonic() - piece.since),
                           stopped=piece.is_stopped_by_node)
+        elif outcome.what == "done" and outcome.message:
+            result.update(message=None, message_hex=as_bytes(outcome.message).hex())
         else:
             result.update(pause_ms=outcome.pause_ms)
         self.unsettled -= 1

@@ -14,6 +14,7 @@ from . import handlers
 from .client import Client
 from .feed import Feed
 from .http import Connection, Request
+from .queue_codec import bounded_result
 from .retries import log
 from .shapes import Json, bytes_member, encoded, ms, parse
 from .validity import Timeline, Validity
@@ -179,6 +180,8 @@ class Piece:
             raise LockLost("an outcome has already been reported for this work item")
         if what == "back" and self.stop.is_set():
             what = self._result_of_interruption()
+        if what == "done" and message != "" and isinstance(self.record, QueueEntry):
+            message = bounded_result(message)
         await asyncio.shield(self.send(Outcome(what, message, ms(pause), upto)))
 
     def send(self, outcome: Outcome) -> asyncio.Task[None]:

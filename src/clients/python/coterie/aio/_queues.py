@@ -2,18 +2,26 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+import math
+import time
 from typing import AsyncIterator, Iterable
 
 from .._core.deliveries import Source
+from .._core.features import requires
 from .._core.http import Request, key_or_new
 from .._core.owner import Owner, Service
+from .._core.queue_codec import entry_json, filter_query, is_binary, valid_traceparent
+from .._core.retries import Tries
 from .._core.session_work import DeliveryFeed
-from .._core.shapes import as_bytes, as_text, encoded, json_of, ms, parse
-from ..errors import BadArgument
-from ..records import NewTask, QueueEntry, QueueInfo, QueueOptions
+from .._core.shapes import Json, as_bytes, as_text, encoded, json_of, ms, parse
+from ..errors import BadArgument, NotFound, Timeout
+from ..records import EntryFilter, EntryStatus, NewTask, QueueEntry, QueueInfo, QueueOptions
 from ._streams import Worker
 from ._work import Task
+
+MAX_POLL = 5.0  # One request of `wait` lasts at most this many seconds.
+
+_FINAL_STATES = ("completed", "dead", "cancelled", "expired")
 
 
 class Queue(Service):
@@ -23,9 +31,10 @@ class Queue(Service):
         super().__init__(owner)
         self.name = name
 
-    async def add(self, message: str, *, type: str | None = None, key: str | None = None,
+    async def add(self, message: str | bytes, *, type: str | None = None, key: str | None = None,
                   group: str | None = None, priority: int | None = None,
-                  delay: float | None = None, expires: float | None = None) -> int:
+                  delay: float | None = None, expires: float | None = None,
+                  handler_timeout: float | None = None, traceparent: str | None = None) -> int:
         """Adds an entry and returns its id once it is durable. Raises Limit if the queue is full.
 
         `key` is an idempotency key: within the deduplication window, a second call with the same
@@ -35,14 +44,21 @@ class Queue(Service):
         Entries with the same `group` are processed one at a time. `priority` is 0 to 9, highest
         first (default: 4). The entry becomes ready after `delay` seconds, and is discarded if it
         has not started within `expires` seconds.
-        """
-        query = {"type": type, "group": group, "priority": priority, "delay_ms": ms(delay),
-                 "expires_ms": ms(expires)}
-        request = Request("POST", "queues", self.name, query, as_bytes(message),
-                          key=key_or_new(key), is_key_automatic=key is None)
-        return int((await self._client.write(request))["ids"][0])
 
-    async def add_all(self, entries: Iterable[NewTask | str], *,
+        `handler_timeout` replaces the queue's handler timeout. `traceparent` is a W3C trace context
+        to pass to the worker; an invalid one is ignored.
+        """
+        body, trace = as_bytes(message), valid_traceparent(traceparent)
+        query = {"type": type, "group": group, "priority": priority, "delay_ms": ms(delay),
+                 "expires_ms": ms(expires), "handler_timeout_ms": ms(handler_timeout),
+                 "binary": is_binary(body)}
+        request = Request("POST", "queues", self.name, query, body,
+                          {"Traceparent": trace} if trace else {},
+                          key=key_or_new(key), is_key_automatic=key is None)
+        with requires("binary messages and handler timeouts"):
+            return int((await self._client.write(request))["ids"][0])
+
+    async def add_all(self, entries: Iterable[NewTask | str | bytes], *,
                       key: str | None = None) -> list[int]:
         """Adds the entries atomically and returns their ids.
 
@@ -51,12 +67,12 @@ class Queue(Service):
         An entry without its own idempotency key gets one derived from `key` and its index. By
         default the client generates a key so that it can retry safely; pass "" to send none.
         """
-        tasks = [NewTask(one) if isinstance(one, str) else one for one in entries]
-        # An empty key of its own would keep an entry from getting that, and be added twice.
-        body = encoded({"entries": [json_of(replace(one, key=one.key or None)) for one in tasks]})
+        tasks = [entry_json(one) for one in entries]
+        body = encoded({"entries": tasks})
         request = Request("POST", "queues", self.name, {"batch": True}, body, key=key_or_new(key),
-                          is_key_automatic=key is None and not any(one.key for one in tasks))
-        return list((await self._client.write(request))["ids"])
+                          is_key_automatic=key is None and not any("key" in one for one in tasks))
+        with requires("binary messages, handler timeouts and trace contexts"):
+            return list((await self._client.write(request))["ids"])
 
     def work(self, concurrency: int = 1, *, at_a_time: int | None = None) -> Worker[Task]:
         """Returns a worker that yields the queue's entries as Task objects.
@@ -81,6 +97,116 @@ class Queue(Service):
         """Replaces the queue's options cluster-wide, and returns them with defaults filled in."""
         request = Request("PUT", "queues", self.name, body=encoded(json_of(options)))
         return parse(QueueOptions, await self._client.write(request))
+
+    async def pause(self) -> None:
+        """Stops deliveries cluster-wide. Running handlers continue, and entries can be added."""
+        await self._control({"paused": True})
+
+    async def resume(self) -> None:
+        """Resumes the deliveries of a paused queue."""
+        await self._control({"paused": False})
+
+    async def set_controls(self, *, max_concurrency: int | None = None,
+                           rate_limit: int | None = None, rate_period: float | None = None,
+                           handler_timeout: float | None = None,
+                           result_ttl: float | None = None) -> None:
+        """Changes the given controls and keeps the others. A value of 0 switches a control off.
+
+        Across the cluster, at most `max_concurrency` entries are active, and at most `rate_limit`
+        are delivered in any `rate_period`. After `handler_timeout`, a handler is asked to stop and
+        its attempt fails. Finished entries and their results are kept for `result_ttl`.
+        """
+        await self._control({
+            "max_concurrency": max_concurrency, "rate_limit": rate_limit,
+            "rate_period_ms": ms(rate_period), "handler_timeout_ms": ms(handler_timeout),
+            "result_ttl_ms": ms(result_ttl)})
+
+    async def _control(self, changes: Json) -> None:
+        with requires("queue controls"):
+            await self._client.write(Request("PATCH", "queues", self.name, body=encoded(changes)))
+
+    async def entries(self, filter: EntryFilter = EntryFilter()) -> AsyncIterator[EntryStatus]:
+        """Iterates over the matching entries in the order of their ids.
+
+        Results are fetched in pages, so they are not a consistent snapshot.
+        """
+        request = Request("GET", "entries", self.name,
+                          {**filter_query(filter), "newest_first": filter.newest_first})
+        with requires("listing queue entries"):
+            async for status in self._client.items(EntryStatus, request):
+                yield status
+
+    async def entry(self, id: int) -> EntryStatus | None:
+        """Returns the entry's status, or None if it does not exist or is no longer kept."""
+        try:
+            return await self._look_up(id)
+        except NotFound:
+            return None
+
+    async def wait(self, id: int, timeout: float | None = None) -> EntryStatus:
+        """Waits until the entry is completed, dead, cancelled or expired, and returns its status.
+
+        Raises Timeout after `timeout` seconds; a failover can delay that. Raises NotFound if the
+        entry does not exist, and BadArgument if the queue has no result TTL.
+        """
+        deadline = math.inf if timeout is None else time.monotonic() + timeout
+        while True:
+            status = await self._look_up(id, min(max(deadline - time.monotonic(), 0), MAX_POLL))
+            if status.state in _FINAL_STATES:
+                return status
+            if time.monotonic() >= deadline:
+                raise Timeout(f"entry {id} of queue {self.name!r} is still {status.state} after "
+                              f"{timeout} s: wait again, or cancel it")
+
+    async def _look_up(self, id: int, wait: float | None = None) -> EntryStatus:
+        client, lasts = self._client, wait or 0
+        request = Request("GET", "entry", self.name, {"id": id, "wait_ms": ms(wait)})
+        tries = Tries(client, client.timeout + lasts, urgent=client.options.enabled)
+        with requires("looking up queue entries"):
+            return parse(EntryStatus, (await client.call(request, lasts, tries=tries)).json)
+
+    async def retry_now(self, id: int) -> bool:
+        """Makes a delayed or dead-lettered entry ready. Returns False for any other entry."""
+        return await self._change("retry", {"id": id}) > 0
+
+    async def cancel(self, id: int) -> bool:
+        """Cancels a waiting or active entry. Returns False for any other entry.
+
+        The handler of an active entry is asked to stop, and its outcome is ignored. The entry stays
+        active, and blocks its group, until the handler returns or its session ends.
+        """
+        return await self._change("cancel", {"id": id}) > 0
+
+    async def retry_all(self, filter: EntryFilter = EntryFilter()) -> int:
+        """Applies `retry_now` to the matching entries, and returns how many it changed.
+
+        A filter without `states` selects dead letters. Like `cancel_all` and `purge`, this method
+        commits one page at a time, so an error can leave some of the entries changed.
+        """
+        return await self._change("retry", filter_query(filter, "dead"))
+
+    async def cancel_all(self, filter: EntryFilter = EntryFilter()) -> int:
+        """Applies `cancel` to the matching entries, and returns how many it changed."""
+        return await self._change("cancel", filter_query(filter))
+
+    async def purge(self, filter: EntryFilter = EntryFilter(), *,
+                    release_keys: bool = False) -> int:
+        """Deletes the matching entries, by default all, and returns their number.
+
+        Active entries are cancelled. `release_keys` also releases the entries' idempotency keys.
+        """
+        return await self._change("purge", {**filter_query(filter), "release_keys": release_keys})
+
+    async def _change(self, action: str, selection: Json) -> int:
+        request = Request("POST", "entries", self.name, {"action": action, **selection})
+        with requires(f"the action {action!r} on queue entries"):
+            return sum([page["count"] async for page in self._client.pages(request)])
+
+    async def release_key(self, key: str) -> bool:
+        """Lets an idempotency key add an entry again, and returns whether the key was in use."""
+        request = Request("DELETE", "queue-keys", self.name, {"key": key})
+        with requires("releasing idempotency keys"):
+            return bool((await self._client.write(request))["count"])
 
     def dead_letters(self) -> AsyncIterator[QueueEntry]:
         """Iterates over the dead letters: entries that were rejected or failed too many times."""

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import AsyncIterator, Literal, Mapping
 
+from .._core.features import requires
 from .._core.http import Request
 from .._core.owner import Service
-from .._core.shapes import as_bytes, as_text, encoded, guarded, json_of, ms, parse
+from .._core.shapes import as_bytes, as_text, guarded, ms
+from .._core.transactions import transaction_body
 from .._core.watches import ValueWatch
 from ..errors import NotFound
-from ..records import Add, Change, Committed, Guard, Put, Remove, RemovePrefix, Step, Touch, Value
+from ..records import Change, Committed, Guard, Step, Value
 from ._streams import Watch
-
-_OPS = {Put: "put", Remove: "remove", RemovePrefix: "remove_prefix", Add: "add", Touch: "touch"}
 
 
 class Values(Service):
@@ -86,18 +86,23 @@ class Values(Service):
 
     async def transact(self, *steps: Step, if_revisions: Mapping[str, int] | None = None,
                        guard: Guard | None = None) -> Committed:
-        """Applies Put, Remove, RemovePrefix, Add and Touch operations in one atomic transaction.
+        """Applies the operations in one atomic transaction.
+
+        Put, Remove, RemovePrefix, Add and Touch change keys. Enqueue and Append add entries to
+        queues and journals. With Complete, a queue handler's changes are applied exactly once;
+        Complete and IfCurrent raise LockLost if the task no longer belongs to the handler.
 
         Returns the new revision and the result of the last operation. Raises OtherRevision, and
         changes nothing, unless each key in `if_revisions` has the given revision; 0 means that the
         key must not exist. If you pass a lock's `guard`, the call raises LockLost if you no longer
         hold that lock.
         """
-        body = encoded({
-            "if": [{"key": key, "revision": n} for key, n in (if_revisions or {}).items()],
-            "then": [{"op": _OPS[type(step)], **json_of(step)} for step in steps]})
+        body = transaction_body(steps, if_revisions or {})
         request = Request("POST", "transactions", query=guarded(guard), body=body)
-        return parse(Committed, await self._client.write(request))
+        with requires("queues and journals in transactions"):
+            reply = await self._client.write(request)
+        return Committed(reply["revision"], reply["result"], tuple(reply.get("enqueued", ())),
+                         tuple(reply.get("appended", ())))
 
     def watch(self, prefix: str = "", *,
               after: int | Literal["now"] | None = None) -> Watch[Change]:

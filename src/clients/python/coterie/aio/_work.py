@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, TypeVar
 
 from .._core import handlers
+from .._core.progress import Progress
 from .._core.waiting import Interruption
 from .._core.work import Piece
 from ..errors import BadArgument
@@ -36,7 +37,11 @@ class Work:
         self.stop = piece.stop
 
     async def done(self, message: bytes | str = "") -> None:
-        """Reports success. `message` is the reply to a request, or a note for a job's history."""
+        """Reports success.
+
+        `message` is a queue entry's result, the reply to a request, or a note for a job's history.
+        A result that exceeds 64 KiB or cannot be encoded is discarded; the entry still completes.
+        """
         await self._piece.settle("done", message)
 
     async def retry(self, message: str = "", *, backoff: float | None = None) -> None:
@@ -88,6 +93,18 @@ class Task(Work, QueueEntry):
     It has the fields of QueueEntry. Process it inside an `async with` block, which reports success
     or failure to the cluster. See Work for details.
     """
+
+    def __init__(self, piece: Piece) -> None:
+        Work.__init__(self, piece)
+        self._progress = Progress(piece)
+
+    def progress(self, text: str) -> None:
+        """Publishes `text` as the entry's progress, without waiting for the cluster.
+
+        The client sends the latest text at most four times per second while the task is active.
+        """
+        if self._progress.update(text):
+            self._progress.start()
 
 
 class Run(Work, DueRun):

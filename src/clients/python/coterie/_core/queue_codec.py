@@ -1,0 +1,59 @@
+"""Converts queue entries, filters and results into the forms that the HTTP API expects."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+from ..records import EntryFilter, NewTask
+from .retries import log
+from .shapes import Json, as_bytes, json_of
+
+MAX_RESULT = 64 << 10
+
+_TRACEPARENT = re.compile(
+    r"(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}")
+
+
+def valid_traceparent(text: str | None) -> str | None:
+    """Returns None for an invalid value, which W3C Trace Context requires to be ignored."""
+    return text if text and _TRACEPARENT.fullmatch(text) else None
+
+
+def is_binary(data: bytes) -> bool:
+    try:
+        data.decode()
+    except UnicodeDecodeError:
+        return True
+    return False
+
+
+def entry_json(entry: NewTask | str | bytes) -> Json:
+    task = NewTask(entry) if isinstance(entry, (str, bytes)) else entry
+    # An entry with an empty key would not get one from the request, and could be added twice.
+    members = json_of(replace(task, key=task.key or None,
+                              traceparent=valid_traceparent(task.traceparent)))
+    if isinstance(data := task.message, (bytes, bytearray, memoryview)):
+        data = bytes(data)
+        members.update({"message": data.hex(), "binary": True} if is_binary(data)
+                       else {"message": data.decode()})
+    return members
+
+
+def filter_query(filter: EntryFilter, default_states: str = "all") -> Json:
+    states = default_states if filter.states is None else filter.states
+    return {"state": states if isinstance(states, str) else ",".join(states),
+            "failed": filter.failed, "group": filter.group, "type": filter.type,
+            "search": filter.search}
+
+
+def bounded_result(result: bytes | str) -> bytes:
+    """Returns the bytes to report for a completed entry. Raising would repeat the entry's work.
+
+    An oversized result stays one byte too large, so that the cluster discards it and records why.
+    """
+    try:
+        return as_bytes(result)[:MAX_RESULT + 1]
+    except (TypeError, UnicodeEncodeError) as error:
+        log.error("discarded a queue entry's result, which must be bytes or valid text: %s", error)
+        return b""
