@@ -40,13 +40,13 @@ class Testbed:
         self.nodes.start(node, "--gate-delay", "0s", "--api", f"127.0.0.1:{self.ports[node]}", "--http", f"127.0.0.1:{self.health_ports[node]}",
                          "--shared-home", str(self.folder / "shared"))
 
-    def http(self, node: str, method: str, path: str, body: object = None) -> Any:
+    def http(self, node: str, method: str, path: str, body: object = None, **query: str) -> Any:
         """Sends an idempotent request without a client library until it succeeds, and returns the response's body."""
         bodies = []
 
         def attempt() -> object:
             try:
-                response = door(self.folder / node / "api.sock")(method, path, body)
+                response = door(self.folder / node / "api.sock")(method, path, body, **query)
             except OSError as error:
                 return error
             bodies.append(response.body)

@@ -61,10 +61,10 @@ def work(r, worker, describe):
     def handle(item):
         with item:
             number, outcomes = next(work_ids), queue.SimpleQueue()
-            objects[number] = types.SimpleNamespace(stop=item.stop, outcomes=outcomes)
+            objects[number] = types.SimpleNamespace(work=item, stop=item.stop, outcomes=outcomes)
             send(stream=r.id, event={"object": number, **describe(item)})
             end = outcomes.get()
-            {"done": item.done, "retry": lambda: item.retry(end.reason, backoff=0.001), "reject": lambda: item.reject(end.reason),
+            {"done": lambda: item.done(end.result or ""), "retry": lambda: item.retry(end.reason, backoff=0.001), "reject": lambda: item.reject(end.reason),
              "partial": lambda: item.done_upto(end.last)}[end.outcome]()
 
     return consume(r, worker, handle)
@@ -81,9 +81,34 @@ def describe_instances(instances):
     return [{"session": str(one.session), **{field: getattr(one, field) for field in fields}} for one in instances]
 
 
+def describe_task(task):
+    return {"message": task.message, "hex": task.body.hex(), "attempt": task.attempt, "fence": str(task.fence), "traceparent": task.traceparent}
+
+
+def describe_status(status):
+    return status and {"result": status.result.decode(), **pick(status, "state", "stopping", "attempt", "progress", "error")}
+
+
+def pick(source, *names):
+    return {name: value for name, value in vars(source).items() if name in names}
+
+
+def entry_filter(r):
+    return coterie.EntryFilter(**pick(r, "states", "failed", "group", "type", "search", "newest_first"))
+
+
+def commit(c, r):
+    steps = [kind(*pair) for kind, pairs in ((coterie.Put, r.puts.items()), (coterie.Enqueue, r.enqueue), (coterie.Append, r.append)) for pair in pairs or ()]
+    if r.if_current:
+        steps.append(coterie.IfCurrent(objects[r.if_current].work))
+    if r.complete:
+        steps.append(coterie.Complete(objects[r.complete].work, r.result or ""))
+    return pick(c.values.transact(*steps), "enqueued", "appended")
+
+
 def connect(_, r):
-    names = ("token", "timeout", "application", "instance", "tags", "advertise", "session_ttl", "follow_node")
-    return keep(r, coterie.connect(r.addresses, **{name: getattr(r, name) for name in names if name in vars(r)}))
+    options = pick(r, "token", "timeout", "application", "instance", "tags", "advertise", "sessions", "session_ttl", "follow_node")
+    return keep(r, coterie.connect(r.addresses, **options))
 
 
 def open_cache(c, r):
@@ -105,6 +130,7 @@ OPERATIONS = {
     "keys": lambda c, r: list(c.values.keys(r.prefix)),
     "increment": lambda c, r: c.values.transact(coterie.Add(r.key), guard=guard(r)).result,
     "transact": lambda c, r: c.values.transact(*itertools.starmap(coterie.Put, r.puts.items()), if_revisions={r.key: r.if_revision}).revision,
+    "commit": commit,
     "watch": lambda c, r: forward(r, c.values.watch(r.prefix), describe_change),
 
     "lock": lambda c, r: keep_hold(r, c.lock(r.name, wait=r.wait, shared=bool(r.shared), permits=r.permits, delay=r.delay)),
@@ -116,9 +142,25 @@ OPERATIONS = {
     "await_lost": lambda hold, r: hold.lost.wait(),
     "release": lambda hold, r: hold.release(),
 
-    "add": lambda c, r: c.queue(r.name).add(r.message, key=r.key),
+    "add": lambda c, r: c.queue(r.name).add(bytes.fromhex(r.hex) if r.hex else r.message,
+                                            **pick(r, "key", "type", "group", "delay", "handler_timeout", "traceparent")),
+    "pause": lambda c, r: c.queue(r.name).pause(),
+    "resume": lambda c, r: c.queue(r.name).resume(),
+    "set_controls": lambda c, r: c.queue(r.name).set_controls(**pick(r, "max_concurrency", "rate_limit", "rate_period", "handler_timeout", "result_ttl")),
+    "controls": lambda c, r: vars(c.queue(r.name).info().controls),
+    "workers": lambda c, r: [[one.concurrency, one.active, one.stopping] for one in c.queue(r.name).info().workers],
+    "entries": lambda c, r: [status.id for status in c.queue(r.name).entries(entry_filter(r))],
+    "entry": lambda c, r: describe_status(c.queue(r.name).entry(r.entry)),
+    "wait": lambda c, r: describe_status(c.queue(r.name).wait(r.entry, r.timeout)),
+    "retry_now": lambda c, r: c.queue(r.name).retry_now(r.entry),
+    "cancel": lambda c, r: c.queue(r.name).cancel(r.entry),
+    "retry_all": lambda c, r: c.queue(r.name).retry_all(entry_filter(r)),
+    "cancel_all": lambda c, r: c.queue(r.name).cancel_all(entry_filter(r)),
+    "purge": lambda c, r: c.queue(r.name).purge(entry_filter(r), release_keys=bool(r.release_keys)),
+    "release_key": lambda c, r: c.queue(r.name).release_key(r.key),
     "dead_letters": lambda c, r: [[entry.message, entry.error] for entry in c.queue(r.name).dead_letters()],
-    "work": lambda c, r: work(r, c.queue(r.name).work(r.concurrency), lambda t: {"message": t.message, "attempt": t.attempt, "fence": str(t.fence)}),
+    "work": lambda c, r: work(r, c.queue(r.name).work(r.concurrency), describe_task),
+    "progress": lambda item, r: item.work.progress(r.text),
     "stopped": lambda item, r: item.stop.is_set(),
     "await_stop": lambda item, r: item.stop.wait(),
     "finish": lambda item, r: item.outcomes.put(r),
