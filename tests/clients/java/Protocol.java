@@ -332,7 +332,7 @@ final class Protocol {
         return c.values().put("k", "v");
       });
       mock.expect("POST", "messages/?name=m&client=")
-          .reply(a -> a.refuse(400, "bad_argument", "no','detail':'client is not known", ""));
+          .reply(a -> a.refuse(400, "bad_argument", "no", "", "client is not known"));
       mock.expect("POST", "messages/?name=m ").reply(a -> a.answer("{}"));
       var write = mock.expect("PUT", "values");
       same(write.session() + write.sequence(), "");

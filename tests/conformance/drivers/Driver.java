@@ -3,6 +3,8 @@ import coterie.CacheSettings;
 import coterie.Coterie;
 import coterie.CoterieException;
 import coterie.Election;
+import coterie.EntryFilter;
+import coterie.EntryStatus;
 import coterie.Hold;
 import coterie.InstanceInfo;
 import coterie.JobConfig;
@@ -10,11 +12,14 @@ import coterie.Journal;
 import coterie.LockOptions;
 import coterie.Member;
 import coterie.Questions;
+import coterie.QueueControls;
+import coterie.QueueDetails;
 import coterie.QueueItem;
 import coterie.Result;
 import coterie.Signal;
 import coterie.Value;
 import coterie.ValueEvent;
+import coterie.WorkQueue;
 import coterie.WriteOptions;
 import coterie.internal.Json;
 import java.io.BufferedReader;
@@ -22,6 +27,7 @@ import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -30,6 +36,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BiConsumer;
 import java.util.stream.Collectors;
 
 /** The conformance driver for the Java client. ../README.md describes its protocol. */
@@ -43,7 +50,7 @@ public final class Driver {
   private final Object target;
   private final Coterie c;
 
-  private record Work(Signal stop, CompletableFuture<Json> end) { }
+  private record Work(Signal stop, WorkQueue.Work delivery, CompletableFuture<Json> end) { }
 
   private Driver(Json request) {
     r = request;
@@ -92,20 +99,12 @@ public final class Driver {
       case "leader" -> orNull(c.election(name).leader().map(Election.Leader::label));
       case "held" -> ((Hold) target).isValid();
 
-      case "add" -> c.queue(name).add(queueItem());
-      case "dead_letters" -> c.queue(name).deadLetters()
-          .map(entry -> List.of(entry.message(), orNull(entry.error()))).toList();
-      case "work" -> keep(c.queue(name).work((int) r.number("concurrency"), w -> handle(w.stop(),
-          Map.of("message", w.message(), "attempt", w.entry().attempt(),
-              "fence", Long.toUnsignedString(w.entry().fence())))));
-      case "stopped" -> ((Work) target).stop().isSet();
-
       case "append" -> c.journal(name).append("entry", r.text("message"));
       case "read" -> messages(c.journal(name).read(r.number("after"), 100).entries());
       case "follow" -> keep(c.journal(name).follow(r.number("after"))
           .listen(event -> emit(((Journal.Entry) event).message())));
       case "process" -> keep(c.journal(name).process(r.text("consumer"), (int) r.number("limit"),
-          entries -> handle(null, Map.of("messages", messages(entries)))));
+          entries -> handle(null, null, Map.of("messages", messages(entries)))));
       case "peek" -> messages(c.journal(name).peek(r.text("consumer"), 100));
       case "count" -> c.journal(name).count(r.text("consumer"));
 
@@ -114,7 +113,7 @@ public final class Driver {
           .tags(r.object("tags").asTexts()).rerunIfLost());
       case "history" ->
           c.scheduler().history(name, 100).stream().flatMap(run -> run.outcome().stream()).toList();
-      case "runner" -> keep(c.scheduler().registerJobRunner(name, run -> handle(run.stop(),
+      case "runner" -> keep(c.scheduler().registerJobRunner(name, run -> handle(run.stop(), null,
           Map.of("job", run.job(), "params", run.parameters(),
               "fence", Long.toUnsignedString(run.fence())))));
 
@@ -128,6 +127,31 @@ public final class Driver {
 
       case "cache" -> keep(openCache());
       case "load" -> ((Cache<?>) target).get(key);
+      default -> callQueue(op);
+    };
+  }
+
+  private Object callQueue(String op) throws Exception {
+    long entry = r.number("entry");
+    return switch (op) {
+      case "add" -> c.queue(name).add(queueItem());
+      case "dead_letters" -> c.queue(name).deadLetters()
+          .map(dead -> List.of(dead.message(), orNull(dead.error()))).toList();
+      case "work" -> keep(c.queue(name).work((int) r.number("concurrency"), this::handleEntry));
+      case "stopped" -> ((Work) target).stop().isSet();
+      case "controls" -> describe(c.queue(name).details().get().controls());
+      case "workers" -> c.queue(name).details().get().workers().stream()
+          .map(one -> List.of(one.concurrency(), one.active(), one.stopping())).toList();
+      case "entries" -> c.queue(name).entries(filter()).map(one -> one.entry().id()).toList();
+      case "entry" -> orNull(c.queue(name).entry(entry).map(Driver::describe));
+      case "wait" -> describe(c.queue(name).wait(entry, seconds("timeout").get()));
+      case "retry_now" -> c.queue(name).retryNow(entry);
+      case "cancel" -> c.queue(name).cancel(entry);
+      case "retry_all" -> c.queue(name).retryAll(filter());
+      case "cancel_all" -> c.queue(name).cancelAll(filter());
+      case "purge" -> c.queue(name).purge(filter(), r.flag("release_keys"));
+      case "release_key" -> c.queue(name).releaseKey(key);
+      case "commit" -> commit();
       default -> callInstance(op);
     };
   }
@@ -165,6 +189,10 @@ public final class Driver {
       case "await_lost" -> ((Hold) target).lost().await();
       case "await_stop" -> ((Work) target).stop().await();
       case "finish" -> ((Work) target).end().complete(r);
+      case "progress" -> ((Work) target).delivery().progress(r.text("text"));
+      case "pause" -> c.queue(name).pause();
+      case "resume" -> c.queue(name).resume();
+      case "set_controls" -> c.queue(name).setControls(controls());
       case "reset" -> c.journal(name).reset(r.text("consumer"));
       case "run_job" -> c.scheduler().runNow(name);
       case "cancel_job" -> c.scheduler().cancelRuns(name);
@@ -195,6 +223,7 @@ public final class Driver {
     r.optionalText("advertise").ifPresent(builder::advertise);
     seconds("timeout").ifPresent(builder::timeout);
     seconds("session_ttl").ifPresent(builder::sessionTtl);
+    r.optionalText("sessions").map(Boolean::valueOf).ifPresent(builder::sessions);
     return builder.connect();
   }
 
@@ -212,6 +241,17 @@ public final class Driver {
     return transaction.commit().revision();
   }
 
+  private Object commit() {
+    var transaction = c.values().transaction();
+    r.object("puts").asTexts().forEach(transaction::put);
+    forEachPair("enqueue", transaction::enqueue);
+    forEachPair("append", (journal, message) -> transaction.append(journal, "entry", message));
+    delivery("if_current").ifPresent(transaction::ifCurrent);
+    delivery("complete").ifPresent(work -> transaction.complete(work, r.text("result")));
+    var outcome = transaction.commitWithIds();
+    return Map.of("enqueued", outcome.enqueued(), "appended", outcome.appended());
+  }
+
   private Hold lock() throws InterruptedException {
     var options = r.flag("shared") ? new LockOptions().shared() : new LockOptions();
     options = r.has("permits") ? options.permits((int) r.number("permits")) : options;
@@ -220,8 +260,37 @@ public final class Driver {
   }
 
   private QueueItem queueItem() {
-    var item = new QueueItem(r.text("message"));
-    return r.has("key") ? item.key(key) : item;
+    var item = r.has("hex") ? QueueItem.ofBytes(HexFormat.of().parseHex(r.text("hex")))
+        : new QueueItem(r.text("message"));
+    r.optionalText("key").ifPresent(item::key);
+    r.optionalText("type").ifPresent(item::type);
+    r.optionalText("group").ifPresent(item::group);
+    r.optionalText("traceparent").ifPresent(item::traceparent);
+    seconds("delay").ifPresent(item::delay);
+    seconds("handler_timeout").ifPresent(item::handlerTimeout);
+    return item;
+  }
+
+  private QueueControls controls() {
+    var controls = new QueueControls();
+    r.optionalText("max_concurrency").map(Integer::valueOf).ifPresent(controls::maxConcurrency);
+    r.optionalText("rate_limit").map(Integer::valueOf).ifPresent(controls::rateLimit);
+    seconds("rate_period").ifPresent(controls::ratePeriod);
+    seconds("handler_timeout").ifPresent(controls::handlerTimeout);
+    seconds("result_ttl").ifPresent(controls::resultTtl);
+    return controls;
+  }
+
+  private EntryFilter filter() {
+    var filter = r.flag("failed") ? new EntryFilter().failed() : new EntryFilter();
+    if (r.has("states")) {
+      filter.states(r.texts("states").stream().map(state -> state.toUpperCase(Locale.ROOT))
+          .map(EntryStatus.State::valueOf).toArray(EntryStatus.State[]::new));
+    }
+    r.optionalText("group").ifPresent(filter::group);
+    r.optionalText("type").ifPresent(filter::type);
+    r.optionalText("search").ifPresent(filter::search);
+    return r.flag("newest_first") ? filter.newestFirst() : filter;
   }
 
   private Cache<String> openCache() {
@@ -230,8 +299,15 @@ public final class Driver {
         new CacheSettings().maxEntries((int) r.number("max_entries")));
   }
 
-  private Result handle(Signal stop, Map<String, Object> fields) throws Exception {
-    var work = new Work(stop, new CompletableFuture<>());
+  private Result handleEntry(WorkQueue.Work work) throws Exception {
+    return handle(work.stop(), work, Map.of("message", work.message(),
+        "hex", HexFormat.of().formatHex(work.bytes()), "traceparent", orNull(work.traceparent()),
+        "attempt", work.entry().attempt(), "fence", Long.toUnsignedString(work.entry().fence())));
+  }
+
+  private Result handle(Signal stop, WorkQueue.Work delivery, Map<String, Object> fields)
+      throws Exception {
+    var work = new Work(stop, delivery, new CompletableFuture<>());
     long id = LAST_WORK_ID.decrementAndGet();
     OBJECTS.put(id, work);
     var event = new HashMap<>(fields);
@@ -242,7 +318,7 @@ public final class Driver {
       case "retry" -> Result.retry(end.text("reason"), Duration.ofMillis(1));
       case "reject" -> Result.reject(end.text("reason"));
       case "partial" -> Result.partial(end.number("last"));
-      default -> Result.done();
+      default -> end.has("result") ? Result.done(end.text("result")) : Result.done();
     };
   }
 
@@ -255,6 +331,17 @@ public final class Driver {
 
   private Hold guard() {
     return (Hold) OBJECTS.get(r.number("guard"));
+  }
+
+  private Optional<WorkQueue.Work> delivery(String field) {
+    return r.optionalText(field).map(id -> ((Work) OBJECTS.get(Long.valueOf(id))).delivery());
+  }
+
+  private void forEachPair(String field, BiConsumer<String, String> action) {
+    for (var element : r.list(field)) {
+      var pair = (List<?>) element;
+      action.accept((String) pair.get(0), (String) pair.get(1));
+    }
   }
 
   private Optional<Duration> seconds(String field) {
@@ -283,6 +370,19 @@ public final class Driver {
         "instance", one.instance(), "address", one.address(), "tags", one.tags(),
         "state", one.state(), "locks", one.locks(), "queues", one.queues(),
         "runners", one.runners())).toList();
+  }
+
+  private static Object describe(EntryStatus status) {
+    return Map.of("state", lowerCase(status.state()), "stopping", status.stopping(),
+        "attempt", status.entry().attempt(), "progress", orNull(status.progress()),
+        "error", orNull(status.entry().error()), "result", status.result().orElse(""));
+  }
+
+  private static Object describe(QueueDetails.Controls controls) {
+    return Map.of("paused", controls.paused(), "max_concurrency", controls.maxConcurrency(),
+        "rate_limit", controls.rateLimit(), "rate_period", controls.ratePeriod().toSeconds(),
+        "handler_timeout", controls.handlerTimeout().toSeconds(),
+        "result_ttl", controls.resultTtl().toSeconds());
   }
 
   private static List<String> messages(List<Journal.Entry> entries) {
