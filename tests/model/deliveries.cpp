@@ -1,0 +1,193 @@
+// Deliveries of one group's entries to a client session, with cancellation, handler timeouts and transactions
+// (docs/services/queues.md, docs/reference/session-protocol.md).
+//
+// A timeout or a grace period may end at any moment. A handler may ignore its stop, and its transaction may arrive at
+// any time and repeatedly. A poll that the client has abandoned may still be served. The session does not expire.
+#include <bit>
+
+#include "variants.hpp"
+
+constexpr int ENTRIES = 2, FENCES = 3, SLOTS = 2;
+
+enum class Fault {
+  none,
+  ignores_fence,
+  commits_after_stop,
+  outcome_ignores_fence,
+  hasty_cancel,
+  retries_cancelled,
+  omits_grace,
+  frees_detached_slot,
+  keeps_missed,
+  trusts_old_poll,
+  drops_stop,
+};
+
+struct Model : NamedSteps {
+  // A set has one bit for each delivery, whose number is its fencing token.
+  using Set = uint8_t;
+  struct Poll {
+    uint8_t is_open;
+    Set known, after;  // `after` has the detachments that the client's log index covers.
+  };
+  struct State {
+    uint8_t head, fences, entry_of[FENCES];  // the cluster
+    Set active, detached, timed_out, cancelled, stop;
+    Set known, after, running, outcomes;  // the client
+    Poll poll, abandoned;
+    uint8_t has_response;
+    Set delivered, response_stop;
+    Set may_overlap;  // the history
+    uint8_t effects[ENTRIES], was_cancelled[ENTRIES], late_effect;
+  };
+  Fault fault;
+  Model(Fault f) : fault(f) {}
+
+  void init(std::vector<State>& states) { states.push_back({}); }
+
+  void end_active(State& s, bool is_done) const {
+    const bool is_cancelled = s.active & s.cancelled && fault != Fault::retries_cancelled;
+    s.head += is_cancelled || (is_done && !(s.active & s.timed_out));
+    s.stop &= fault == Fault::drops_stop ? 0 : s.detached;
+    s.active = 0;
+  }
+  void detach(State& s, bool is_done) const {
+    if (fault != Fault::frees_detached_slot) s.detached |= s.active;
+    end_active(s, is_done);
+  }
+  static void free_slots(State& s, Set deliveries) {
+    s.stop &= ~(s.detached & deliveries);
+    s.detached &= ~deliveries;
+    s.after &= s.detached;
+    s.poll.after &= s.detached;
+    s.abandoned.after &= s.detached;
+  }
+  void free_missed(State& s, Poll poll) const {
+    if (fault != Fault::keeps_missed) free_slots(s, ~poll.known & (fault == Fault::trusts_old_poll ? ~0 : poll.after));
+  }
+
+  void cluster(const State& s, auto emit) {
+    if (State t = s; !s.active && s.head < ENTRIES && s.fences < FENCES && std::popcount(s.detached) < SLOTS) {
+      t.entry_of[s.fences] = s.head;
+      t.active = 1 << t.fences++;
+      emit(t, step("the cluster makes delivery %d", s.fences));
+    }
+    // A cancelled delivery has no deadline.
+    if (!(s.active & ~s.cancelled)) return;
+    State t = s;
+    t.cancelled |= s.active;
+    t.stop |= s.active;
+    t.was_cancelled[s.head] = 1;
+    if (fault == Fault::hasty_cancel) detach(t, false);
+    emit(t, step("an operator cancels the active entry"));
+    t = s;
+    if (s.active & ~s.timed_out) {
+      t.timed_out |= s.active;
+      t.stop |= s.active;
+      if (fault == Fault::omits_grace) detach(t, false);
+      emit(t, step("the handler times out"));
+    } else {
+      t.may_overlap |= s.active;
+      detach(t, false);
+      emit(t, step("the grace period ends"));
+    }
+  }
+
+  void handler(const State& s, int fence, auto emit) {
+    const Set self = 1 << fence;
+    if (!(s.known & self)) return;
+    const int entry = s.entry_of[fence];
+    const bool is_entry_active = s.active && s.head == entry;
+    const bool is_current = (fault == Fault::ignores_fence || s.active == self) &&
+                            (fault == Fault::commits_after_stop || !(s.active & s.stop));
+    if (State t = s; is_entry_active && is_current) {
+      t.effects[entry]++;
+      t.late_effect |= s.was_cancelled[entry] || s.timed_out & self;
+      t.may_overlap |= self;
+      detach(t, true);
+      emit(t, step("the transaction of delivery %d commits", fence));
+    }
+    if (State t = s; s.running & self) {
+      t.running &= ~self;
+      t.outcomes |= self;
+      emit(t, step("handler %d returns", fence));
+    }
+    if (State t = s; s.outcomes & self) {
+      t.outcomes &= ~self;
+      free_slots(t, self);
+      if (s.active == self || (fault == Fault::outcome_ignores_fence && is_entry_active)) end_active(t, false);
+      emit(t, step("the outcome of delivery %d arrives", fence));
+    }
+  }
+
+  void polls(const State& s, auto emit) {
+    State idle = s;
+    idle.poll = {};
+    idle.has_response = idle.delivered = idle.response_stop = 0;
+    if (State t = idle; s.has_response) {
+      emit(t, step("the response is lost"));
+      t.known |= s.delivered;
+      t.running |= s.delivered & ~s.response_stop;
+      t.outcomes |= s.delivered & s.response_stop;
+      emit(t, step("the response arrives"));
+    } else if (s.poll.is_open) {
+      t.has_response = 1;
+      t.delivered = s.active & ~s.poll.known;
+      t.response_stop = s.stop & t.delivered;
+      free_missed(t, s.poll);
+      emit(t, step("a node serves the poll"));
+      idle.abandoned = s.poll;
+      emit(idle, step("the client abandons its poll"));
+    } else {
+      t.poll = {1, s.known, s.after};
+      emit(t, step("the client polls"));
+    }
+    if (State t = s; s.abandoned.is_open) {
+      free_missed(t, s.abandoned);
+      t.abandoned = {};
+      emit(t, step("a node serves the abandoned poll"));
+    }
+    State t = s;
+    t.after = s.detached;
+    emit(t, step("the client learns the current log index"));
+  }
+
+  void next(const State& s, auto emit) {
+    cluster(s, emit);
+    for (int fence = 0; fence < s.fences; fence++) handler(s, fence, emit);
+    polls(s, emit);
+  }
+
+  // Returns true if a slot stays occupied after all handlers have reported and an up-to-date poll was served.
+  bool leaks_slot(State s) const {
+    free_slots(s, s.running | s.outcomes);
+    free_missed(s, {1, s.known, s.detached});
+    return s.detached;
+  }
+
+  const char* check(const State& s) const {
+    if (s.late_effect) return "a transaction commits after a cancellation or timeout";
+    for (int entry = 0; entry < ENTRIES; entry++)
+      if (s.effects[entry] != (entry < s.head && !s.was_cancelled[entry])) return "an effect is lost or repeated";
+    if (s.active && s.running & ~s.active & ~s.may_overlap) return "the group moves on while its handler runs";
+    if (std::popcount(s.running) > SLOTS) return "the worker runs more handlers than it has slots";
+    if (s.running & s.detached & s.timed_out & ~s.stop) return "a handler that timed out is not asked to stop";
+    return leaks_slot(s) ? "a slot is never freed" : nullptr;
+  }
+};
+
+int main() {
+  explore_variants<Model>({
+      {"all rules", Fault::none},
+      {"a transaction needs only an active entry", Fault::ignores_fence},
+      {"a stop does not fence transactions", Fault::commits_after_stop},
+      {"an outcome needs only an active entry", Fault::outcome_ignores_fence},
+      {"a cancellation unblocks the group at once", Fault::hasty_cancel},
+      {"a cancelled entry is retried if its handler fails", Fault::retries_cancelled},
+      {"a timeout has no grace period", Fault::omits_grace},
+      {"a detached delivery occupies no slot", Fault::frees_detached_slot},
+      {"a delivery that the client missed stays detached", Fault::keeps_missed},
+      {"a poll from before the detachment frees the slot", Fault::trusts_old_poll},
+      {"the stop is dropped after the grace period", Fault::drops_stop},
+  });
+}
