@@ -23,6 +23,9 @@ export function setToken(secret, persist = false) {
 export const isProblem = response => response.headers.get('Content-Type') === 'application/problem+json';
 export const authorized = () => ({Authorization: `Bearer ${token}`});
 
+/// Keeps an integer as a string if a JavaScript number would round it.
+const keepDigits = (_, value, context) => (Number.isInteger(value) && !Number.isSafeInteger(value) ? context?.source ?? value : value);
+
 /// Returns the response's JSON. Throws an error with a readable message and, if the node sent one, a `code`.
 export async function request(method, path, query = {}, {body, headers, signal} = {}) {
   const caveat = method === 'GET' ? '' : ', so the change may or may not have been applied';
@@ -32,7 +35,7 @@ export async function request(method, path, query = {}, {body, headers, signal} 
   }).catch(cause => {
     throw new Error(`the node did not respond${caveat}`, {cause});
   });
-  if (response.ok) return response.status === 204 ? null : response.json();
+  if (response.ok) return response.status === 204 ? null : JSON.parse(await response.text(), keepDigits);
   if (!isProblem(response)) throw new Error(`a proxy returned HTTP status ${response.status}${caveat}`);
   const problem = await response.json();
   throw Object.assign(new Error(problem.detail ?? problem.title), {code: problem.code});

@@ -15,6 +15,7 @@ export const entryView = {
   sources: {main: (r, get) => get('entry', {name: r.name, id: r.query.id})},
   header: e => [stateTag(e), acts(e.id, ...changesFor(e.state), 'Add a copy')],
   draw: ({main: e}) => [
+    h('div', null, payload('Last error', e, 'error')),
     properties({
       Type: e.type && h('a', {href: href('queue', e.queue, {type: e.type})}, e.type),
       Group: e.group && h('a', {href: href('queue', e.queue, {group: e.group})}, e.group),
@@ -22,6 +23,6 @@ export const entryView = {
       Created: timestamp(e.created), Due: timestamp(e.due), Started: timestamp(e.started), Finished: timestamp(e.finished),
       Duration: e.started && e.finished && took(time(e.finished) - time(e.started)),
       'Handler timeout': e.handler_timeout_ms && exactDuration(e.handler_timeout_ms), 'Fencing token': e.fence, 'Trace context': e.traceparent}),
-    payload('Last error', e, 'error'), payload('Progress', e, 'progress'), payload('Result', e, 'result'),
+    payload('Progress', e, 'progress'), payload('Result', e, 'result'),
     payload('Message', e.binary ? {message_hex: e.message} : e, 'message')],
 };

@@ -7,7 +7,7 @@ import {number} from '../core/format.js';
 import {first, table} from '../core/tables.js';
 import {block, emptyNote, labelled, ownerLink, properties, tag, timestamp} from './parts.js';
 
-const holderRow = o => h('tr', null, first(ownerLink(o.node)), h('td', null, o.label), labelled('fencing token', o.fence),
+const holderRow = o => h('tr', null, first(ownerLink(o.instance ?? o.node)), h('td', null, o.label), labelled('fencing token', o.fence),
   h('td', null, acts(o.fence, 'Break lock')));
 const waiterRow = w => h('tr', null, first(ownerLink(w.instance ?? w.node)), h('td', null, w.label), h('td.main', null, w.shared ? 'shared' : 'exclusive'));
 const unlisted = count => count > 0 && h('p.note', null, `Not listed: ${number(count)} more.`);

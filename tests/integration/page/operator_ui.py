@@ -1,0 +1,59 @@
+"""Operates the dashboard in a browser. Every step waits until its element exists."""
+
+import json
+
+from nodes import check, eventually
+
+
+class operator_ui:
+    def __init__(self, browser):
+        self.browser = browser
+
+    def texts(self, selector):
+        found = self.browser.run(f"[...document.querySelectorAll({json.dumps(selector)})].map(e => e.innerText)")
+        return [" ".join(text.split()) for text in found]
+
+    def shows(self, what, selector, wanted):
+        """Checks that the elements have exactly the texts in a list, or that one of them contains a string."""
+        def matches():
+            found = self.texts(selector)
+            return found == wanted if isinstance(wanted, list) else any(wanted in text for text in found)
+        return check(what, eventually(matches, 60, closely=True), self.texts(selector) or self.texts("body"))
+
+    def use(self, selector, label, script):
+        script = f"""{{ const e = [...document.querySelectorAll({json.dumps(selector)})]
+            .find(e => e.checkVisibility() && e.textContent.trim().startsWith({json.dumps(label)})); if (e) {{ {script} }} Boolean(e) }}"""
+        if not eventually(lambda: self.browser.run(script), 60, closely=True):
+            raise AssertionError(f"there is no {selector} '{label}' in {self.texts('body')}")
+
+    def settle(self):
+        """Waits until the dashboard has handled a change of its URL."""
+        self.browser.run("new Promise(done => requestAnimationFrame(() => setTimeout(done)))")
+
+    def click(self, label, within="main"):
+        self.use(f"{within} :is(a, button, label)", label, "e.click()")
+        self.settle()
+
+    def type(self, selector, text):
+        self.use(selector, "", "e.focus(); e.select()")
+        self.browser.call("Input.insertText", text=text)
+
+    def submit(self, selector, text):
+        self.type(selector, text)
+        self.browser.press("Enter")
+        self.settle()
+
+    def confirm(self, name):
+        self.submit("[name=confirmation]", name)
+
+    def go(self, fragment):
+        self.browser.run(f"location.hash = {json.dumps(fragment)}")
+        self.settle()
+
+    def check_layout(self, view):
+        overflow = {}
+        for width in (320, 800, 1400):
+            self.browser.look(width)
+            overflow[width] = self.browser.run("document.documentElement.scrollWidth - document.documentElement.clientWidth")
+        check(f"the {view} view fits every screen", max(overflow.values()) <= 0, overflow)
+        check(f"the {view} view creates no element from user data", not self.texts("img, [onerror]"))

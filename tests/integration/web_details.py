@@ -1,0 +1,309 @@
+#!/usr/bin/env python3
+"""The dashboard's detail views in Chromium, behind nginx with the configuration of docs/how-to/dashboard.md."""
+
+import contextlib
+import json
+import pathlib
+import re
+import socket
+import subprocess
+import sys
+import tempfile
+import urllib.request
+
+from api import door
+from nodes import check, cluster, eventually, finish, same
+from page import browser, mock
+from page.operator_ui import operator_ui
+from ports import free_ports
+from proxies import find_balancers
+
+MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs/how-to/dashboard.md"
+MARKUP = mock.EVIL
+ERROR = "550 mailbox unavailable"
+IDS = ".entries tbody th"
+RUNNER = f"[runner.report]\ncommand = {json.dumps(['sh', '-c', 'echo $0; echo disk full >&2; exit 3', MARKUP])}\n"
+
+
+@contextlib.contextmanager
+def nginx(folder, port, api_port):
+    programs, environment = find_balancers(folder)
+    location = re.search(r"```nginx\n(.*?)```", MANUAL.read_text(), re.S)[1].replace("127.0.0.1:7420", f"127.0.0.1:{api_port}")
+    paths = "".join(f"{kind}_temp_path {folder}/t;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    (folder / "nginx.conf").write_text(f"daemon off; master_process off; pid {folder}/pid; events {{}} "
+                                       f"http {{ access_log off; {paths} server {{ listen 127.0.0.1:{port}; {location} }} }}")
+
+    def listens():
+        with socket.socket() as s:
+            return s.connect_ex(("127.0.0.1", port)) == 0
+    with subprocess.Popen([programs["nginx"], "-e", "stderr", "-c", folder / "nginx.conf"], env=environment) as process:
+        try:
+            check("nginx starts", eventually(listens, 30))
+            yield f"http://127.0.0.1:{port}/coterie/"
+        finally:
+            process.kill()
+
+
+def add(api, queue, entries):
+    response = api("POST", f"queues/{queue}", json.dumps({"entries": entries}), batch=True)
+    assert response.status == 201, response.body
+    return response.body["ids"]
+
+
+def finish_one(api, queue, outcome, message):
+    """Processes the next entry, and leaves the queue paused. Returns the entry's id."""
+    with contextlib.closing(api("POST", f"work/queues/{queue}")) as worker:
+        worker.line()
+        delivery = worker.line()
+        api("PATCH", f"queues/{queue}", {"paused": True})
+        api("POST", "results", {"ticket": delivery["ticket"], "what": outcome, "message": message})
+        eventually(lambda: api("GET", f"queues/{queue}").body["taken"] == 0, 30)
+    return delivery["entry"]["id"]
+
+
+def failing_entry(ui, api):
+    ids = []
+    for start in range(0, 100_000, 1000):
+        ids += add(api, "mail", [{"message": f'{{"order":{i}}}', "priority": 9 if i == 73_210 else 0} for i in range(start, start + 1000)])
+    failing = str(ids[73_210])
+    same("one of 100,000 entries fails", str(finish_one(api, "mail", "reject", ERROR)), failing)
+    ui.click("mail", "#queues")
+    ui.shows("the queue opens on its first page", IDS, [str(i) for i in ids[:25]])
+    ui.click("Next page")
+    ui.shows("the next page follows it", IDS, [str(i) for i in ids[25:50]])
+    ui.shows("the chart has the backlog", "figcaption", "99 999 waiting 1 dead")
+    ui.submit("[name=search]", "MAILBOX")
+    ui.shows("a search finds the entry by its error", IDS, [failing])
+    ui.browser.run("history.back()")
+    ui.shows("going back restores the page", IDS, [str(i) for i in ids[25:50]])
+    same("and the form", ui.browser.run("document.querySelector('[name=search]').value"), "")
+    ui.click("With an error")
+    ui.shows("the error filter finds it too", IDS, [failing])
+    ui.click(failing)
+    ui.shows("the entry has its error and message", "pre", [ERROR, '{ "order": 73210 }'])
+    ui.click("Retry")
+    ui.shows("a retry makes it ready", "#view .tag", ["ready"])
+    ui.click("mail", "#view")
+    ui.click("Set controls")
+    api("PATCH", "queues/mail", {"max_concurrency": 7})
+    ui.submit("[name=result_ttl_ms]", "3600")
+    ui.shows("a control is set", ".properties", "Result TTL 1 h")
+    same("a concurrent change to another control is kept", api("GET", "queues/mail").body["controls"]["max_concurrency"], 7)
+    ui.click("Resume queue")
+    same("the entry is delivered again", str(finish_one(api, "mail", "done", "sent")), failing)
+    ui.submit("[name=id]", failing)
+    ui.shows("its result is found by its id", "pre.result", ["sent"])
+
+
+def bulk_actions(ui, api):
+    ui.go("/queue/mail?state=ready")
+    ui.click("Purge all matching")
+    ui.shows("a purge states its scope", "dialog", "all ready entries of mail (currently 99 999)")
+    ui.confirm("mai")
+    ui.shows("a wrong name does not confirm it", "dialog :disabled", ["Purge entries"])
+    ui.browser.press("Escape")
+    ui.shows("Escape closes the dialog", "dialog", [])
+    same("nothing was purged", api("GET", "queues/mail").body["length"], 99_999)
+    ui.click("Purge all matching")
+    ui.browser.run("""new MutationObserver((_, observer) => {
+        if (document.querySelector('progress')?.value > 0) { observer.disconnect(); document.getElementById('stop').click(); }
+    }).observe(document.getElementById('progress'), {subtree: true, attributes: true})""")
+    ui.confirm("mail")
+    ui.shows("a purge shows its progress and can be stopped", "#done", "Stopped: ")
+    same("its count is exact", int(re.sub(r"\D", "", ui.texts("#done")[0])), 99_999 - api("GET", "queues/mail").body["length"])
+    for _ in range(3):
+        add(api, "later", [{"message": "x", "type": "ab"[i % 2], "delay_ms": 3_600_000} for i in range(1000)])
+    ui.go("/queue/later?type=a")
+    ui.click("Retry all matching")
+    ui.click("Retry entries", "dialog")
+    ui.shows("a bulk retry covers every page of the filter", "#done", ["1 500 entries of later will be retried"])
+    ui.go("/queue/later?state=delayed")
+    ui.click("Cancel all matching")
+    ui.confirm("later")
+    ui.shows("a bulk cancel leaves other states alone", ".tabs", "Ready 1 500 Blocked 0 Delayed 0")
+    ui.click("Delete queue")
+    ui.confirm("later")
+    ui.shows("a deleted queue is reported", "[role=alert]", "there is no queue 'later'")
+
+
+def payloads(ui, api):
+    queue = "hooks"
+    first, large, binary = add(api, queue, [{"message": MARKUP + "\r\n" + "x" * 500, "type": MARKUP, "group": MARKUP, "key": "once"},
+                                            {"message": '{"id":9007199254740993,"s":"a,\\"{"}'}, {"message": "ff00", "binary": True}])
+    finish_one(api, queue, "reject", MARKUP)
+    ui.go("")
+    ui.click(queue, "#queues")
+    ui.shows("markup in an error is text", ".excerpt.bad", [MARKUP])
+    ui.check_layout("queue")
+    ui.click("Release key")
+    ui.type("[name=key]", "once")
+    ui.confirm(queue)
+    ui.shows("an idempotency key is released", "#done", ["The key once is released"])
+    for what, entry, text in (("large numbers are exact", large, '{ "id": 9007199254740993, "s": "a,\\"{" }'), ("bytes are hexadecimal", binary, "ff00"),
+                              ("markup in a message is text", first, MARKUP)):
+        ui.go(f"/entry/{queue}?id={entry}")
+        ui.shows(what, "pre.message", text)
+    ui.check_layout("entry")
+    ui.click("Add a copy")
+    ui.click("Add entry", "dialog")
+    ui.shows("an entry is copied", "#done", " added")
+    entries = api("GET", f"entries/{queue}").body["items"]
+    same("the copy has the same message", entries[3]["message"], entries[0]["message"])
+    ui.click("Purge")
+    ui.confirm(queue)
+    ui.shows("one entry is purged", "[role=alert]", f"has no entry {first}")
+    same("the others remain", len(api("GET", f"entries/{queue}").body["items"]), 3)
+
+
+def jobs(ui, api):
+    api("PUT", "jobs/shop.report", {"runner": "report", "cron": "0 0 3 29 2 ?", "params": {"tenant": 2**53 + 1}})
+    ui.go("/job/shop.report")
+    ui.shows("large parameters are exact", "pre.params", "9007199254740993")
+    ui.click("Run now")
+    ui.shows("a run's output is text", "pre.output", MARKUP)
+    ui.shows("a failed run has its reason", "pre.error", "disk full")
+    ui.click("", "#view tbody")
+    ui.shows("a run can be linked", "h3", "Selected run failed")
+    ui.check_layout("job")
+
+
+def locks_and_instances(ui, api):
+    address = "web-1.shop.production.svc.cluster.example:8080"
+    with contextlib.closing(api("POST", "locks/shop.deploy", label=MARKUP)) as holder:
+        fence = holder.line()["fence"]
+        session = api("POST", "sessions", {"key": "ab" * 16, "application": "shop", "instance": "web-1", "address": address, "ttl_ms": 300_000}).body
+        api("POST", "session/locks/shop.deploy", headers={"Coterie-Session": session["handle"], "Coterie-Sequence": "1 0 0"}, label="next")
+        ui.go("locks")
+        ui.shows("the overview has the instance's address", "#instances", address)
+        ui.click("shop.deploy", "#locks")
+        ui.shows("a lock has its holder", ".holders tbody tr", [f"a {MARKUP} {fence} Break lock"])
+        ui.shows("and its waiter", ".waiters tbody tr", ["shop/web-1 next exclusive"])
+        ui.check_layout("lock")
+        ui.click("Break lock")
+        ui.confirm("shop.deploy")
+        ui.shows("the waiter is granted the lock after a break", ".holders", "next")
+    ui.click("Instances", ".bar")
+    ui.click("shop/web-1")
+    ui.shows("the instance lists its lock", ".properties", "Locks shop.deploy")
+    ui.check_layout("instance")
+
+
+def keys_and_search(ui, api):
+    for start in range(0, 120, 40):
+        api("POST", "transactions", {"then": [{"op": "put", "key": f"app/cart/{i:03}", "value": "1"} for i in range(start, start + 40)]})
+    api("PUT", "values/app/shop-banner", MARKUP)
+    ui.click("Keys", ".bar")
+    ui.click("app/")
+    ui.shows("keys are grouped in folders", "#view tbody th", ["app/cart/", "app/shop-banner"])
+    ui.check_layout("keys")
+    ui.click("app/cart/")
+    ui.click("Next page")
+    ui.shows("a folder has pages", "#view tbody th", [f"app/cart/{i:03}" for i in range(50, 100)])
+    ui.click("app/cart/050")
+    ui.click("Delete key")
+    api("PUT", "values/app/cart/050", "2")
+    ui.confirm("app/cart/050")
+    ui.shows("a key that has changed is not deleted", "#done", "revision mismatch")
+    ui.shows("its new value appears", "pre", ["2"])
+    ui.click("Delete key")
+    ui.confirm("app/cart/050")
+    ui.shows("an unchanged key is deleted", "[role=alert]", "there is no key")
+    api("PUT", f"values/?a#b%+ {MARKUP}", "3")
+    ui.click("Keys", ".bar")
+    ui.click("?a#b%+")
+    ui.shows("a link works for any name", "#view h2, pre", [f"?a#b%+ {MARKUP}", "3"])
+    ui.browser.press("/")
+    ui.submit("#search:focus", "SHOP")
+    ui.shows("the search covers all services", "#view tbody th", ["shop.report", "shop.deploy", "shop/web-1", "app/shop-banner"])
+    ui.check_layout("search")
+    ui.click("app/shop-banner")
+    ui.shows("markup in a value is text", "pre", [MARKUP])
+    ui.check_layout("key")
+
+
+def read_role(ui, api):
+    ui.click("Sign out", ".bar")
+    same("signing out removes the data", ui.texts("#view *"), [])
+    ui.click("Stay signed in", "#door")
+    ui.submit("#token", api("POST", "tokens/reader", {"role": "read"}).body["token"])
+    ui.shows("a link survives signing in", "pre", [MARKUP])
+    ui.browser.events.clear()
+    ui.browser.call("Page.reload")
+    eventually(lambda: ui.browser.call("Page.enable") == {} and any(e["method"] == "Page.loadEventFired" for e in ui.browser.events), 60)
+    for view, text in (("key/app/shop-banner", MARKUP), ("job/shop.report", "disk full"), ("lock/shop.deploy", "Fencing token"),
+                       ("instance/shop/web-1", "Opened"), ("queue/mail", '{"order":')):
+        ui.go(f"/{view}")
+        ui.shows(f"the read role sees {view} after a reload", "#view", text)
+        same(f"it has no actions in {view}", ui.texts("[data-act]"), [])
+    same("the node refuses its actions too", ui.browser.run("actions['Retry dead letters']('mail').catch(e => e.code)"), "not_allowed")
+    api("DELETE", "tokens/reader")
+    ui.shows("revoking the token closes the view", "#view *", [])
+    same("and removes the stored token", ui.browser.run("sessionStorage.length"), 0)
+
+
+def administration(ui, token):
+    ui.go("/instance/shop/web-1")
+    ui.submit("#token", token)
+    ui.click("Passivate instance")
+    ui.confirm("shop/web-1")
+    ui.click("Activate instance")
+    ui.shows("an instance is passivated and activated", "#view .tag", ["active"])
+    ui.click("Revoke session")
+    ui.confirm("shop/web-1")
+    ui.shows("its session is revoked", "#view .tag", ["revoked"])
+    ui.go("/job/shop.report")
+    ui.click("Delete job")
+    ui.confirm("shop.report")
+    ui.shows("a job is deleted", "[role=alert]", "there is no job")
+
+
+def check_console(ui):
+    same("the console has only the expected errors", [c for c in ui.browser.complaints() if not re.search(r"status of 4(01|03|04|12)", c)], [])
+
+
+def monitoring_listener(ui, port):
+    address = f"http://127.0.0.1:{port}/"
+    with urllib.request.urlopen(address, timeout=60) as page, urllib.request.urlopen(address + "cluster", timeout=60) as status:
+        check("the node and the mock serve the same page", page.read() == mock.page())
+        same("the public status has no payloads", re.findall(f"{ERROR}|shop-banner", status.read().decode()), [])
+    with contextlib.closing(door(port).connect()) as connection:
+        connection.request("GET", "/v1/entries/mail")
+        same("the monitoring listener has no API", connection.getresponse().status, 404)
+    ui.browser.open(address + "#/search?q=mail")
+    ui.click("mail")
+    ui.shows("it says where the details are", "#view", "--api listener, followed by /#/queue/mail")
+
+
+def main():
+    if not browser.find():
+        print("Chromium is not installed: apt-get install chromium")
+        sys.exit(77)
+    with contextlib.ExitStack() as stack:
+        try:
+            ui = operator_ui(stack.enter_context(browser.browser()))
+        except OSError as e:
+            print(f"Chromium does not start: {e}")
+            sys.exit(77)
+        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        proxy_port, api_port, http_port = free_ports(3)
+        address = stack.enter_context(nginx(folder, proxy_port, api_port))
+        (folder / "node.toml").write_text(RUNNER)
+        nodes = cluster(folder, "a", folder / "node.toml")
+        stack.callback(nodes.end)
+        nodes.start("a", "--bootstrap", "single", "--api", f"127.0.0.1:{api_port}", "--http", f"127.0.0.1:{http_port}")
+        nodes.wait(1, seconds="60s")
+        api = door(folder / "a/api.sock")
+        token = api("POST", "tokens/admin", {"role": "operate"}).body["token"]
+        ui.browser.look(1400)
+        ui.browser.open(address.rstrip("/"))
+        ui.submit("#token", token)
+        for case in (failing_entry, bulk_actions, payloads, jobs, locks_and_instances, keys_and_search, read_role):
+            case(ui, api)
+            check_console(ui)
+        administration(ui, token)
+        monitoring_listener(ui, http_port)
+    finish()
+
+
+if __name__ == "__main__":
+    main()
