@@ -33,7 +33,7 @@ void committed_log::skip(std::size_t i) {
   if (log.applied > last_) {
     engine::restore(machine_, held->state);
     last_ = log.applied;
-    if (jumped) jumped();
+    for (const auto& notify : jumped) notify();
   }
   for (const auto& e : log.entries)
     if (e.index == last_.next() && e.index <= world_.node(i).look().raft->commit()) execute(e);
@@ -49,7 +49,8 @@ void committed_log::execute(const raft::entry& e) {
     const auto cancelled = order != nullptr && order->what == machine::job_order::cancel ? order->id : std::string();
     const auto came = machine_.apply(e.index, e.term, std::move(c));
     machine_.take_writes();
-    if (told) told({e.index, e.term, came, came.result.ok() && !came.duplicate ? cancelled : ""});
+    for (const auto& notify : told)
+      notify({e.index, e.term, came, came.result.ok() && !came.duplicate ? cancelled : ""});
   }
 }
 

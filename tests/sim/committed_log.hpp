@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "machine/machine.hpp"
 #include "sim/world.hpp"
@@ -24,8 +25,9 @@ class committed_log {
   /// As of the last command that was told.
   const machine::machine& state() const { return machine_; }
 
-  std::function<void(const item&)> told;
-  std::function<void()> jumped;  ///< the log was cut before anybody looked: what lies between is not known
+  std::vector<std::function<void(const item&)>> told;
+  /// These are called when the log was compacted before it could be read, so that some commands are unknown.
+  std::vector<std::function<void()>> jumped;
 
  private:
   bool begin(std::size_t node);

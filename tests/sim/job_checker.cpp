@@ -54,8 +54,8 @@ bool replaces(const committed_log::item& item, const std::string& job) {
 }  // namespace
 
 job_checker::job_checker(world& w, committed_log& l) : world_(w), log_(l) {
-  l.told = [this](const committed_log::item& x) { agreed(x); };
-  l.jumped = [this] { read_anew(); };
+  l.told.emplace_back([this](const committed_log::item& x) { agreed(x); });
+  l.jumped.emplace_back([this] { read_anew(); });
 }
 
 void job_checker::fail(const std::string& job, wall_time scheduled, const std::string& what) const {

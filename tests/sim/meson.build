@@ -3,11 +3,14 @@ world_sources = files(
   'checkers.cpp',
   'client_checker.cpp',
   'committed_log.cpp',
+  'dispatch_checker.cpp',
   'draw.cpp',
   'founding.cpp',
   'job_checker.cpp',
   'matrix.cpp',
+  'pipeline.cpp',
   'queue_checker.cpp',
+  'queue_checker_entries.cpp',
   'restored.cpp',
   'scenario.cpp',
   'schedule.cpp',
@@ -18,6 +21,7 @@ world_sources = files(
   'troubles.cpp',
   'kv_checker.cpp',
   'workload.cpp',
+  'workload_controls.cpp',
   'workload_jobs.cpp',
   'workload_shares.cpp',
   'workload_kv.cpp',
@@ -71,6 +75,14 @@ test('sim_clients', sim, args: ['--clients', '--seeds', '40', '--repeat-every', 
   suite: 'sim', timeout: 300)
 foreach bug : ['repeated_client_write', 'stale_renewal']
   test('sim_finds_' + bug, sim, args: ['--clients', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
+endforeach
+# Seeds above 1,000 add queue controls and a pipeline of transactions.
+foreach kind : ['queues', 'clients']
+  test('sim_controls_' + kind, sim, suite: 'sim', timeout: 300,
+    args: ['--' + kind, '--first', '1001', '--seeds', '11', '--repeat-every', '7', '--marks', files('control_marks.txt')])
+endforeach
+foreach bug : ['hasty_cancel', 'unfenced_transaction']
+  test('sim_finds_' + bug, sim, args: ['--queues', '--bug', bug, '--once', '--first', '1001', '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
 # Every point of a durability boundary in every role.
 test('sim_matrix', sim, args: ['--matrix', '--repeat-every', '10'], suite: 'sim', timeout: 300)

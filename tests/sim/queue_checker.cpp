@@ -15,6 +15,8 @@ void queue_checker::added(const std::string& message, std::uint64_t id) {
   if (const auto [it, is_new] = acknowledged_.try_emplace(id, message); it->second != message)
     world_.watch.violation(fmt::format("entry {} is both '{}' and '{}'", id, it->second, message));
   if (mine.first_id == 0) mine.first_id = id;
+  note(known_[id].added);
+  if (may_lose_key_.contains(std::min(mine.first_id, id))) return;
   if (exclusion_ && mine.first_id != id && world_.now() - mine.first_asked < world_.shortest(key_window / 2))
     world_.watch.violation(fmt::format("the key '{}' gave entries {} and {}", mine.what.key, mine.first_id, id));
 }
@@ -36,8 +38,9 @@ std::uint64_t queue_checker::given(std::size_t node, const std::string& queue, c
   else if (exclusion_ && world_.now() + unnoticed_leap < asked->second.first_asked + world_.shortest(e.item.delay))
     fail("before its time");
   if (!fences_[queue].insert(e.fence).second) fail(fmt::format("by fence {}, which was given before", e.fence));
-  const work mine{node, queue, e.item.group, e.id, e.fence, until};
-  if (exclusion_ && until > world_.now()) {
+  const bool may_time_out = asked != items_.end() && asked->second.what.handler_timeout.count() != 0;
+  const work mine{node, queue, e.item.group, e.id, e.fence, until, may_time_out};
+  if (exclusion_ && !may_time_out && until > world_.now()) {
     if (removed_.contains(e.id)) fail("after it was removed");
     check_alone(mine);
   }
@@ -49,7 +52,7 @@ std::uint64_t queue_checker::given(std::size_t node, const std::string& queue, c
 void queue_checker::check_alone(const work& w) {
   for (const auto& [number, other] : works_) {
     const bool is_same = other.id == w.id || (other.queue == w.queue && !w.group.empty() && other.group == w.group);
-    if (is_same && other.until > world_.now())
+    if (is_same && !other.may_time_out && other.until > world_.now())
       world_.watch.violation(fmt::format("{}: {} begins entry {} (group '{}') while {} has entry {}", w.queue,
                                          world_.name(w.node), w.id, w.group, world_.name(other.node), other.id));
   }
@@ -74,15 +77,22 @@ void queue_checker::extended(std::uint64_t number, virtual_time until) {
   w.until = std::max(w.until, until);
 }
 
-void queue_checker::ended(std::uint64_t number, bool done) {
+std::string queue_checker::ended(std::uint64_t number, bool done) {
   const auto w = works_.extract(number);
-  if (done) done_.insert(w.mapped().id);
+  if (!done) return {};
+  done_.insert(w.mapped().id);
+  if (!world_.has_controls()) return {};
+  return *known_[w.mapped().id].results.insert(fmt::format("result {}", number)).first;
+}
+
+bool queue_checker::may_be_gone(std::uint64_t id) const {
+  return done_.contains(id) || may_be_removed_.contains(id) ||
+         items_.at(acknowledged_.at(id)).what.expires.count() != 0;
 }
 
 std::string queue_checker::undone() const {
   for (const auto& [id, message] : acknowledged_)
-    if (!done_.contains(id) && !may_be_removed_.contains(id) && items_.at(message).what.expires.count() == 0)
-      return fmt::format("entry {} ('{}') was never done", id, message);
+    if (!may_be_gone(id)) return fmt::format("entry {} ('{}') was never done", id, message);
   return {};
 }
 

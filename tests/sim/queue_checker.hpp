@@ -2,11 +2,13 @@
 // leases, groups go in order, keys keep doubles out, nothing begins early.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "sim/world.hpp"
 
@@ -29,7 +31,18 @@ class queue_checker {
   /// Gives a number for the work that begins.
   std::uint64_t given(std::size_t node, const std::string& queue, const wire::queue_entry&, virtual_time until);
   void extended(std::uint64_t work, virtual_time until);
-  void ended(std::uint64_t work, bool done);
+  /// Returns the result that the handler reports.
+  std::string ended(std::uint64_t work, bool done);
+
+  // queue_checker_entries.cpp defines these. `began` is the time at which the request was sent.
+  /// Returns the id of a running or recent entry. At least one entry must have been acknowledged.
+  std::uint64_t draw_id(std::string_view queue, rng&) const;
+  /// Records that the change may happen at any time from now on. Its range must be small.
+  void changing(const wire::change_entries&);
+  void changed(const wire::change_entries&, virtual_time began, const wire::entries_changed&);
+  /// Records that a wait returned before its timeout.
+  void awaited(const wire::wait_entry&, virtual_time began);
+  void listed(const wire::list_entries&, virtual_time began, const wire::entry_page&);
 
   /// An entry that was acknowledged, and that no worker has done; empty = there is none.
   std::string undone() const;
@@ -50,10 +63,26 @@ class queue_checker {
     std::string queue, group;
     std::uint64_t id, fence;
     virtual_time until;
+    bool may_time_out;  ///< The cluster may then move on while this handler runs, or even before it starts.
   };
   struct fences {
     std::uint64_t first, last;
   };
+  /// The times at which clients first learned each fact about an entry.
+  struct knowledge {
+    static constexpr auto not_yet = virtual_time::max();
+    virtual_time added = not_yet, awaited = not_yet, missing = not_yet;
+    virtual_time stopped = not_yet;    ///< It is never delivered again.
+    virtual_time cancelled = not_yet;  ///< It is never shown as completed either.
+    std::set<std::string> results;
+  };
+  void note(virtual_time& fact) const { fact = std::min(fact, world_.now()); }
+  bool may_be_gone(std::uint64_t id) const;
+  /// Returns the entries that a page must have dealt with, unless they were gone.
+  std::vector<std::uint64_t> covered(const std::string& queue, const wire::entry_filter&, const wire::entry_range& rest,
+                                     virtual_time began) const;
+  /// Records the status, and returns why it is impossible, or null.
+  const char* contradiction(const wire::entry_status&, virtual_time began);
   void check_alone(const work&);
   void check_order(const std::string& queue, const wire::queue_entry&);
 
@@ -61,7 +90,8 @@ class queue_checker {
   bool exclusion_ = true;
   std::map<std::string, item> items_;                  // by message
   std::map<std::uint64_t, std::string> acknowledged_;  // messages by id
-  std::set<std::uint64_t> done_, retried_, may_be_removed_, removed_;
+  std::set<std::uint64_t> done_, retried_, may_be_removed_, removed_, may_lose_key_;
+  std::map<std::uint64_t, knowledge> known_;
   std::map<std::uint64_t, work> works_;
   std::uint64_t last_work_ = 0;
   std::map<std::string, std::set<std::uint64_t>> fences_;

@@ -7,6 +7,7 @@
 
 #include "engine/log/new_cluster.hpp"
 #include "sim/side_worlds.hpp"
+#include "sim/workload.hpp"
 #include "wire/codec.hpp"
 
 namespace coterie::sim {
@@ -57,6 +58,7 @@ std::optional<new_home> make_home(const test::memory_disk& copy, bool tail, engi
 settings one_founder(const settings& before) {
   settings s;
   s.queue_cards = before.queue_cards;
+  s.queue_controls = before.queue_controls;
   s.nodes = 1;
   s.joiners = members - 1;
   return s;
@@ -87,6 +89,7 @@ class restored_cluster {
       return true;
     };
     if (wrong_.empty() && !world_.run_while_not(active, restore_patience)) complain("its nodes don't get to work");
+    for (std::size_t i = 0; i < members && wrong_.empty(); ++i) check_state(*world_.node(i).look().machine);
     if (wrong_.empty()) go_on(before, home.last_id);
     return {std::move(wrong_), world_.action_hash()};
   }
@@ -95,6 +98,12 @@ class restored_cluster {
   void complain(const std::string& what) {
     wrong_.push_back(fmt::format("{:.3f} {}", static_cast<double>(world_.now().count()) / 1e9, what));
     world_.trace(0, "VIOLATION " + what);
+  }
+
+  void check_state(const machine::machine& state) {
+    if (const auto wrong = partial_transfer(state); !wrong.empty()) complain(wrong);
+    for (const auto& [name, queue] : state.queues().all())
+      if (!queue.deliveries().by_session().empty()) complain(name + " still has deliveries of the old cluster");
   }
 
   template <class Answer>
@@ -128,6 +137,7 @@ class restored_cluster {
     for (const auto& [queue, fence] : before.queue_fences) {
       if (const auto a = ask<wire::appended>(wire::add_entries{queue, {{"t", "after the restore"}}}))
         compare("the next id of " + queue, a->ids.front(), before.entry_id);
+      if (world_.has_controls()) ask<wire::done>(without_limits(queue));
       fence_ = 0;
       ask<wire::working>(wire::work_queue{queue});
       world_.run_while_not([this] { return fence_ != 0; }, restore_patience);

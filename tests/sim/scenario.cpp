@@ -417,7 +417,9 @@ class scenario {
 
   void settle(std::string_view when) {
     auto until = world_.now() + patience;
-    const auto granted = [this] { return work_.locks.grants() + work_.shares.grants() + work_.queues.done(); };
+    const auto granted = [this] {
+      return work_.locks.grants() + work_.shares.grants() + work_.queues.done() + work_.transfers.commits();
+    };
     auto grants = granted();
     std::string why;
     do {
@@ -639,6 +641,7 @@ class scenario {
     for (std::size_t i = 0; i < world_.size(); ++i) collect(i);
     for (const auto& [name, count] : world_.marks().all()) out_.marks[std::string(name)] += count;
     for (const auto& [name, count] : work_.clients.marks.all()) out_.marks[std::string(name)] += count;
+    for (const auto& [name, count] : work_.marks.all()) out_.marks[std::string(name)] += count;
     out_.hash = world_.action_hash() ^ side_hash_;
     out_.virtual_time = world_.now();
     out_.operations = work_.operations;

@@ -47,6 +47,8 @@ constexpr std::array all_settings{
     setting{"zones", &settings::zones},
     setting{"keys", &settings::keys},
     setting{"queue_cards", &settings::queue_cards},
+    setting{"queue_controls", &settings::queue_controls},
+    setting{"pipeline", &settings::pipeline},
     setting{"work_per_turn", &settings::work_per_turn},
     setting{"value_bytes", &settings::value_bytes},
     setting{"end_ms", &settings::end_ms},

@@ -38,6 +38,8 @@ struct settings {
   std::uint64_t zones = 0;              ///< 1: jobs have time zones, whose rules differ between nodes
   std::uint64_t keys = 0;               ///< 1: what nodes say to each other is encrypted
   std::uint64_t queue_cards = 0;        ///< so many of a queue's line are in memory, and so many groups; 0: no queues
+  std::uint64_t queue_controls = 0;     ///< 1: operators control queues, and list and change their entries
+  std::uint64_t pipeline = 0;           ///< 1: transactions move money through three more queues
   std::uint64_t work_per_turn = 1'000;  ///< as in engine::options
   std::uint64_t value_bytes = 0;        ///< of long values in memory, and of the log; 0: no steps, and no ends
   std::uint64_t end_ms = 40'000;        ///< of faults and operations
@@ -177,7 +179,8 @@ struct schedule {
 schedule generate(std::uint64_t seed);
 /// A careless founding, and nothing else.
 schedule generate_founding(std::uint64_t seed);
-/// The faults of generate(), and clients of queues in place of most others.
+/// The faults of generate(), and clients of queues in place of most others. Seeds above 1,000 take turns in adding
+/// queue controls, the pipeline, both and neither.
 schedule generate_queues(std::uint64_t seed);
 /// The same with clients of the kv store's steps and ends, and logs that are cut while a state is sent.
 schedule generate_values(std::uint64_t seed);

@@ -47,6 +47,7 @@ class session_client {
     std::vector<wire::delivery_id> known;
     std::set<wire::delivery_id> started;  ///< These deliveries have no confirmed result yet.
     std::set<std::uint64_t> handlers;     ///< The queue checker's ids of the entries that are being processed.
+    std::map<std::string, std::uint32_t> busy_slots;  ///< By queue.
   };
 
   // session_client.cpp has the session and its requests.
@@ -71,6 +72,8 @@ class session_client {
   void release(request_seq);
   void break_lock(std::size_t node);
   void start(const wire::delivered_entry&);
+  void start_stage(const wire::delivered_entry&);
+  void end_delivery(const std::string& queue, const machine::entry_end&);
   void start(const wire::delivered_run&);
 
   world& world_;

@@ -11,6 +11,7 @@ namespace coterie::sim {
 namespace {
 // Only this lock is ever broken. A break allows two holders, so the lock checker does not judge it.
 constexpr const char* breakable_lock = "breakable";
+constexpr std::uint32_t client_slots = 3;
 }  // namespace
 
 void session_client::act(const operation& o) {
@@ -42,7 +43,7 @@ void session_client::act(const operation& o) {
 void session_client::register_workers() {
   write(wire::set_kv{{fmt::format("present/{}", session_->header.session.value), "yes", true}});
   write(wire::client_runner{runner_name});
-  for (const auto* queue : queue_names) write(wire::client_work{{queue, 3}});
+  for (const auto& queue : work_.queues_in_use()) write(wire::client_work{{queue, client_slots}});
 }
 
 void session_client::increment() {
@@ -120,17 +121,37 @@ void session_client::break_lock(std::size_t node) {
 void session_client::start(const wire::delivered_entry& delivery) {
   work_.clients.marks.add("world.client_entries");
   const wire::delivery_id id{delivery.entry.id, delivery.entry.fence};
-  const auto handler = work_.queues.given(node_, delivery.queue, delivery.entry, session_->valid_until);
+  if (++session_->busy_slots[delivery.queue] > client_slots)
+    world_.watch.violation(fmt::format("{}: a client gets entry {} without a free slot", delivery.queue, id.entry));
+  if (std::ranges::count(session_->newest.stop, id) != 0)
+    return end_delivery(delivery.queue, {id.entry, id.fence, machine::work_outcome::handed_back});
   session_->started.insert(id);
+  if (is_stage(delivery.queue)) return start_stage(delivery);
+  const auto handler = work_.queues.given(node_, delivery.queue, delivery.entry, session_->valid_until);
   session_->handlers.insert(handler);
   later(random_.between(0s, random_.chance(0.1) ? 4s : 30ms), [this, id, handler, queue = delivery.queue] {
     const bool is_done = random_.chance(0.8);
     session_->handlers.erase(handler);
-    work_.queues.ended(handler, is_done);
     const auto outcome = is_done ? machine::work_outcome::done : machine::work_outcome::failed;
-    write(wire::client_results{{queue, {{id.entry, id.fence, outcome}}}},
-          [this, id](const reply&) { session_->started.erase(id); });
+    end_delivery(queue, {id.entry, id.fence, outcome, work_.queues.ended(handler, is_done)});
   });
+}
+
+void session_client::start_stage(const wire::delivered_entry& delivery) {
+  const auto wait = [this](duration delay, auto then) { later(delay, std::move(then)); };
+  const auto commit = [this](wire::request request, const auto& then) {
+    write(std::move(request), [then](const reply& r) { then(r.what); });
+  };
+  const auto end = [this, delivery](machine::work_outcome outcome) {
+    end_delivery(delivery.queue, {delivery.entry.id, delivery.entry.fence, outcome});
+  };
+  work_.transfers.handle(delivery.queue, delivery.entry, {wait, commit, end});
+}
+
+void session_client::end_delivery(const std::string& queue, const machine::entry_end& end) {
+  --session_->busy_slots[queue];
+  write(wire::client_results{{queue, {end}}},
+        [this, id = wire::delivery_id{end.id, end.fence}](const reply&) { session_->started.erase(id); });
 }
 
 void session_client::start(const wire::delivered_run& delivery) {

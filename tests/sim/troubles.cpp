@@ -242,6 +242,10 @@ schedule generate_queues(std::uint64_t seed) {
   s.set.queue_cards = r.chance(0.8) ? 2 + r.below(6) : 1'000;
   give_to(operation_kind::queue, s, r);
   if (r.chance(0.6)) s.set.work_per_turn = 2 + r.below(10);
+  if (seed > 1'000) {
+    s.set.queue_controls = seed % 2;
+    s.set.pipeline = seed / 2 % 2;
+  }
   return s;
 }
 

@@ -37,6 +37,8 @@ workload::workload(world& w)
       values(w),
       queues(w),
       clients(w),
+      dispatch(w, log, marks),
+      transfers(w, *this),
       world_(w) {
   w.watch.stepped = [this](std::size_t i) {
     consensus.after_step(i);
@@ -123,8 +125,7 @@ void workload::register_node(std::size_t node) {
   keep_cache(node);
   listen(node);
   watch_kv(node, true);
-  if (world_.has_queues())
-    for (const auto* queue : queue_names) begin_worker(node, queue);
+  for (const auto& queue : queues_in_use()) begin_worker(node, queue);
 }
 
 void workload::keep_cache(std::size_t node) {
@@ -480,8 +481,11 @@ void workload::peek(const operation& o) {
 void workload::drain() {
   draining_ = true;
   for (auto& [number, application] : applications_) application.fall_silent();
-  if (world_.has_queues() && world_.running(0))
-    for (const auto* queue : queue_names) retry_aside(0, queue);
+  transfers.drain();
+  if (world_.running(0)) {
+    lift_limits(0);
+    for (const auto& queue : queues_in_use()) retry_aside(0, queue);
+  }
   for (std::size_t n = 0; n < world_.size(); ++n)
     if (world_.running(n))
       for (const auto* j : journal_names)

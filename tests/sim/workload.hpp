@@ -11,8 +11,10 @@
 #include "sim/checkers.hpp"
 #include "sim/client_checker.hpp"
 #include "sim/committed_log.hpp"
+#include "sim/dispatch_checker.hpp"
 #include "sim/job_checker.hpp"
 #include "sim/kv_checker.hpp"
+#include "sim/pipeline.hpp"
 #include "sim/queue_checker.hpp"
 #include "sim/session_client.hpp"
 #include "sim/share_checker.hpp"
@@ -30,6 +32,9 @@ inline bool surely_nothing(const wire::response& r) {
 inline constexpr const char* runner_name = "runner";
 inline constexpr std::array lock_names{"deploy", "import", "index"};
 inline constexpr std::array queue_names{"mail", "hooks"};
+
+/// Returns a request that resumes the queue, and removes its limits and its handler timeout.
+wire::control_queue without_limits(const std::string& queue);
 
 class workload {
  public:
@@ -69,6 +74,10 @@ class workload {
   /// What the clients of locks and journals called and were told.
   linearizability::history take_history() { return history_.take(); }
 
+  /// Returns the names of all queues that have workers in this world.
+  std::vector<std::string> queues_in_use() const;
+
+  counters marks;
   committed_log log;
   consensus_checker consensus;
   durability_checker durability;
@@ -85,6 +94,8 @@ class workload {
   kv_checker values;
   queue_checker queues;
   client_checker clients;
+  dispatch_checker dispatch;
+  pipeline transfers;
   bool judges_time = false;
   std::uint64_t operations = 0, acknowledged = 0, refused = 0, unsure = 0;
 
@@ -152,13 +163,25 @@ class workload {
 
   // workload_queues.cpp
   void use_queue(const operation&);
+  void use_pipeline(std::size_t node, rng&);
   void add_entries(std::size_t node, const wire::add_entries&, std::uint64_t repeats);
   void order_entry(std::size_t node, const wire::order_entry&);
   void retry_aside(std::size_t node, const std::string& queue);
   void begin_worker(std::size_t node, const std::string& queue);
   void on_work(engine::call_id, const wire::response&);
+  void start_stage(engine::call_id, const wire::queue_entry&);
+  void end_stage(engine::call_id, std::uint64_t fence, machine::work_outcome);
   void end_entry(engine::call_id, std::uint64_t fence);
   void end_worker(std::size_t node, const std::string& queue, bool killed);
+
+  // workload_controls.cpp
+  void operate_queue(std::size_t node, const std::string& queue, rng&);
+  void set_controls(std::size_t node, const std::string& queue, rng&);
+  void lift_limits(std::size_t node);
+  void list_entries(std::size_t node, const wire::list_entries&);
+  void list_elsewhere(std::size_t node, const wire::list_entries&);
+  void wait_for_entry(std::size_t node, std::uint64_t id);
+  void change_entries(std::size_t node, const wire::change_entries&);
 
   void passivate(const operation&);
   void activate(std::size_t node);
@@ -206,7 +229,7 @@ class workload {
   std::map<std::uint64_t, job_run> runs_;  ///< whose code goes on, by fence
   struct queue_worker {
     struct entry {
-      std::uint64_t work = 0;  ///< as the checker knows it
+      std::uint64_t work = 0;  ///< as the checker knows it; 0 in the pipeline
       bool stopped = false;
     };
     std::size_t node = 0;

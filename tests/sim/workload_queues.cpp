@@ -25,10 +25,19 @@ machine::queue_item draw_item(rng& r, std::string message, bool has_key) {
 }
 }  // namespace
 
+std::vector<std::string> workload::queues_in_use() const {
+  std::vector<std::string> names;
+  if (world_.has_queues()) names.assign(queue_names.begin(), queue_names.end());
+  if (world_.has_pipeline()) names.insert(names.end(), stage_names.begin(), stage_names.end());
+  return names;
+}
+
 void workload::use_queue(const operation& o) {
   rng r(o.x);
   const std::string queue = queue_names.at(o.name % queue_names.size());
   if (!declared_.contains(queue)) return;
+  if (world_.has_pipeline() && r.chance(0.4)) return use_pipeline(o.node, r);
+  if (world_.has_controls() && r.chance(0.4)) return operate_queue(o.node, queue, r);
   const auto how = r.below(100);
   if (how < 6) return end_worker(o.node, queue, how < 3);
   if (how < 10) return retry_aside(o.node, queue);
@@ -39,9 +48,20 @@ void workload::use_queue(const operation& o) {
     const bool has_keys = r.chance(0.3);
     for (auto n = 1 + r.below(r.chance(0.1) ? 12 : 2); n > 0; --n)
       a.items.push_back(draw_item(r, fmt::format("q{}", ++next_message_), has_keys));
+    if (world_.has_controls() && r.chance(0.1)) a.items.back().handler_timeout = 2s;
     if (has_keys && r.chance(0.3)) a.items.push_back(a.items.front());
     add_entries(o.node, a, has_keys ? r.below(3) : 0);
   }
+}
+
+void workload::use_pipeline(std::size_t node, rng& r) {
+  if (declared_.size() != queues_in_use().size()) return;
+  const std::string stage = stage_names.at(r.below(stage_names.size()));
+  const auto how = r.below(100);
+  if (how < 8) return end_worker(node, stage, how < 4);
+  if (how < 25) return retry_aside(node, stage);
+  if (how < 45) return set_controls(node, stage, r);
+  transfers.transfer(node, r);
 }
 
 /// Who has keys may say the same again, on another node, whatever came of it.
@@ -99,14 +119,17 @@ void workload::on_work(engine::call_id id, const wire::response& w) {
   auto& worker = it->second;
   if (const auto* g = std::get_if<wire::entry_given>(&w)) {
     works(worker.node, "gets an entry");
+    if (is_stage(worker.queue)) return start_stage(id, g->entry);
     const auto until = world_.when(worker.node, g->deadline_raw_ns, g->deadline_boot_ns);
     worker.has[g->entry.fence] = {queues.given(worker.node, worker.queue, g->entry, until)};
     rng r(g->entry.fence);
-    const auto takes = r.between(0ms, !draining_ && r.chance(0.02) ? 8s : 30ms);
+    // Operators need running handlers to cancel.
+    const auto usual = world_.has_controls() && !draining_ && r.chance(0.2) ? 1s : 30ms;
+    const auto takes = r.between(0ms, !draining_ && r.chance(0.02) ? 8s : usual);
     on_node(worker.node, takes, [this, id, fence = g->entry.fence] { end_entry(id, fence); });
   } else if (const auto* renewed = std::get_if<wire::lock_renewed>(&w)) {
     for (const auto& [fence, e] : worker.has)
-      if (!e.stopped)
+      if (!e.stopped && e.work != 0)
         queues.extended(e.work, world_.when(worker.node, renewed->deadline_raw_ns, renewed->deadline_boot_ns));
   } else if (const auto* stop = std::get_if<wire::stop_entry>(&w)) {
     if (const auto e = worker.has.find(stop->fence); e != worker.has.end()) e->second.stopped = true;
@@ -115,9 +138,26 @@ void workload::on_work(engine::call_id id, const wire::response& w) {
   }
 }
 
+void workload::start_stage(engine::call_id id, const wire::queue_entry& entry) {
+  auto& worker = workers_.at(id);
+  worker.has[entry.fence] = {};
+  const auto later = [this, node = worker.node](duration delay, auto then) { on_node(node, delay, std::move(then)); };
+  const auto write = [this, node = worker.node](wire::request request, const auto& then) {
+    call(node, std::move(request), [then](auto, const wire::response& response, bool) { then(response); });
+  };
+  const auto finish = [this, id, fence = entry.fence](work_outcome outcome) { end_stage(id, fence, outcome); };
+  transfers.handle(worker.queue, entry, {later, write, finish});
+}
+
+void workload::end_stage(engine::call_id id, std::uint64_t fence, work_outcome outcome) {
+  if (const auto worker = workers_.find(id); worker != workers_.end() && worker->second.has.erase(fence) != 0)
+    world_.call(worker->second.node, wire::end_entry{worker->second.queue, {.fence = fence, .what = outcome}});
+}
+
 void workload::end_entry(engine::call_id id, std::uint64_t fence) {
   const auto worker = workers_.find(id);
   if (worker == workers_.end()) return;
+  if (is_stage(worker->second.queue)) return end_stage(id, fence, work_outcome::failed);
   const auto had = worker->second.has.extract(fence);
   if (!had) return;
   const auto how = draining_ ? 99 : rng(fence + 1).fork().below(100);
@@ -125,7 +165,7 @@ void workload::end_entry(engine::call_id id, std::uint64_t fence) {
   if (how < 25)
     end.what = how < 20 ? work_outcome::failed : how < 23 ? work_outcome::refused : work_outcome::handed_back;
   if (how < 5) end.pause = milliseconds(how * 500);
-  queues.ended(had.mapped().work, end.what == work_outcome::done);
+  end.message = queues.ended(had.mapped().work, end.what == work_outcome::done);
   world_.call(worker->second.node, wire::end_entry{worker->second.queue, end});
 }
 
@@ -147,9 +187,17 @@ std::string workload::left_in_queues(const machine::machine& state) {
     if (const auto& r = q.record(); r.entries != 0 || r.bytes != 0)
       return fmt::format("the queue {} has {} entries: {} due, {} later, {} aside", name, r.entries, q.lanes().due(),
                          r.later.count, r.aside.count);
+  for (const auto& [name, q] : state.queues().all()) {
+    const auto& r = q.record();
+    if (!r.detached.empty() || !q.deliveries().by_session().empty() || !q.deliveries().deadlines().empty())
+      return fmt::format("the empty queue {} still has deliveries, {} of them detached", name, r.detached.size());
+    if (r.finished.count != 0 || r.finished_bytes != 0)
+      return fmt::format("the queue {} still keeps {} results with {} bytes", name, r.finished.count, r.finished_bytes);
+  }
+  if (auto wrong = transfers.unbalanced(state); !wrong.empty()) return wrong;
   if (state.queues().next_forget()) return "keys of entries are remembered still";
   for (std::size_t i = 0; i < world_.size(); ++i)
-    for (const auto* queue : queue_names)
+    for (const auto& queue : queues_in_use())
       for (const char letter : {'L', 'P', 'T', 'd', 'p', 't'}) {
         auto [from, to] = machine::queue_keys(letter, queue);
         if (!world_.disk(i).range(engine::read{.id = {}, .from = std::move(from), .to = std::move(to)}).items.empty())

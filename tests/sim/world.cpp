@@ -206,6 +206,9 @@ machine::limits world::limits() const {
   if (!has_queues()) return max;
   max.line_cards = max.groups = max.behind_cards = set_.queue_cards;
   max.group_cards = 2;
+  max.entries_per_change = set_.queue_cards;
+  max.finished_entries = 3 * set_.queue_cards;
+  max.stop_grace = 500ms;
   return max;
 }
 

@@ -91,6 +91,8 @@ class world {
   void forge(std::size_t to, std::size_t about, std::uint64_t x);
   bool has_zones() const { return set_.zones != 0; }
   bool has_queues() const { return set_.queue_cards != 0; }
+  bool has_controls() const { return set_.queue_controls != 0; }
+  bool has_pipeline() const { return set_.pipeline != 0; }
   bool has_steps() const { return set_.value_bytes != 0; }
   machine::limits limits() const;                                  ///< of all nodes
   bool zones_were_missing() const { return zones_were_missing_; }  ///< on any node, ever

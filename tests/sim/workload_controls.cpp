@@ -1,0 +1,103 @@
+// Operators of queues: they change controls, list, look up and await entries, and retry, cancel or purge them in bulk.
+#include <fmt/format.h>
+
+#include "sim/workload.hpp"
+
+namespace coterie::sim {
+
+namespace {
+// This queue never loses its result TTL, which would also end a wait.
+constexpr std::string_view awaited_queue = queue_names.front();
+
+wire::entry_filter draw_filter(rng& r, std::uint64_t last_id) {
+  wire::entry_filter filter{{last_id - std::min(last_id, 1 + r.below(30)), last_id + 1}};
+  if (r.chance(0.3)) filter.group = fmt::format("g{}", r.below(2));
+  if (r.chance(0.2)) filter.search = "Q";  // This matches every message.
+  if (r.chance(0.3))
+    filter.states = r.chance(0.5) ? bit_of(machine::entry_state::dead) : static_cast<machine::entry_states>(r.next());
+  return filter;
+}
+}  // namespace
+
+void workload::operate_queue(std::size_t node, const std::string& queue, rng& r) {
+  using machine::entry_action;
+  const auto how = r.below(100);
+  if (how < 20 || queues.last_id() == 0) return set_controls(node, queue, r);
+  const auto id = queues.draw_id(queue, r);
+  if (how < 35) return wait_for_entry(node, queues.draw_id(awaited_queue, r));
+  const auto filter = r.chance(0.5) ? wire::entry_filter{wire::entry_range::of(id)} : draw_filter(r, queues.last_id());
+  if (how < 60) return list_entries(node, {queue, filter, 1 + static_cast<std::uint32_t>(r.below(8)), r.chance(0.5)});
+  const auto action = how < 72 ? entry_action::retry : how < 90 ? entry_action::cancel : entry_action::purge;
+  change_entries(node, {queue, action, filter, action == entry_action::purge && r.chance(0.5)});
+}
+
+void workload::set_controls(std::size_t node, const std::string& queue, rng& r) {
+  machine::queue_control change{queue};
+  if (r.chance(0.25)) {
+    change.paused = true;
+    on_node(node, r.between(10ms, 2s), [=, this] { world_.call(node, wire::control_queue{{queue, false}}); });
+  }
+  if (r.chance(0.4)) change.max_concurrency = static_cast<std::uint32_t>(r.below(5));
+  if (r.chance(0.4)) change.rate_limit = static_cast<std::uint32_t>(3 * r.below(4));
+  change.result_ttl = wire::milliseconds(queue != awaited_queue && r.chance(0.3) ? 0 : 1 + r.below(4'000));
+  if (is_stage(queue)) change.handler_timeout = wire::milliseconds(100 * r.below(8));
+  world_.call(node, wire::control_queue{std::move(change)});
+}
+
+wire::control_queue without_limits(const std::string& queue) {
+  return {{.queue = queue, .paused = false, .max_concurrency = 0, .rate_limit = 0, .handler_timeout = 0ms}};
+}
+
+void workload::lift_limits(std::size_t node) {
+  for (const auto& [name, queue] : log.state().queues().all()) {
+    const auto& controls = queue.record().controls;
+    if (controls != machine::queue_controls{.result_ttl = controls.result_ttl})
+      on_node(node, 1ms, [this, node, request = without_limits(name)] { world_.call(node, request); });
+  }
+}
+
+void workload::list_entries(std::size_t node, const wire::list_entries& request) {
+  call(node, request, [=, this, began = world_.now()](auto, const wire::response& response, bool) {
+    const auto* page = std::get_if<wire::entry_page>(&response);
+    if (page == nullptr) return;
+    marks.add("world.entry_pages");
+    queues.listed(request, began, *page);
+    auto next = request;
+    next.filter.range = page->rest;
+    if (!page->rest.empty()) list_elsewhere(node, next);
+  });
+}
+
+void workload::list_elsewhere(std::size_t node, const wire::list_entries& request) {
+  const auto other = (node + 1) % world_.size();
+  on_node(other, 1ms, [=, this] { list_entries(other, request); });
+}
+
+void workload::wait_for_entry(std::size_t node, std::uint64_t id) {
+  const wire::wait_entry request{std::string(awaited_queue), id, 3s};
+  call(node, request, [=, this, began = world_.now()](auto, const wire::response& response, bool) {
+    if (!std::holds_alternative<wire::done>(response)) return;
+    if (world_.now() - began < world_.shortest(request.wait / 2)) {
+      marks.add("world.entries_awaited");
+      queues.awaited(request, began);
+    }
+    list_elsewhere(node, {request.queue, {wire::entry_range::of(id)}});
+  });
+}
+
+void workload::change_entries(std::size_t node, const wire::change_entries& request) {
+  queues.changing(request);
+  call(node, request, [=, this, began = world_.now()](auto, const wire::response& response, bool) {
+    const auto* page = std::get_if<wire::entries_changed>(&response);
+    if (page == nullptr) return;
+    constexpr std::array names{"world.entries_retried", "world.entries_cancelled", "world.entries_purged"};
+    if (page->count != 0) marks.add(names.at(static_cast<std::size_t>(request.action)), page->count);
+    queues.changed(request, began, *page);
+    list_elsewhere(node, {request.queue, {request.filter.range}});
+    auto next = request;
+    next.filter.range = page->rest;
+    if (!page->rest.empty()) on_node(node, 1ms, [=, this] { change_entries(node, next); });
+  });
+}
+
+}  // namespace coterie::sim
