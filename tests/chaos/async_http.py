@@ -1,4 +1,4 @@
-"""A minimal asyncio client for a node's api.sock. It never retries, so its users see exactly what the node answered."""
+"""A minimal asyncio client for a node's api.sock. `request` and `call` never retry, so their users see exactly what the node answered."""
 
 import asyncio
 import contextlib
@@ -51,3 +51,21 @@ async def call(socket, target, body=b"", seconds=15, parse=True):
         return "done", json.loads(text) if text and parse else None
     problem = json.loads(text)
     return "unknown" if problem["repeat"] == "same_key" else "refused", problem
+
+
+async def insist(socket, target, body=b""):
+    """Repeats an idempotent request until it succeeds, and returns the JSON answer."""
+    while (got := await call(socket, target, body))[0] != "done":
+        await asyncio.sleep(0.2)
+    return got[1]
+
+
+async def items(socket, path):
+    """Returns the items of all pages of a listing. The path must have a query."""
+    found, cursor = [], ""
+    while True:
+        page = await insist(socket, f"GET {path}&limit=1000{cursor}")
+        found += page["items"]
+        if page["next"] is None:
+            return found
+        cursor = f"&after={page['next']}"

@@ -12,6 +12,9 @@ ACCOUNTS = 8
 DELAY = 1_000 * MS  # of the lock "delayed"
 BREAK_NOTICE = 20_000 * MS  # This is longer than any fault lasts.
 
+STAGES = ("withdraw", "clear", "deposit")  # Each stage of the pipeline has a queue and a journal of this name.
+FEE = 1
+
 
 def receipts(notes):
     return {name for final in named(notes, "final") for name in final["receipts"]}
@@ -85,9 +88,41 @@ def writes_after_breaks(notes):
     return (b for b in named(notes, "break") if b["write"] == "done")
 
 
+def started_payments(notes):
+    return {name for settled in named(notes, "settled") for name in settled["payments"]}
+
+
+def untrue_payments(notes):
+    return untrue_outcomes(named(notes, "payment"), started_payments(notes))
+
+
+def inexact_balances(notes):
+    expected, started = collections.Counter(), started_payments(notes)
+    for payment in named(notes, "payment"):
+        if payment["id"] in started:
+            expected.update({payment["payer"]: -payment["amount"], payment["payee"]: payment["amount"] - FEE, "fees": FEE})
+    return ((settled["balances"], expected) for settled in named(notes, "settled") if collections.Counter(settled["balances"]) != expected)
+
+
+def inexact_journals(notes):
+    for settled, stage in itertools.product(named(notes, "settled"), STAGES):
+        surplus = collections.Counter(settled["journals"][stage])
+        surplus.subtract(settled["payments"])
+        yield from ({"stage": stage, "payment": name, "surplus": count} for name, count in surplus.items() if count)
+
+
+def inexact_totals(notes):
+    return ((stage, totals, len(settled["payments"])) for settled in named(notes, "settled") for stage, totals in settled["totals"].items()
+            if not totals["added"] == totals["done"] == len(settled["payments"]))
+
+
+def missing_timeouts(notes):
+    return (settled["totals"] for settled in named(notes, "settled") if not any(totals["timed_out"] for totals in settled["totals"].values()))
+
+
 def idle_workloads(notes):
     seen = {n["key"] if n["what"] == "hold" else n["what"] for n in notes if n.get("outcome", "done") == "done"}
-    return {"balances", "transfer", "watched", "add", "delivery", "plain", "lead", "delayed", "break", "final"} - seen
+    return {"balances", "transfer", "watched", "add", "delivery", "plain", "lead", "delayed", "break", "final", "payment", "fenced", "settled"} - seen
 
 
 CHECKS = {
@@ -105,5 +140,10 @@ CHECKS = {
     skipped_delays: "a lock that was not released is delayed",
     unnoticed_breaks: "the holder of a broken lock is notified",
     writes_after_breaks: "a broken lock fences off its holder's writes",
+    untrue_payments: "acknowledged payments enter the pipeline, and refused ones do not",
+    inexact_balances: "the pipeline ends with exact balances",
+    inexact_journals: "each stage's journal has each payment exactly once",
+    inexact_totals: "each stage's queue has added and completed one entry per payment",
+    missing_timeouts: "slow handlers have timed out",
     idle_workloads: "every workload has run",
 }

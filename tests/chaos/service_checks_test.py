@@ -9,13 +9,15 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "integratio
 os.environ.setdefault("COTERIE", "")  # No node is started here.
 
 from nodes import check, finish  # noqa: E402
-from service_checks import BREAK_NOTICE, CHECKS, DELAY  # noqa: E402
+from service_checks import BREAK_NOTICE, CHECKS, DELAY, STAGES  # noqa: E402
 
 
 def span(what, key, fence, start, **more):
     return {"what": what, "key": key, "fence": fence, "from": start, "to": start + 10, "released": False, **more}
 
 
+JOURNALS = dict.fromkeys(STAGES, ["p2", "p1"])
+TOTALS = {"added": 2, "done": 2, "timed_out": 1}
 RIGHT = {
     "paid": {"what": "transfer", "id": "t1", "moves": {"x": 5, "y": -5}, "outcome": "done", "at": 10, "revision": 7},
     "unpaid": {"what": "transfer", "id": "t2", "moves": {"x": 1, "y": -1}, "outcome": "unknown", "at": 12, "revision": 0},
@@ -37,6 +39,12 @@ RIGHT = {
     "released": span("hold", "delayed", 2, 10 + DELAY, released=True),
     "prompt": span("hold", "delayed", 3, 20 + DELAY),
     "break": {"what": "break", "at": 5, "to": 50, "write": "refused"},
+    "payment": {"what": "payment", "id": "p1", "payer": "x", "payee": "y", "amount": 10, "outcome": "done"},
+    "unanswered payment": {"what": "payment", "id": "p2", "payer": "y", "payee": "x", "amount": 4, "outcome": "unknown"},
+    "lost payment": {"what": "payment", "id": "p3", "payer": "x", "payee": "y", "amount": 7, "outcome": "unknown"},
+    "fenced": {"what": "fenced"},
+    "settled": {"what": "settled", "payments": ["p1", "p2"], "balances": {"x": -7, "y": 5, "fees": 2, "escrow": 0}, "journals": JOURNALS,
+                "totals": dict.fromkeys(STAGES, TOTALS)},
 }
 BUGS = [
     ("unbalanced_reads", "read", {"balances": {"x": 5}}),
@@ -56,6 +64,13 @@ BUGS = [
     ("skipped_delays", "released", {"from": 9 + DELAY}),
     ("unnoticed_breaks", "break", {"to": 6 + BREAK_NOTICE}),
     ("writes_after_breaks", "break", {"write": "done"}),
+    ("untrue_payments", "lost payment", {"outcome": "done"}),
+    ("untrue_payments", "unanswered payment", {"outcome": "refused"}),
+    ("inexact_balances", "settled", {"balances": {"x": -17, "y": 5, "fees": 2, "escrow": 10}}),
+    ("inexact_journals", "settled", {"journals": {**JOURNALS, "clear": ["p1", "p2", "p1"]}}),
+    ("inexact_journals", "settled", {"journals": {**JOURNALS, "deposit": ["p1"]}}),
+    ("inexact_totals", "settled", {"totals": {"clear": {**TOTALS, "done": 3}}}),
+    ("missing_timeouts", "settled", {"totals": {"clear": {**TOTALS, "timed_out": 0}}}),
     ("idle_workloads", "hold", {"key": "other"}),
 ]
 

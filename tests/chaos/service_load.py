@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""The rack's HTTP workload: transactions, watches, queues, elections, lock breaks and lock delays at every node.
+"""The rack's HTTP workload: transactions, watches, queues, elections, lock breaks, lock delays and pipeline_load.py at every node.
 
 usage: service_load.py FOLDER NODES SEED PACE
 
-It prints the notes that service_checks.py reads. When its input ends, it drains the queue and notes the final state."""
+It prints the notes that service_checks.py reads. When its input ends, it drains the queues and notes the final state."""
 
 import asyncio
 import contextlib
@@ -11,10 +11,12 @@ import itertools
 import json
 import random
 import sys
+from functools import partial
 from time import monotonic_ns as now
 
-from async_http import BROKEN, call, request
-from service_checks import ACCOUNTS, BREAK_NOTICE, DELAY, MS
+from async_http import BROKEN, call, insist, items, request
+from pipeline_load import Pipeline
+from service_checks import ACCOUNTS, BREAK_NOTICE, DELAY, MS, STAGES
 
 
 def note(what, **fields):
@@ -136,21 +138,15 @@ class Client:
                 await action()
             await asyncio.sleep(self.random.uniform(0, 2 * pause))
 
-    async def get(self, path):
-        while (got := await call(self.socket, f"GET {path}"))[0] != "done":
+    async def drain(self, queue):
+        while any(map((await insist(self.socket, f"GET queues/{queue}")).get, ("length", "taken", "aside"))):
+            for entry in (await insist(self.socket, f"GET aside/{queue}"))["items"]:  # These were lost with five workers.
+                await call(self.socket, f"POST aside/{queue}?id={entry['id']}")
             await asyncio.sleep(0.2)
-        return got[1]
 
     async def finish(self):
-        while any(map((await self.get("queues/work")).get, ("length", "taken", "aside"))):
-            for entry in (await self.get("aside/work"))["items"]:  # These were lost with five workers.
-                await call(self.socket, f"POST aside/work?id={entry['id']}")
-            await asyncio.sleep(0.2)
-        receipts, after = [], "receipt/"
-        while after:
-            page = await self.get(f"values?prefix=receipt/&limit=1000&after={after}")
-            receipts, after = receipts + [v["key"].removeprefix("receipt/") for v in page["items"]], page["next"]
-        note("final", receipts=receipts, balances={v["key"]: int(v["value"]) for v in (await self.get("values?prefix=bank/"))["items"]})
+        note("final", receipts=[v["key"].removeprefix("receipt/") for v in await items(self.socket, "values?prefix=receipt/")],
+             balances={v["key"]: int(v["value"]) for v in await items(self.socket, "values?prefix=bank/")})
 
 
 async def main(folder, nodes, seed, pace):
@@ -160,10 +156,17 @@ async def main(folder, nodes, seed, pace):
         writers = [tasks.create_task(c.repeat(a, 0.2 * float(pace), stop)) for c in clients for a in (c.transfer, c.produce)]
         others = [tasks.create_task(c.repeat(a, 0.2, never)) for c in clients
                   for a in (c.watch, c.work, c.lock, c.lead, c.lock_with_delay, c.lock_and_break)]
+        pipeline = Pipeline(list(sockets.values()), seed, tasks, note)
+        await pipeline.configure()
+        writers += [tasks.create_task(c.repeat(partial(pipeline.pay, c.socket), 1.5 * float(pace), stop)) for c in clients]
+        others += [tasks.create_task(c.repeat(partial(pipeline.work, c.socket, stage), 0.2, never)) for c in clients for stage in STAGES]
         await asyncio.to_thread(sys.stdin.read)
         stop.set()
         await asyncio.gather(*writers)
+        for queue in ("work", *STAGES):
+            await clients[0].drain(queue)
         await clients[0].finish()
+        await pipeline.finish()
         for task in others:
             task.cancel()
 
