@@ -13,6 +13,7 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t max_scans = 16, max_entry_calls = 10'000, max_listed_entries = 1'000, max_filter_bytes = 1'024;
 constexpr wire::milliseconds longest_entry_wait = 24h * 365;
+constexpr duration scan_time = 250ms;  // so that a search for something rare still responds quickly
 
 entry_scan::query query_for(const entry_calls::request& r, const machine::limits& max) {
   using detail = entry_scan::detail;
@@ -84,7 +85,8 @@ void entry_calls::settle() {
     const auto id = unstarted_.extract(unstarted_.begin()).value();
     auto& p = calls_.at(id);
     ++scans_;
-    p.scan = std::make_unique<entry_scan>(query_for(p.what, ctx_.opt->limits));
+    p.scan = std::make_unique<entry_scan>(query_for(p.what, ctx_.opt->limits),
+                                          ctx_.now.steady + std::min(scan_time, (p.deadline - ctx_.now.steady) / 2));
     advance(id, p);
   }
 }

@@ -8,8 +8,6 @@ namespace coterie::engine {
 
 namespace {
 constexpr std::size_t chunk_cards = 1'000, scan_page_bytes = 4u << 20;
-// A page ends after this much was read, so that a search for something rare still responds quickly.
-constexpr std::size_t scan_read_bytes = 16u << 20;
 
 bool matches_card(const wire::entry_filter& f, const machine::entry_card& c) {
   return (f.states & bit_of(machine::state_of(c))) != 0 && (!f.failed || !c.error.empty()) &&
@@ -36,16 +34,17 @@ wire::entry_range entry_scan::rest_from(std::uint64_t id) const {
 
 std::vector<read_id> entry_scan::advance(context& ctx, replica& r) {
   while (found_.size() < query_.max && found_bytes_ < scan_page_bytes) {
+    const bool is_late = has_progressed_ && ctx.now.steady >= end_by_;
     if (!candidates_.empty()) {
-      if (lacks_text(candidates_.front())) return fetch_texts(ctx);
+      if (lacks_text(candidates_.front())) return is_late ? std::vector<read_id>() : fetch_texts(ctx);
       consider(std::move(candidates_.front()));
       candidates_.pop_front();
-      if (read_bytes_ >= scan_read_bytes) break;
+      has_progressed_ = true;
       continue;
     }
     const auto* q = r.machine().queues().find(query_.queue);
     if (q == nullptr) unread_ = {0, 0};
-    if (q == nullptr || unread_.empty() || read_bytes_ >= scan_read_bytes) break;
+    if (q == nullptr || unread_.empty() || is_late) break;
     begin_chunk(ctx, r, *q);
     if (cards_read_) return {cards_read_};
     finish_chunk();
@@ -95,10 +94,10 @@ void entry_scan::finish_chunk() {
   std::inplace_merge(candidates_.begin(), std::ranges::find_if(candidates_, &match::is_filed), candidates_.end(),
                      precedes);
   unread_ = rest_from(query_.descending ? chunk_.after : chunk_.before);
+  has_progressed_ = has_progressed_ || candidates_.empty();
 }
 
 void entry_scan::on_read(const read_done& r) {
-  for (const auto& row : r.items) read_bytes_ += row.second.size();
   if (r.id != cards_read_) {
     if (const auto missing = texts_.on_read(r); !missing.empty())
       for (auto& m : candidates_) m.is_gone = m.is_gone || std::ranges::binary_search(missing, m.card.id);

@@ -34,7 +34,8 @@ class entry_scan {
     bool is_gone = false;  ///< The entry was deleted before its text was read.
   };
 
-  explicit entry_scan(query q) : query_(std::move(q)), unread_(query_.filter.range) {}
+  /// The page ends early at about the time `end_by`, provided that it has covered any ids by then.
+  entry_scan(query q, instant end_by) : query_(std::move(q)), end_by_(end_by), unread_(query_.filter.range) {}
 
   /// Returns the reads that it has started, or none if the page is complete. It must not be called while is_reading().
   std::vector<read_id> advance(context&, replica&);
@@ -58,12 +59,14 @@ class entry_scan {
   void consider(match&&);
 
   query query_;
+  instant end_by_;
+  bool has_progressed_ = false;
   wire::entry_range unread_, chunk_;
   read_id cards_read_;
   entry_texts texts_;
   std::deque<match> candidates_;  // their cards match
   std::vector<match> found_;
-  std::size_t found_bytes_ = 0, read_bytes_ = 0;
+  std::size_t found_bytes_ = 0;
   std::uint64_t seen_ = 0;
 };
 
