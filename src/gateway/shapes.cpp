@@ -63,7 +63,8 @@ constexpr auto all_shapes = std::to_array<shape>({
      "type:(beat) after?:integer valid_ms?:integer at_ms?:integer"},
 
     // Locks and elections
-    {"holder", "One holder of a lock, with its fencing token.", "node:string fence:fence label:string"},
+    {"holder", "One holder of a lock, with its fencing token. For a single lock, `instance` names a client session.",
+     "node:string fence:fence label:string instance?:string"},
     {"waiter",
      "A request that waits for a lock. `instance` is a client session's APPLICATION/INSTANCE. Consecutive callers of "
      "one node that have no session can appear as one waiter.",

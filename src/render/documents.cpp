@@ -199,6 +199,8 @@ json to_json(const wire::lock_info& l) {
   };
   auto holders = json::array({holder(l.owner, l.fence, l.label)});
   for (const auto& o : l.others) holders.push_back(holder(o.node, o.fence, o.label));
+  for (std::size_t i = 0; i < l.instances.size() && i < holders.size(); ++i)
+    if (!l.instances[i].empty()) holders[i]["instance"] = l.instances[i];
   json j{{"name", l.name},
          {"mode", l.permits != 0 ? "semaphore"
                   : l.shared     ? "shared"

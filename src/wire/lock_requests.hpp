@@ -70,11 +70,12 @@ struct lock_info {
   std::string label;
   bool idle = false;  ///< granted to `owner`, where nobody uses it: the next who asks gets it
   bool shared = false;
-  std::uint32_t permits = 0;           ///< a semaphore's permits; 0 = a lock
-  std::uint32_t owners = 1;            ///< how many share it
-  std::vector<lock_owner> others{};    ///< the first of them behind `owner`
-  bool delayed = false;                ///< the owner is gone, and its delay not over
-  std::vector<waiter_info> waiting{};  ///< The first waiters, in order; only when the lock was asked for by name.
+  std::uint32_t permits = 0;             ///< a semaphore's permits; 0 = a lock
+  std::uint32_t owners = 1;              ///< how many share it
+  std::vector<lock_owner> others{};      ///< the first of them behind `owner`
+  bool delayed = false;                  ///< the owner is gone, and its delay not over
+  std::vector<waiter_info> waiting{};    ///< The first waiters, in order; only when the lock was asked for by name.
+  std::vector<std::string> instances{};  ///< Likewise, waiter_info::instance for `owner` and each of `others`.
 };
 
 struct lock_list {

@@ -472,6 +472,7 @@ struct LockInfo {
   others @10 :List(LockOwner) $C.omitEmpty;  # the first of them behind `owner`
   delayed @11 :Bool;  # the owner is gone, and its delay not over
   waiting @12 :List(WaiterInfo) $C.omitEmpty;
+  instances @13 :List(Text) $C.omitEmpty;
 }
 
 struct ValueInfo {
