@@ -37,6 +37,25 @@ def case_an_unencodable_result_still_completes_its_entry(folder):
             reporting.result(PATIENCE)
 
 
+def case_a_refused_result_still_completes_its_entry(folder):
+    with SessionNode(folder) as node:
+        task, = deliver(node, 7)
+        reporting = beside(task.done, "result")
+        node.next("POST session/entries").respond(400, code="bad_argument")
+        equal(node.next("POST session/entries").respond(committed=12).json["results"],
+              [{"ticket": "1.7", "what": "done"}])
+        raises(coterie.BadArgument, reporting.result, PATIENCE)
+
+
+def case_a_missing_filter_value_does_not_select_the_whole_queue(folder):
+    with SessionNode(folder) as node:
+        queue = node.cluster.queue("q")
+        for change in (queue.purge, queue.cancel_all, queue.retry_all):
+            for name in ("states", "failed", "group", "type", "search"):
+                raises(coterie.BadArgument, change, coterie.EntryFilter(**{name: None}))
+        equal(node.count("POST entries"), 0)
+
+
 def case_a_transaction_depends_on_one_delivery(folder):
     with SessionNode(folder) as node:
         old, new = deliver(node, 7, 8)

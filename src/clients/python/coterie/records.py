@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime
+from enum import Enum
 from typing import Any, Literal, Optional, Sequence, Union
 
 # ---- locks and elections
@@ -284,19 +285,26 @@ class EntryStatus(QueueEntry):
     result: bytes = b""
 
 
+class _Omitted(Enum):
+    CONDITION = "omitted"
+
+
 @dataclass(frozen=True)
 class EntryFilter:
     """Selects the queue entries that meet all of the given conditions.
 
     `failed` selects entries that have an error. `search` looks for a substring of the type,
     message, key, group, error or worker, ignoring ASCII case. `newest_first` affects only listings.
+
+    Omit the conditions that you do not need. A call raises BadArgument if one is None, so that a
+    missing value, such as the `group` of an entry without a group, cannot select the whole queue.
     """
 
-    states: Union[EntryState, Sequence[EntryState], None] = None
+    states: Union[EntryState, Sequence[EntryState], _Omitted] = _Omitted.CONDITION
     failed: bool = False
-    group: Optional[str] = None
-    type: Optional[str] = None
-    search: Optional[str] = None
+    group: Union[str, _Omitted] = _Omitted.CONDITION
+    type: Union[str, _Omitted] = _Omitted.CONDITION
+    search: Union[str, _Omitted] = _Omitted.CONDITION
     newest_first: bool = False
 
 

@@ -149,6 +149,8 @@ class Deliveries:
         if error and not is_committed(error):
             # Without a result, the delivery would stay active for as long as the session.
             plain = {**result, "what": "lost", "message": None, "pause_ms": None}
+            if plain.pop("message_hex", None):  # A refused result must not repeat completed work.
+                plain["what"] = "done"
             refusal = await self._send(source, encoded(plain))
             if refusal and not is_committed(refusal):
                 self._session.lapse(f"the result of a work item was refused: {refusal}")

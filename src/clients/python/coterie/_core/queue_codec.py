@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from ..records import EntryFilter, NewTask
+from ..errors import BadArgument
+from ..records import EntryFilter, NewTask, _Omitted
 from .retries import log
 from .shapes import Json, as_bytes, json_of
 
@@ -41,10 +42,16 @@ def entry_json(entry: NewTask | str | bytes) -> Json:
 
 
 def filter_query(filter: EntryFilter, default_states: str = "all") -> Json:
-    states = default_states if filter.states is None else filter.states
-    return {"state": states if isinstance(states, str) else ",".join(states),
-            "failed": filter.failed, "group": filter.group, "type": filter.type,
-            "search": filter.search}
+    """Raises BadArgument for a condition that is None, because a request would omit it."""
+    query: Json = {}
+    for name in ("states", "failed", "group", "type", "search"):
+        value = getattr(filter, name)
+        if value is None:
+            raise BadArgument(f"the filter's {name!r} is None: pass a value, or omit the condition")
+        if value is not _Omitted.CONDITION:
+            query[name] = value
+    states = query.pop("states", default_states)
+    return {"state": states if isinstance(states, str) else ",".join(states), **query}
 
 
 def bounded_result(result: bytes | str) -> bytes:
