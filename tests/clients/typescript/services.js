@@ -204,6 +204,10 @@ await test("malformed filters and deliveries change nothing", async () => {
   for (const filter of [id, [], null, { state: "dead" }, { states: [] }, { group: "" }]) {
     await assert.rejects(queue.purge(filter), { code });
   }
+  for (const name of ["states", "failed", "group", "type", "search"]) {
+    await assert.rejects(queue.purge({ [name]: undefined }), { code });
+    await assert.rejects(queue.purge({ [name]: null }), { code });
+  }
   await assert.rejects(queue.cancel(undefined), { code });
   const delivery = { queue: queue.name, id, fence: "1" };
   const different = { ifCurrent: { ...delivery, fence: "2" }, complete: { delivery } };
@@ -211,6 +215,9 @@ await test("malformed filters and deliveries change nothing", async () => {
   for (const part of [{ ifCurrent: null }, { complete: {} }, { complete: delivery }, different]) {
     await assert.rejects(values.transact({ enqueue, ...part }), { code });
   }
+  const append = [{ journal: "malformed", message: "appended" }];
+  await assert.rejects(values.transact({ enqueue: enqueue[0], append }), { code });
+  await assert.rejects(values.transact({ enqueue, append: append[0] }), { code });
   const left = await all(queue.entries());
   assert.deepEqual(left.map((one) => [one.id, one.traceparent]), [[id, undefined]]);
 });

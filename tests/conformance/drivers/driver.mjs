@@ -13,7 +13,8 @@ const aborted = async (signal) => void (signal.aborted || (await once(signal, "a
 const messages = (entries) => entries.map((entry) => entry.message);
 const keepHold = (r, hold) => ({ ...keep(r, hold), fence: hold.fence });
 const filterOf = ({ states, failed, group, type, search, newest_first: newestFirst }) =>
-  ({ states, failed, group, type, search, newestFirst });
+  Object.fromEntries(Object.entries({ states, failed, group, type, search, newestFirst })
+    .filter(([, value]) => value !== undefined));
 
 function keep(r, value) {
   objects.set(r.id, value);

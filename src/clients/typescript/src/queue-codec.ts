@@ -58,6 +58,11 @@ export function encodeFilter(filter: EntryFilter, defaultState: "all" | "dead"):
   }
   const known = ["states", "failed", "group", "type", "search", "newestFirst"];
   rejectUnknown("the filter", filter, known);
+  for (const [name, value] of Object.entries(filter)) {
+    if (name === "newestFirst" || (value !== undefined && value !== null)) continue;
+    throw new CoterieError("bad_argument",
+      `the filter's '${name}' is ${String(value)}: pass a value, or omit the condition`);
+  }
   const { states = [defaultState], failed, group, type, search } = filter;
   if (!Array.isArray(states) || states.length === 0) {
     throw new CoterieError("bad_argument", "'states' must be an array of at least one state");

@@ -95,15 +95,18 @@ export interface EntryStatus extends ReceivedEntry {
   result: Content | null;
 }
 
-/** Selects the entries that meet all of the given conditions. */
+/**
+ * Selects the entries that meet all of the given conditions. A condition that is `undefined` or
+ * `null` fails with `bad_argument`, so that a missing value cannot select the whole queue.
+ */
 export interface EntryFilter {
-  states?: readonly EntryState[] | undefined;
+  states?: readonly EntryState[];
   /** If true, selects only entries that have an error. */
-  failed?: boolean | undefined;
-  group?: string | undefined;
-  type?: string | undefined;
+  failed?: boolean;
+  group?: string;
+  type?: string;
   /** Text that the type, message, key, group, error or worker contains, ignoring ASCII case. */
-  search?: string | undefined;
+  search?: string;
   /** If true, `entries` lists the highest ids first. It does not affect bulk changes. */
   newestFirst?: boolean | undefined;
 }

@@ -31,6 +31,10 @@ function encodeDelivery({ ifCurrent, complete }: Partial<Transaction>): object |
 /** Omits the parts for queues and journals if they are empty, since older nodes refuse them. */
 export function transactionRequest(transaction: Partial<Transaction>): Request {
   const { then = [], enqueue = [], append = [], ifCurrent, complete, ...rest } = transaction;
+  if (!Array.isArray(enqueue) || !Array.isArray(append)) {
+    throw new CoterieError("bad_argument",
+      "'enqueue' and 'append' must be arrays, even for a single entry");
+  }
   const delivery = encodeDelivery({ ifCurrent, complete });
   const parts = {
     ...(enqueue.length > 0 && { enqueue: enqueue.map(encodeEntry) }),
