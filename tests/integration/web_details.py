@@ -181,10 +181,8 @@ def locks_and_instances(ui, api):
         ui.check_layout("lock")
         ui.click("Break lock")
         ui.confirm("shop.deploy")
-        ui.shows("the waiter is granted the lock after a break", ".holders", "next")
-    ui.click("Instances", ".bar")
-    ui.click("shop/web-1")
-    ui.shows("the instance lists its lock", ".properties", "Locks shop.deploy")
+        ui.click("shop/web-1", ".holders")
+    ui.shows("the waiting instance holds the lock after a break", ".properties", "Locks shop.deploy")
     ui.check_layout("instance")
 
 
@@ -223,7 +221,7 @@ def keys_and_search(ui, api):
 
 def read_role(ui, api):
     ui.click("Sign out", ".bar")
-    same("signing out removes the data", ui.texts("#view *"), [])
+    same("signing out removes the data", ui.texts("#view > *"), [])
     ui.click("Stay signed in", "#door")
     ui.submit("#token", api("POST", "tokens/reader", {"role": "read"}).body["token"])
     ui.shows("a link survives signing in", "pre", [MARKUP])
@@ -237,7 +235,7 @@ def read_role(ui, api):
         same(f"it has no actions in {view}", ui.texts("[data-act]"), [])
     same("the node refuses its actions too", ui.browser.run("actions['Retry dead letters']('mail').catch(e => e.code)"), "not_allowed")
     api("DELETE", "tokens/reader")
-    ui.shows("revoking the token closes the view", "#view *", [])
+    ui.shows("revoking the token closes the view", "#view > *", [])
     same("and removes the stored token", ui.browser.run("sessionStorage.length"), 0)
 
 
