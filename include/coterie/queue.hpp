@@ -138,13 +138,14 @@ struct entry_status : queue_delivery {
   std::string result{};                 ///< The result of a completed entry.
 };
 
-/// Selects the queue entries that meet all given conditions. An empty member matches every entry.
+/// Selects the queue entries that meet all given conditions. A string that is set but empty causes
+/// errc::bad_argument, so that a missing value cannot select the whole queue.
 struct entry_filter {
-  std::vector<entry_state> states{};  ///< Selects entries that are in any of these states.
-  bool failed = false;                ///< If true, selects only entries that have an error.
-  std::string group{}, type{};        ///< Selects entries with exactly this group or type.
+  std::vector<entry_state> states{};           ///< Selects entries in any of these states, if any are given.
+  bool failed = false;                         ///< If true, selects only entries that have an error.
+  std::optional<std::string> group{}, type{};  ///< Selects entries with exactly this group or type.
   /// Selects entries whose type, message, key, group, error or worker contains this string, ignoring ASCII case.
-  std::string search{};
+  std::optional<std::string> search{};
   bool newest_first = false;  ///< If true, queue::entries() returns the highest ids first.
 };
 

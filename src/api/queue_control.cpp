@@ -14,10 +14,14 @@ namespace {
 // The two enumerations list the states in the same order.
 static_assert(static_cast<std::size_t>(entry_state::expired) + 1 == machine::entry_state_names.size());
 
-wire::entry_filter wire_filter(const entry_filter& f) {
+result<wire::entry_filter> wire_filter(const entry_filter& f) {
+  for (const auto* text : {&f.group, &f.type, &f.search})
+    if (*text && (*text)->empty())
+      return fail(errc::bad_argument,
+                  "the filter has an empty group, type or search text: leave it unset to match any");
   machine::entry_states states = f.states.empty() ? machine::all_entry_states : 0;
   for (const auto state : f.states) states |= bit_of(static_cast<machine::entry_state>(state));
-  return {{}, states, f.failed, f.group, f.type, f.search};
+  return wire::entry_filter{{}, states, f.failed, f.group.value_or(""), f.type.value_or(""), f.search.value_or("")};
 }
 
 entry_status entry_status_of(const std::string& name, wire::entry_status s) {
@@ -45,7 +49,9 @@ errand<std::vector<entry_status>> find_entries(const std::string& name, const en
                                                std::size_t max) {
   using entries = std::vector<entry_status>;
   if (max == 0) return errand<entries>(entries());
-  wire::list_entries request{name, wire_filter(filter), entry_page_size(max), filter.newest_first};
+  const auto selection = wire_filter(filter);
+  if (!selection) return tl::unexpected(selection.error());
+  wire::list_entries request{name, *selection, entry_page_size(max), filter.newest_first};
   if (after != 0) (filter.newest_first ? request.filter.range.before : request.filter.range.after) = after;
   return reading<entries>(request,
                           [request, max, all = entries()](result<wire::entry_page> page) mutable -> next_step<entries> {
@@ -98,7 +104,9 @@ errand<bool> act_on_entry(const std::string& name, machine::entry_action action,
 
 errand<std::uint64_t> act_on_entries(const std::string& name, machine::entry_action action, const entry_filter& filter,
                                      bool release_keys = false) {
-  wire::change_entries request{name, action, wire_filter(filter), release_keys};
+  const auto selection = wire_filter(filter);
+  if (!selection) return tl::unexpected(selection.error());
+  wire::change_entries request{name, action, *selection, release_keys};
   return reading<std::uint64_t>(
       request,
       [request, count = std::uint64_t{0}](result<wire::entries_changed> page) mutable -> next_step<std::uint64_t> {

@@ -109,6 +109,7 @@ TEST_CASE_METHOD(controlled_queue, "listings and bulk changes span pages") {
   CHECK(ids_in(q.entries({.newest_first = true}, ids[5], 2)) == entry_ids{ids[4], ids[3]});
   CHECK(q.retry_now(ids[0]));
   CHECK(!q.retry_now(ids[0]));
+  CHECK_THROWS_AS(q.purge({.group = ""}), coterie::error);
   CHECK(q.cancel_all({.states = {entry_state::delayed}}) == 1'009);
   CHECK(q.purge({}, true) == 1'011);
   CHECK(!q.entry(keyed));

@@ -154,6 +154,7 @@ def mistakes(n: Node) -> None:
         ("queue cancel safe 0", 1, "no entry 0"), ("queue release-key safe k", 1, "no idempotency key"), ("queue set safe --rate-limit=-1", 2, "whole number"),
         ("queue add safe t m --wait", 1, "nothing was added"), (f"queue wait safe {kept[0]}", 1, "--result-ttl"), ("queue add safe t - --wait", 2, "single"),
         ("queue add safe t m --traceparent x", 1, "W3C"), ("queue progress 5", 2, "needs a delivery"), ("kv txn --complete", 2, "needs a delivery"),
+        ("kv txn --enqueue safe t --complete", 2, "value is missing"), ("queue purge safe --yes --search --dry-run", 2, "value is missing"),
         ("kv txn --enqueue safe t", 2, "--enqueue"), ("kv txn --put k v --result r", 2, "requires --complete"),
         ("kv txn --if absent 7 --enqueue safe t m", 6, "nothing was changed"),
     ]:

@@ -151,6 +151,14 @@ CLI::Option* add_duration(CLI::App* app, const std::string& name, std::function<
       ->type_name("DURATION");
 }
 
+CLI::Validator not_an_option_of(const CLI::App* app) {
+  return {[app](const std::string& s) {
+            return s.starts_with("--") && app->get_option_no_throw(s) != nullptr ? "a value is missing before " + s
+                                                                                 : "";
+          },
+          ""};
+}
+
 CLI::Validator not_empty() {
   return {[](const std::string& s) { return s.empty() ? std::string("the value must not be empty") : ""; }, ""};
 }

@@ -57,6 +57,8 @@ void show_command_argument(CLI::App*);
 CLI::Option* add_duration(CLI::App*, const std::string& name, std::function<void(ms)> set, const std::string& help);
 /// For an option that changes what a command may do: an empty variable of a script must not be taken for none.
 CLI::Validator not_empty();
+/// Refuses the name of one of the command's options, which moves up if an unquoted variable before it is empty.
+CLI::Validator not_an_option_of(const CLI::App*);
 /// Transformers for a 64-bit whole number. It is decimal unless it begins with 0x.
 CLI::Validator signed_number();
 CLI::Validator unsigned_number();

@@ -111,6 +111,7 @@ class kv_words : word_group {
     return s->add_option_function<std::vector<std::string>>(name, collect, help)
         ->type_size(3)
         ->type_name(shape)
+        ->check(not_an_option_of(s))
         ->allow_extra_args(false);
   }
 

@@ -131,7 +131,7 @@ class queue_words : word_group {
         s->add_option(
             "--search", f.search,
             "Select entries whose type, message, key, group, error or worker contains this text, ignoring ASCII case")};
-    for (auto* option : options) option->check(not_empty());
+    for (auto* option : options) option->check(not_empty())->check(not_an_option_of(s));
     options.push_back(s->add_flag("--failed", f.failed, "Select entries that have an error"));
     return options;
   }
