@@ -56,15 +56,20 @@ answer queue::change(turn& t, queue_change& c) {
     if (card->place == entry_place::taken && card->details.fate == entry_fate::cancelled) return true;
     return (bit_of(state_of(*card)) & c.states & states_for(c.action)) == 0;
   });
+  // The store inserts consecutive keys faster, so the rows of the old lanes are erased before any new ones are written.
+  std::vector<entry_card> extracted;
+  extracted.reserve(c.targets.size());
+  t.data.reserve(4 * c.targets.size());
   for (auto& target : c.targets) {
     const auto* card = lanes_.find(target.id);
     if (card != nullptr && card->place == entry_place::taken)
       request_stop(t, target.id, entry_fate::cancelled);
     else if (card != nullptr)
-      act_on(t, lanes_.extract(target.id), c.action);
+      extracted.push_back(lanes_.extract(target.id));
     else if (target.card && lanes_.extract_filed(t, *target.card))
-      act_on(t, std::move(*target.card), c.action);
+      extracted.push_back(std::move(*target.card));
   }
+  for (auto& card : extracted) act_on(t, std::move(card), c.action);
   return done(c.targets.size(), moved);
 }
 
