@@ -97,6 +97,11 @@ def failing_entry(ui, api):
 
 def bulk_actions(ui, api):
     ui.go("/queue/mail?state=ready")
+    ui.shows("the ready entries are listed", "table.entries", "ready")
+    ui.browser.run("document.querySelector('form.filter [name=group]').value = 'typed'")
+    ui.click("Purge all matching")
+    ui.shows("a filter that was not applied prevents a purge", "#done", "press Apply first")
+    ui.browser.run("document.querySelector('form.filter [name=group]').value = ''")
     ui.click("Purge all matching")
     ui.shows("a purge states its scope", "dialog", "all ready entries of mail (currently 99 999)")
     ui.confirm("mai")

@@ -25,7 +25,8 @@ const affectedStates = (verb, states) => entryChanges[verb].states.filter(s => s
 export const changesFor = states => Object.keys(entryChanges).filter(verb => affectedStates(verb, states).length);
 
 /// Returns the filter in a route's query. Listings and bulk changes both use it, so they select the same entries.
-export const entryFilter = ({state, failed, group, type, search}) => ({state: state || 'all', failed: failed === 'true' ? true : null, group, type, search});
+export const entryFilter = ({state, failed, group, type, search}) => ({state: state?.toLowerCase() || 'all',
+  failed: failed === 'true' ? true : null, group, type, search});
 
 function confirmChange(verb, queue, selection) {
   const text = [`${verb} ${selection}? `, entryChanges[verb].effect];
@@ -61,6 +62,8 @@ async function changeEntries(verb, queue, filter, expected) {
 
 async function changeMatching(verb, queue, statistics) {
   const filter = entryFilter(route.query), states = affectedStates(verb, filter.state);
+  const typed = entryFilter(Object.fromEntries(new FormData(document.querySelector('form.filter'))));
+  if (Object.keys(filter).some(key => (typed[key] || '') !== (filter[key] || ''))) throw new Error('the filter was edited, so press Apply first');
   const conditions = [filter.failed && 'an error', filter.group && `the group “${filter.group}”`, filter.type && `the type “${filter.type}”`,
     filter.search && `the text “${filter.search}”`].filter(Boolean).join(' and ');
   const anyState = states.length === Object.keys(entryStates).length;
