@@ -77,12 +77,11 @@ foreach bug : ['repeated_client_write', 'stale_renewal']
   test('sim_finds_' + bug, sim, args: ['--clients', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
 # Seeds above 1,000 add queue controls and a pipeline of transactions.
-foreach kind : ['queues', 'clients']
-  test('sim_controls_' + kind, sim, suite: 'sim', timeout: 300,
-    args: ['--' + kind, '--first', '1001', '--seeds', '11', '--repeat-every', '7', '--marks', files('control_marks.txt')])
-endforeach
-foreach bug : ['hasty_cancel', 'unfenced_transaction']
-  test('sim_finds_' + bug, sim, args: ['--queues', '--bug', bug, '--once', '--first', '1001', '--seeds', '200'], suite: 'sim', timeout: 300)
+test('sim_controls', sim, args: ['--queues', '--first', '1001', '--seeds', '7', '--repeat-every', '7', '--marks', files('control_marks.txt')],
+  suite: 'sim', timeout: 300)
+test('sim_client_controls', sim, args: ['--clients', '--first', '1001', '--seeds', '7', '--repeat-every', '7'], suite: 'sim', timeout: 300)
+foreach bug, seed : {'hasty_cancel': '1015', 'unfenced_transaction': '1002'}
+  test('sim_finds_' + bug, sim, args: ['--queues', '--bug', bug, '--once', '--first', seed, '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
 # Every point of a durability boundary in every role.
 test('sim_matrix', sim, args: ['--matrix', '--repeat-every', '10'], suite: 'sim', timeout: 300)

@@ -35,7 +35,8 @@ std::uint64_t queue_checker::given(std::size_t node, const std::string& queue, c
   if (asked == items_.end() || asked->second.queue != queue || asked->second.what.group != e.item.group ||
       (known != acknowledged_.end() && known->second != e.item.message))
     fail(fmt::format("as '{}', which nobody added so", e.item.message));
-  else if (exclusion_ && world_.now() + unnoticed_leap < asked->second.first_asked + world_.shortest(e.item.delay))
+  else if (exclusion_ && !may_start_early_.contains(e.id) &&
+           world_.now() + unnoticed_leap < asked->second.first_asked + world_.shortest(e.item.delay))
     fail("before its time");
   if (!fences_[queue].insert(e.fence).second) fail(fmt::format("by fence {}, which was given before", e.fence));
   const bool may_time_out = asked != items_.end() && asked->second.what.handler_timeout.count() != 0;

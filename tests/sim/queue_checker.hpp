@@ -72,6 +72,7 @@ class queue_checker {
   struct knowledge {
     static constexpr auto not_yet = virtual_time::max();
     virtual_time added = not_yet, awaited = not_yet, missing = not_yet;
+    virtual_time swept = not_yet;      ///< A cancellation covered it, which spares dead letters.
     virtual_time stopped = not_yet;    ///< It is never delivered again.
     virtual_time cancelled = not_yet;  ///< It is never shown as completed either.
     std::set<std::string> results;
@@ -90,7 +91,7 @@ class queue_checker {
   bool exclusion_ = true;
   std::map<std::string, item> items_;                  // by message
   std::map<std::uint64_t, std::string> acknowledged_;  // messages by id
-  std::set<std::uint64_t> done_, retried_, may_be_removed_, removed_, may_lose_key_;
+  std::set<std::uint64_t> done_, retried_, may_be_removed_, removed_, may_lose_key_, may_start_early_;
   std::map<std::uint64_t, knowledge> known_;
   std::map<std::uint64_t, work> works_;
   std::uint64_t last_work_ = 0;

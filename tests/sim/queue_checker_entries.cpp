@@ -40,6 +40,7 @@ void queue_checker::changing(const wire::change_entries& request) {
     if (message != acknowledged_.end() && !is_selected(request.queue, request.filter, items_.at(message->second)))
       continue;
     (request.action == machine::entry_action::retry ? retried_ : may_be_removed_).insert(id);
+    if (request.action == machine::entry_action::retry) may_start_early_.insert(id);
     if (request.release_keys) may_lose_key_.insert(id);
   }
 }
@@ -47,10 +48,11 @@ void queue_checker::changing(const wire::change_entries& request) {
 void queue_checker::changed(const wire::change_entries& request, virtual_time began,
                             const wire::entries_changed& page) {
   if (request.action == machine::entry_action::retry) return;
-  const auto& range = request.filter.range;
+  const bool changed_all = page.count == request.filter.range.before - request.filter.range.after - 1;
   for (const auto id : covered(request.queue, request.filter, page.rest, began)) {
-    note(known_.at(id).stopped);
-    if (page.count == range.before - range.after - 1) note(known_.at(id).cancelled);
+    auto& known = known_.at(id);
+    note(changed_all || request.action == machine::entry_action::purge ? known.stopped : known.swept);
+    if (changed_all) note(known.cancelled);
   }
 }
 
@@ -93,7 +95,9 @@ const char* queue_checker::contradiction(const wire::entry_status& status, virtu
     return "with the message of another entry";
   if (known.missing < began) return "after a listing has missed it";
   if (known.stopped < began && !is_finished && !status.stopping) return "after it was cancelled, purged or finished";
-  if (known.awaited < began && !is_final(status.state) && !retried_.contains(id)) return "after a wait for it returned";
+  const bool is_pending = !is_final(status.state) && !retried_.contains(id);
+  if (known.swept < began && is_pending && !status.stopping) return "after a cancellation covered it";
+  if (known.awaited < began && is_pending) return "after a wait for it returned";
   if (status.state == entry_state::cancelled && !may_be_removed_.contains(id)) return "although nobody cancelled it";
   if (status.state != entry_state::completed) return nullptr;
   if (known.cancelled < began) return "after it was cancelled";

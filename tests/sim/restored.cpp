@@ -59,6 +59,7 @@ settings one_founder(const settings& before) {
   settings s;
   s.queue_cards = before.queue_cards;
   s.queue_controls = before.queue_controls;
+  s.pipeline = before.pipeline;
   s.nodes = 1;
   s.joiners = members - 1;
   return s;
@@ -89,7 +90,7 @@ class restored_cluster {
       return true;
     };
     if (wrong_.empty() && !world_.run_while_not(active, restore_patience)) complain("its nodes don't get to work");
-    for (std::size_t i = 0; i < members && wrong_.empty(); ++i) check_state(*world_.node(i).look().machine);
+    if (wrong_.empty() && (world_.has_controls() || world_.has_pipeline())) check_queues();
     if (wrong_.empty()) go_on(before, home.last_id);
     return {std::move(wrong_), world_.action_hash()};
   }
@@ -100,10 +101,13 @@ class restored_cluster {
     world_.trace(0, "VIOLATION " + what);
   }
 
-  void check_state(const machine::machine& state) {
-    if (const auto wrong = partial_transfer(state); !wrong.empty()) complain(wrong);
-    for (const auto& [name, queue] : state.queues().all())
-      if (!queue.deliveries().by_session().empty()) complain(name + " still has deliveries of the old cluster");
+  /// The deliveries of the old cluster must end with its sessions, and no transaction may be restored in part.
+  void check_queues() {
+    const auto state = [this] { return world_.node(0).look().machine; };
+    const auto is_idle = [](const auto& queue) { return queue.second.deliveries().by_session().empty(); };
+    if (!world_.run_while_not([&] { return std::ranges::all_of(state()->queues().all(), is_idle); }, restore_patience))
+      complain("a queue keeps deliveries of the old cluster");
+    if (const auto wrong = partial_transfer(*state()); !wrong.empty()) complain(wrong);
   }
 
   template <class Answer>

@@ -27,6 +27,7 @@ void workload::operate_queue(std::size_t node, const std::string& queue, rng& r)
   if (how < 35) return wait_for_entry(node, queues.draw_id(awaited_queue, r));
   const auto filter = r.chance(0.5) ? wire::entry_filter{wire::entry_range::of(id)} : draw_filter(r, queues.last_id());
   if (how < 60) return list_entries(node, {queue, filter, 1 + static_cast<std::uint32_t>(r.below(8)), r.chance(0.5)});
+  if (how < 68) return change_entries(node, {queue, entry_action::retry, {{0, queues.last_id() + 1}}});
   const auto action = how < 72 ? entry_action::retry : how < 90 ? entry_action::cancel : entry_action::purge;
   change_entries(node, {queue, action, filter, action == entry_action::purge && r.chance(0.5)});
 }

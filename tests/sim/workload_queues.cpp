@@ -127,6 +127,11 @@ void workload::on_work(engine::call_id id, const wire::response& w) {
     const auto usual = world_.has_controls() && !draining_ && r.chance(0.2) ? 1s : 30ms;
     const auto takes = r.between(0ms, !draining_ && r.chance(0.02) ? 8s : usual);
     on_node(worker.node, takes, [this, id, fence = g->entry.fence] { end_entry(id, fence); });
+    if (world_.has_controls() && takes > 100ms && r.chance(0.3)) {
+      const wire::change_entries cancel{
+          worker.queue, machine::entry_action::cancel, {wire::entry_range::of(g->entry.id)}};
+      on_node(worker.node, r.between(0ms, takes), [this, node = worker.node, cancel] { change_entries(node, cancel); });
+    }
   } else if (const auto* renewed = std::get_if<wire::lock_renewed>(&w)) {
     for (const auto& [fence, e] : worker.has)
       if (!e.stopped && e.work != 0)
