@@ -90,7 +90,7 @@ TEST_CASE("futures, and handlers that only move, which are never called inside t
   one_node w;
   const auto revision = w.n.kv().async_put("k", "v", asio::use_future).get();
   CHECK_THROWS_WITH(w.n.kv().async_time_left("none", asio::use_future).get(),
-                    Catch::Matchers::Contains(make_error_code(errc::not_found).message()));
+                    Catch::Matchers::ContainsSubstring(make_error_code(errc::not_found).message()));
   asio::io_context io;
   const auto strand = asio::make_strand(io);
   std::vector<std::string> calls;

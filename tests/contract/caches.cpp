@@ -318,5 +318,5 @@ TEST_CASE("entries with a mark go on all nodes, and one with its own expiry goes
     CHECK(c.keys().size() == 19);
     CHECK_FALSE(c.contains(15));
   }
-  CHECK_THROWS_WITH(pages[0].remove_marked(""), Catch::Matchers::Contains("the tag name is empty"));
+  CHECK_THROWS_WITH(pages[0].remove_marked(""), Catch::Matchers::ContainsSubstring("the tag name is empty"));
 }

@@ -10,7 +10,7 @@
 using namespace coterie;
 using namespace coterie::test;
 using namespace std::chrono_literals;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 namespace {
 
@@ -87,7 +87,7 @@ TEST_CASE("a message has 2047 characters, or as many as its journal allows, on a
   for (std::size_t i = 0; i < most / 2 + 1; ++i) wide += "\u00e9";
   const auto r = w.append(0, wide);
   CHECK(refusal(r) == errc::limit);
-  CHECK_THAT(reason(r), Contains("1048578 bytes"));
+  CHECK_THAT(reason(r), ContainsSubstring("1048578 bytes"));
   w.run(2s);
   const auto some = w.size() / 2;
   w.kill(some);
@@ -146,7 +146,7 @@ TEST_CASE("an append is refused when it is too much for one entry of the log, no
   const std::vector<machine::journal_item> items(10'000, {"t", wide});
   const auto r = w.ask(0, wire::append_journal{"orders", "", items});
   CHECK(refusal(r) == errc::limit);
-  CHECK_THAT(reason(r), Contains("split it into smaller requests"));
+  CHECK_THAT(reason(r), ContainsSubstring("split it into smaller requests"));
   const std::vector<machine::journal_item> usual(10'000, {"t", std::string(2'047, 'x')});
   CHECK(expect<wire::appended>(w.ask(w.size() - 1, wire::append_journal{"orders", "", usual})).ids.size() == 10'000);
   CHECK(w.same_state());
@@ -226,7 +226,7 @@ TEST_CASE("each consumer is told of the entries that were removed before it came
   for (const auto* c : {"", "index"}) {
     const auto r = w.ask(0, wire::begin_process{"orders", 100, c});
     CHECK(refusal(r) == errc::retention_gap);
-    CHECK_THAT(reason(r), Contains("3 entries of orders passed the retention period"));
+    CHECK_THAT(reason(r), ContainsSubstring("3 entries of orders passed the retention period"));
     CHECK(failure_in(r)->second == next);
   }
   for (const auto* c : {"", "index", "mail", "new"}) CHECK(w.begin(0, c).list.at(0).id == next);
@@ -238,7 +238,7 @@ TEST_CASE("names of consumers are checked, they are counted, and who processes i
   for (const std::string bad : {"Bad", "a/b", "a b"}) {
     const auto r = w.ask(0, wire::begin_process{"orders", 1, bad});
     CHECK(refusal(r) == errc::bad_name);
-    CHECK_THAT(reason(r), Contains("the consumer name has a forbidden character at byte"));
+    CHECK_THAT(reason(r), ContainsSubstring("the consumer name has a forbidden character at byte"));
     CHECK(refusal(w.ask(0, wire::peek_journal{"orders", 1, {}, bad})) == errc::bad_name);
     CHECK(refusal(w.ask(0, wire::count_journal{"orders", {}, bad})) == errc::bad_name);
     CHECK(refusal(w.ask(0, wire::reset_journal{"orders", bad})) == errc::bad_name);
@@ -252,7 +252,7 @@ TEST_CASE("names of consumers are checked, they are counted, and who processes i
     REQUIRE(is<wire::done>(w.ask(0, wire::reset_journal{"orders", "c" + std::to_string(i)})));
   const auto r = w.ask(0, wire::begin_process{"orders", 1, "more"});
   CHECK(refusal(r) == errc::limit);
-  CHECK_THAT(reason(r), Contains("1000 consumers"));
+  CHECK_THAT(reason(r), ContainsSubstring("1000 consumers"));
   CHECK(refusal(w.ask(0, wire::reset_journal{"orders", "more"})) == errc::limit);
   w.end(0, "busy", busy);
   CHECK(refusal(w.ask(0, wire::begin_process{"orders", 1, "more"})) == errc::limit);

@@ -3,7 +3,7 @@
 
 using namespace coterie;
 using namespace coterie::sim;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 namespace {
 
@@ -94,7 +94,7 @@ TEST_CASE("a site that is cut off says how old its state is, and comes back with
   CHECK(seen.retained == 1);
   CHECK(seen.as_of->age.value_or(0ms) >= 60s);
   CHECK(seen.as_of->age.value_or(0ms) <= 63s);
-  CHECK_THAT(w.status(d).warnings.front(), Contains("may be 6") && Contains(" s old"));
+  CHECK_THAT(w.status(d).warnings.front(), ContainsSubstring("may be 6") && ContainsSubstring(" s old"));
   const auto before_one = told(e);
   w.call(d, wire::invalidate_cache{"names", "at home"});
   w.time_until([&] { return told(e) > before_one; }, 1s);

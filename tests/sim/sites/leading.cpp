@@ -4,7 +4,7 @@
 
 using namespace coterie;
 using namespace coterie::sim;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 namespace {
 
@@ -44,14 +44,15 @@ TEST_CASE("the farthest node hands over to a nearest one, which goes on to lead"
   w.elect_e();
   REQUIRE(w.time_until([&] { return w.led_from_near(); }) <= 30s);
   w.stays_for(5min);
-  for (std::size_t i = 0; i < w.size(); ++i) CHECK_THAT(w.status(i).leader_reason, Contains("nearer to the members"));
+  for (std::size_t i = 0; i < w.size(); ++i)
+    CHECK_THAT(w.status(i).leader_reason, ContainsSubstring("nearer to the members"));
 }
 
 TEST_CASE("a leader that is about to hand over says so") {
   five w;
   w.elect_e();
   w.run(8s);
-  CHECK_THAT(w.status(c).leader_reason, Contains("another voter is nearer"));
+  CHECK_THAT(w.status(c).leader_reason, ContainsSubstring("another voter is nearer"));
 }
 
 TEST_CASE("a link that comes and goes moves leadership at most ten times an hour") {
@@ -92,7 +93,8 @@ TEST_CASE("a leader that becomes passive hands over, and one that stops chooses 
   w.time_until([&] { return w.leader() && w.leader() != a; });
   REQUIRE(w.leader() == b);
   w.run(3s);
-  CHECK_THAT(w.status(e).leader_reason, Contains("the previous leader was passive, low on disk space or stopping"));
+  CHECK_THAT(w.status(e).leader_reason,
+             ContainsSubstring("the previous leader was passive, low on disk space or stopping"));
 }
 
 TEST_CASE("leadership is not handed to a voter that reaches no majority") {
@@ -111,7 +113,7 @@ TEST_CASE("an operator's choice of a leader holds for an hour") {
   w.let_lead(c);
   w.run(59min);
   REQUIRE(w.leader() == c);
-  CHECK_THAT(w.status(a).leader_reason, Contains("an operator chose it"));
+  CHECK_THAT(w.status(a).leader_reason, ContainsSubstring("an operator chose it"));
   w.run(2min);
   CHECK(w.leader() != c);
 }
@@ -129,16 +131,16 @@ TEST_CASE("the zone that an operator names leads while a voter there is fit") {
   w.give_zones();
   w.settle();
   const auto refused = w.try_to(c, wire::set_lead_zone{"Far"});
-  CHECK_THAT(std::get<failure>(refused).message, Contains("the known zones are: between, far, near"));
+  CHECK_THAT(std::get<failure>(refused).message, ContainsSubstring("the known zones are: between, far, near"));
   w.ask(c, wire::set_lead_zone{"far"});
   REQUIRE(w.time_until([&] { return w.leader() == e; }) <= 3s);
   w.stays_for(2min);
   CHECK(w.status(a).lead_zone == "far");
-  CHECK_THAT(w.status(a).leader_reason, Contains("in the preferred leader zone"));
+  CHECK_THAT(w.status(a).leader_reason, ContainsSubstring("in the preferred leader zone"));
 
   w.ask(e, wire::passivate_node{});
   w.settle();
-  CHECK_THAT(w.status(e).leader_reason, Contains("no voter in the preferred leader zone"));
+  CHECK_THAT(w.status(e).leader_reason, ContainsSubstring("no voter in the preferred leader zone"));
   w.ask(e, wire::activate_node{});
   w.time_until([&] { return w.leader() == e; }, 3min);
   w.ask(a, wire::set_lead_zone{});

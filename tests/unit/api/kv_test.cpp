@@ -86,7 +86,7 @@ TEST_CASE("bad keys and values are refused with what is wrong") {
   CHECK(ec == errc::bad_name);
   kv.put("k", std::string(1'048'577, 'x'), {}, ec);
   CHECK(ec == errc::limit);
-  CHECK_THROWS_WITH(kv.put("k", std::string(1'048'577, 'x')), Catch::Matchers::Contains("1048577 bytes"));
+  CHECK_THROWS_WITH(kv.put("k", std::string(1'048'577, 'x')), Catch::Matchers::ContainsSubstring("1048577 bytes"));
   kv.put("k", std::string(1'048'576, 'x'), {}, ec);
   CHECK_FALSE(ec);
 }

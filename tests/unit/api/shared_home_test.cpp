@@ -67,7 +67,7 @@ TEST_CASE("all who look see the mark that the first one left") {
   }
   SECTION("a mount that is gone gets no mark") {
     fs::remove_all(p);
-    CHECK_THAT(a.look().trouble, Catch::Matchers::Contains("is missing"));
+    CHECK_THAT(a.look().trouble, Catch::Matchers::ContainsSubstring("is missing"));
     CHECK_FALSE(fs::exists(p));
   }
 }

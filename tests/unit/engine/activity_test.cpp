@@ -4,7 +4,7 @@
 using namespace coterie;
 using namespace coterie::test;
 using namespace std::chrono_literals;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 namespace {
 
@@ -111,7 +111,7 @@ TEST_CASE("runs have their drain, are asked to stop then, and count as aborted w
     CHECK(told.what == machine::outcome::aborted);
     REQUIRE(told.started);
     CHECK(*told.started < w.now().wall - 2s);
-    CHECK_THAT(told.message, Contains("went on"));
+    CHECK_THAT(told.message, ContainsSubstring("went on"));
     CHECK(refusal(w.finish(run)) == errc::lock_lost);
   }
   CHECK(w.phase(0) == passive);

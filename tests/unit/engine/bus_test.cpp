@@ -10,7 +10,7 @@ namespace {
 
 using namespace coterie;
 using namespace coterie::test;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 struct bus_world : active_nodes {
   using active_nodes::active_nodes;
@@ -137,7 +137,7 @@ TEST_CASE("who waits in vain is told for whom") {
   w.run(1100ms);
   const auto r = w.answers(id).list.front();
   REQUIRE(refusal(r) == errc::indeterminate);
-  REQUIRE_THAT(reason(r), Contains("1 live nodes have not confirmed the invalidation yet, among them b"));
+  REQUIRE_THAT(reason(r), ContainsSubstring("1 live nodes have not confirmed the invalidation yet, among them b"));
   REQUIRE(w.answers(gone).list.empty());
   REQUIRE(w.answers(later).list.empty());
   // The later one says that the earlier ones were applied.

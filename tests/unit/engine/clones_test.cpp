@@ -93,7 +93,7 @@ TEST_CASE("a copy that is refused while its original is down does not make the o
   w.run(2s);
   w.restart(clone);
   REQUIRE(w.run_until([&] { return w.end_of(clone).has_value(); }));
-  CHECK_THAT(w.end_of(clone)->reason, Catch::Matchers::Contains("coterie cluster recover"));
+  CHECK_THAT(w.end_of(clone)->reason, Catch::Matchers::ContainsSubstring("coterie cluster recover"));
   w.restart(original);
   CHECK(w.run_until([&] { return w.end_of(original) || w.active(original); }));
   CHECK(!w.end_of(original));

@@ -8,7 +8,7 @@ namespace {
 
 using namespace coterie;
 using namespace coterie::test;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 struct cluster_world : active_nodes {
   using active_nodes::active_nodes;
@@ -289,7 +289,7 @@ TEST_CASE("a second node with a living one's identity waits, and is not heard me
   w.hear(s, {w.cluster(), h});
   const auto a = w.heard<wire::join_answer>(s);
   REQUIRE(a->verdict == wire::join_verdict::elsewhere);
-  REQUIRE_THAT(a->reason, Contains("whether its data directory is a copy"));
+  REQUIRE_THAT(a->reason, ContainsSubstring("whether its data directory is a copy"));
   // Not even a frame that would end the stream of a stranger.
   w.hear(s, {w.cluster(), wire::keepalives{}});
   REQUIRE(!w.at(s).closed);
@@ -320,7 +320,7 @@ TEST_CASE("an earlier start of a member, or another one of the same boot, is a c
   SECTION("another one") { ++h.start; }
   const auto a = w.greet(0, h);
   REQUIRE(a->verdict == wire::join_verdict::outdated);
-  REQUIRE_THAT(a->reason, Contains("has seen a later start of this node"));
+  REQUIRE_THAT(a->reason, ContainsSubstring("has seen a later start of this node"));
   REQUIRE(w.counted(0, "hello.outdated") == 1);
 }
 
@@ -337,7 +337,7 @@ TEST_CASE("an earlier start is known by gossip, or by its session, where its hel
   SECTION("by its session") {
     const auto a = w.greet(0, old);
     REQUIRE(a->verdict == wire::join_verdict::outdated);
-    REQUIRE_THAT(a->reason, Contains("a later start of this node opened a session"));
+    REQUIRE_THAT(a->reason, ContainsSubstring("a later start of this node opened a session"));
   }
   SECTION("by gossip") {
     swim::datagram d;
@@ -364,7 +364,7 @@ TEST_CASE("a log that ends before what its owner acknowledged is a copy, said at
   h.log_end = log_index(1);
   auto a = w.greet(leader, h);
   REQUIRE(a->verdict == wire::join_verdict::outdated);
-  REQUIRE_THAT(a->reason, Contains("its log ends at 1, but it had acknowledged"));
+  REQUIRE_THAT(a->reason, ContainsSubstring("its log ends at 1, but it had acknowledged"));
   // A node that has all of it is taken.
   ++h.epoch;
   h.log_end = w[leader].look().raft->commit();
@@ -395,7 +395,7 @@ TEST_CASE("a member that lost what it had acknowledged is refused, though the le
   w.disk(forgets) = old;
   w.restart(forgets);
   REQUIRE(w.run_until([&] { return w.end_of(forgets).has_value(); }, 10s));
-  REQUIRE_THAT(w.end_of(forgets)->reason, Contains("older copy"));
+  REQUIRE_THAT(w.end_of(forgets)->reason, ContainsSubstring("older copy"));
   w.restart(leader);
   REQUIRE(w.run_until([&] { return w[behind].look().machine->journals().contains("orders"); }, 10s));
   REQUIRE(w[behind].look().machine->journals().at("orders").count == 3);
@@ -434,9 +434,9 @@ TEST_CASE("a node that is told that its disk is a copy ends, and says so at its 
   w.say(1, 0, wire::join_answer{wire::join_verdict::outdated, "an older copy"});
   REQUIRE(w.end_of(0));
   REQUIRE(w.end_of(0)->how == engine::node_end::failed);
-  REQUIRE_THAT(w.end_of(0)->reason, Contains("older copy"));
+  REQUIRE_THAT(w.end_of(0)->reason, ContainsSubstring("older copy"));
   w.restart(0);
-  REQUIRE_THAT(w.end_of(0)->reason, Contains("--rejoin"));
+  REQUIRE_THAT(w.end_of(0)->reason, ContainsSubstring("--rejoin"));
 }
 
 TEST_CASE("a node that is told that it ends, and can't write that down, stops all the same") {
@@ -448,7 +448,7 @@ TEST_CASE("a node that is told that it ends, and can't write that down, stops al
   w.settle();
   REQUIRE(w.end_of(0));
   REQUIRE(w.end_of(0)->how == engine::node_end::failed);
-  REQUIRE_THAT(w.end_of(0)->reason, Contains("input/output error"));
+  REQUIRE_THAT(w.end_of(0)->reason, ContainsSubstring("input/output error"));
 }
 
 TEST_CASE("a vote leaves only when it is written, and never once the disk failed or is known to be a copy (rostam#94)",
@@ -513,7 +513,8 @@ TEST_CASE("a name belongs to one node: another one with it is refused, whomever 
   w.run(3s);
   const auto a = w.ask_in(s, r);
   REQUIRE(a.verdict == wire::join_verdict::refused);
-  REQUIRE_THAT(a.reason, Contains("the name 'b' is taken by node") && Contains("choose another --name"));
+  REQUIRE_THAT(a.reason,
+               ContainsSubstring("the name 'b' is taken by node") && ContainsSubstring("choose another --name"));
   // A follower passes it on, and the leader answers.
   const auto before = w.at(s).heard.size();
   w.hear(w.stranger(follower, id, "x", far), {w.cluster(), r});
@@ -522,7 +523,7 @@ TEST_CASE("a name belongs to one node: another one with it is refused, whomever 
 
   const auto d = w.add("b");
   REQUIRE(w.run_until([&] { return w.end_of(d).has_value(); }));
-  REQUIRE_THAT(w.end_of(d)->reason, Contains("join refused: the name 'b' is taken"));
+  REQUIRE_THAT(w.end_of(d)->reason, ContainsSubstring("join refused: the name 'b' is taken"));
 }
 
 TEST_CASE("a node that is refused ends, a member does not") {
@@ -556,12 +557,12 @@ TEST_CASE("a node on an empty disk takes the place of the one that was there, wh
   const wire::join_request r{id, name, place, boot_epoch(1)};
   auto a = w.ask_in(s, r);
   REQUIRE(a.verdict == wire::join_verdict::later);
-  REQUIRE_THAT(a.reason, Contains("has not been declared unreachable yet"));
+  REQUIRE_THAT(a.reason, ContainsSubstring("has not been declared unreachable yet"));
   const auto* members = w[*w.leader()].look().members;
   REQUIRE(w.run_until([&] { return !swim::is_living(members->find(old)->state); }));
   a = w.ask_in(s, r);
   REQUIRE(a.verdict == wire::join_verdict::later);
-  REQUIRE_THAT(a.reason, Contains("has not expired yet"));
+  REQUIRE_THAT(a.reason, ContainsSubstring("has not expired yet"));
   const auto* machine = w[*w.leader()].look().machine;
   REQUIRE(w.run_until([&] { return machine->sessions().size() == 2; }));
   a = w.ask_in(s, r);
@@ -612,7 +613,7 @@ TEST_CASE("who was gone for long is no member any more, and comes back as a new 
   append();
   w.restart(d);
   REQUIRE(w.run_until([&] { return w.end_of(d).has_value(); }));
-  REQUIRE_THAT(w.end_of(d)->reason, Contains("start it again"));
+  REQUIRE_THAT(w.end_of(d)->reason, ContainsSubstring("start it again"));
   w.restart(d);
   w.run(30s);
   CHECK(expect<wire::status_info>(w.ask(d, wire::get_status{})).state ==
@@ -691,7 +692,7 @@ TEST_CASE("without a leader nobody is let in yet") {
   const node_id id{9, 9};
   const auto a = w.ask_in(w.stranger(i, id, "x", far), {id, "x", far, boot_epoch(1)});
   REQUIRE(a.verdict == wire::join_verdict::later);
-  REQUIRE_THAT(a.reason, Contains("there is no leader now"));
+  REQUIRE_THAT(a.reason, ContainsSubstring("there is no leader now"));
 }
 
 TEST_CASE("a member that moved or changed its name is entered anew") {

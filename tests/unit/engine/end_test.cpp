@@ -7,7 +7,7 @@ namespace {
 
 using namespace coterie;
 using namespace coterie::test;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 struct ending_world : active_nodes {
   using active_nodes::active_nodes;
@@ -79,7 +79,7 @@ TEST_CASE("the last member, and one without a majority, can't leave") {
   ending_world one(1);
   auto r = one.ask(0, wire::leave_cluster{});
   REQUIRE(refusal(r) == errc::unavailable);
-  REQUIRE_THAT(reason(r), Contains("the last member cannot leave"));
+  REQUIRE_THAT(reason(r), ContainsSubstring("the last member cannot leave"));
   ending_world w(3);
   w.cut(0);
   w.run(3s);
@@ -101,7 +101,7 @@ TEST_CASE("a leader that leaves is out of the registry and the configuration, an
   REQUIRE(now.machine->member(id)->left);
   REQUIRE(!now.raft->conf().contains(id));
   w.restart(leader);
-  REQUIRE_THAT(w.end_of(leader)->reason, Contains("has left its cluster"));
+  REQUIRE_THAT(w.end_of(leader)->reason, ContainsSubstring("has left its cluster"));
   w.restart(leader, true);
   REQUIRE(w.run_until_active());
   REQUIRE(w.id(leader) != id);
@@ -116,7 +116,7 @@ TEST_CASE("a node whose leaving is not confirmed in time goes on") {
   };
   const auto r = w.ask(other, wire::leave_cluster{});
   REQUIRE(refusal(r) == errc::indeterminate);
-  REQUIRE_THAT(reason(r), Contains("leaving was not confirmed in time: the node keeps running"));
+  REQUIRE_THAT(reason(r), ContainsSubstring("leaving was not confirmed in time: the node keeps running"));
   w.lose = nullptr;
   REQUIRE(is<wire::lock_granted>(w.ask(other, wire::acquire_lock{"m", "", {}})));
   w.run(5s);
@@ -179,7 +179,7 @@ TEST_CASE("a node has not begun to leave while a client keeps its lock") {
   REQUIRE(w.run_until([&] { return w.answers(leave).over; }));
   REQUIRE(refusal(w.answers(leave).list.front()) == errc::timeout);
   REQUIRE_THAT(reason(w.answers(leave).list.front()),
-               Contains("could not leave the cluster in time and keeps running"));
+               ContainsSubstring("could not leave the cluster in time and keeps running"));
   w.run(10s);
   REQUIRE(!w.end_of(other));
 }
@@ -208,7 +208,7 @@ TEST_CASE("leadership goes to no stranger, to nobody without a vote, and to nobo
   w.kill(to);
   const auto r = w.ask(leader, wire::transfer_leadership{w.name(to)});
   REQUIRE(refusal(r) == errc::timeout);
-  REQUIRE_THAT(reason(r), Contains(w.name(to) + " has not become the leader yet"));
+  REQUIRE_THAT(reason(r), ContainsSubstring(w.name(to) + " has not become the leader yet"));
 }
 
 TEST_CASE("a wish that nobody waits for any more is forgotten, one without a majority is told so") {

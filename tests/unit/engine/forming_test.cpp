@@ -9,7 +9,7 @@ namespace {
 
 using namespace coterie;
 using namespace coterie::test;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 struct forming_world : nodes {
   using nodes::nodes;
@@ -37,10 +37,10 @@ TEST_CASE("a cluster is formed without a seed that never starts, at the word giv
     for (const std::size_t i : {0u, 1u}) REQUIRE(w.forming(i, "waiting for 10.0.0.3:7400"));
     auto refused = w.ask(asked, wire::init_without{{{"10.0.0.9", 7400}}});
     REQUIRE(refusal(refused) == errc::not_found);
-    REQUIRE_THAT(reason(refused), Contains("the seed list is 10.0.0.1:7400, 10.0.0.2:7400, 10.0.0.3:7400"));
+    REQUIRE_THAT(reason(refused), ContainsSubstring("the seed list is 10.0.0.1:7400, 10.0.0.2:7400, 10.0.0.3:7400"));
     refused = w.ask(asked, wire::init_without{{w.at(1 - asked)}});
     REQUIRE(refusal(refused) == errc::bad_argument);
-    REQUIRE_THAT(reason(refused), Contains("is responding"));
+    REQUIRE_THAT(reason(refused), ContainsSubstring("is responding"));
     w.run(20s);
     REQUIRE(w.forming(asked, "waiting for 10.0.0.3:7400"));
 
@@ -129,7 +129,7 @@ TEST_CASE("no cluster is formed without a majority of its seeds") {
   w.run(5s);
   const auto refused = w.ask(0, wire::init_without{{w.at(2), w.at(3), w.at(4)}});
   REQUIRE(refusal(refused) == errc::limit);
-  REQUIRE_THAT(reason(refused), Contains("at most 2 of 5 seeds"));
+  REQUIRE_THAT(reason(refused), ContainsSubstring("at most 2 of 5 seeds"));
   REQUIRE(is<wire::done>(w.ask(0, wire::init_without{{w.at(2), w.at(3)}})));
   w.run(30s);
   REQUIRE(w.forming(0, "2 of 3 seeds are responding, waiting for 10.0.0.5:7400"));
@@ -165,10 +165,10 @@ TEST_CASE("an accepted record whose nodes are gone is told, and erased at the op
 
   auto refused = w.ask(survivor, wire::discard_record{{1, 2}});
   REQUIRE(refusal(refused) == errc::not_found);
-  REQUIRE_THAT(reason(refused), Contains("the one held is " + record.str()));
+  REQUIRE_THAT(reason(refused), ContainsSubstring("the one held is " + record.str()));
   refused = w.ask(gone[0], wire::discard_record{record});
   REQUIRE(refusal(refused) == errc::not_found);
-  REQUIRE_THAT(reason(refused), Contains("none is held"));
+  REQUIRE_THAT(reason(refused), ContainsSubstring("none is held"));
 
   w.hold_disk(survivor);
   const auto call = w.call(survivor, wire::discard_record{record});

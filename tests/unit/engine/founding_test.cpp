@@ -10,7 +10,7 @@ namespace {
 
 using namespace coterie;
 using namespace coterie::test;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 /// Three machines, each a cluster by itself.
 struct singles : nodes {
@@ -197,7 +197,7 @@ TEST_CASE("a node that waits for a place in a cluster that is gone begins anew")
   w.restart(0);
   w.lose = nullptr;
   REQUIRE(w.run_until([&] { return w.end_of(1).has_value(); }, 10s));
-  CHECK_THAT(w.end_of(1)->reason, Contains("no longer exists") && Contains("restart this node"));
+  CHECK_THAT(w.end_of(1)->reason, ContainsSubstring("no longer exists") && ContainsSubstring("restart this node"));
   w.configure(1, {w.address_of(0), w.address_of(1)}, false);
   w.restart(1);
   CHECK(w.run_until([&] { return w.active(0) && w.active(1); }, 60s));

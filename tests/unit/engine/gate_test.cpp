@@ -7,7 +7,7 @@ namespace {
 
 using namespace coterie;
 using namespace coterie::test;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 struct gate_world : active_nodes {
   using active_nodes::active_nodes;
@@ -30,7 +30,7 @@ TEST_CASE("the gate is open while any one voter may fail, and closed as soon as 
   const auto g = w.gate(other);
   REQUIRE(!g.is);
   REQUIRE(g.may_fail == 0);
-  REQUIRE_THAT(g.why, Contains(w.name(dead) + " is not responding"));
+  REQUIRE_THAT(g.why, ContainsSubstring(w.name(dead) + " is not responding"));
   REQUIRE(w.run_until([&] { return expect<wire::status_info>(w.ask(other, wire::get_status{})).may_fail == 0; }));
   w.restart(dead);
   REQUIRE(w.run_until([&] { return w.gate(other).is; }));
@@ -53,14 +53,15 @@ TEST_CASE("a leader that comes after a long election is asked, though gossip has
   w.run(1'500ms);
   anybody_wins = true;
   REQUIRE(w.run_until([&] { return w.answers(gate).over; }));
-  CHECK_THAT(expect<wire::replaceable_info>(w.take_answer(gate)).why, Contains(w.name(silent) + " is not responding"));
+  CHECK_THAT(expect<wire::replaceable_info>(w.take_answer(gate)).why,
+             ContainsSubstring(w.name(silent) + " is not responding"));
 }
 
 TEST_CASE("one or two machines can't do without each of them") {
   for (const std::size_t n : {1, 2}) {
     gate_world w(n);
     REQUIRE(!w.gate(0).is);
-    REQUIRE_THAT(w.gate(0).why, Contains("three machines or more"));
+    REQUIRE_THAT(w.gate(0).why, ContainsSubstring("three machines or more"));
   }
 }
 
@@ -80,7 +81,7 @@ TEST_CASE("while a node stops no other one may go") {
   w.run(100ms);
   const auto g = w.gate(other);
   REQUIRE(!g.is);
-  REQUIRE_THAT(g.why, Contains(w.name(stops) + " is stopping"));
+  REQUIRE_THAT(g.why, ContainsSubstring(w.name(stops) + " is stopping"));
   REQUIRE(w.run_until([&] { return w.end_of(stops).has_value(); }));
   REQUIRE(w.run_until([&] { return w.gate(other).is; }));
 }

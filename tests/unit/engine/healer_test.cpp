@@ -13,7 +13,7 @@ namespace {
 
 using namespace coterie;
 using namespace coterie::test;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 struct heal_world : active_nodes {
   std::size_t leader, hurt;
@@ -186,12 +186,13 @@ TEST_CASE("the end of the log, term and vote can't be healed") {
   SECTION("the last entry") {
     w.rot(w.log().back());
     w.restart(w.hurt);
-    REQUIRE_THAT(w.end_of(w.hurt)->reason, Contains("fails its checksum") && Contains("move it away"));
+    REQUIRE_THAT(w.end_of(w.hurt)->reason,
+                 ContainsSubstring("fails its checksum") && ContainsSubstring("move it away"));
   }
   SECTION("the vote") {
     w.disk(w.hurt).write({disk::put(disk::space::meta, engine::log_meta_key("hard_state"), to_bytes("rot"))}, true);
     w.restart(w.hurt);
-    REQUIRE_THAT(w.end_of(w.hurt)->reason, Contains("term and vote do not decode"));
+    REQUIRE_THAT(w.end_of(w.hurt)->reason, ContainsSubstring("term and vote do not decode"));
   }
 }
 

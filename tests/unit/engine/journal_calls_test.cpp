@@ -10,7 +10,7 @@ namespace {
 
 using namespace coterie;
 using namespace coterie::test;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 struct journal_world : active_nodes {
   explicit journal_world(std::size_t entries = 0) : active_nodes(1) {
@@ -136,7 +136,7 @@ TEST_CASE("an id outside the batch moves nothing and ends it") {
   const auto batch = w.process(1);
   const auto r = w.finish(batch.token, batch.list.front().id + 1);
   REQUIRE(refusal(r) == errc::bad_argument);
-  REQUIRE_THAT(reason(r), Contains("is outside the current batch"));
+  REQUIRE_THAT(reason(r), ContainsSubstring("is outside the current batch"));
   REQUIRE(w.count().cursor == 0);
   REQUIRE(refusal(w.finish(batch.token, batch.list.front().id)) == errc::bad_argument);
   REQUIRE(w.process(1).list.front().id == batch.list.front().id);
@@ -242,7 +242,7 @@ TEST_CASE("what was removed by age before it was processed is told once, as a ga
     const auto last = w.append();
     const auto r = w.ask(0, wire::begin_process{"orders"});
     REQUIRE(refusal(r) == errc::retention_gap);
-    REQUIRE_THAT(reason(r), Contains("3 entries of orders passed the retention period"));
+    REQUIRE_THAT(reason(r), ContainsSubstring("3 entries of orders passed the retention period"));
     REQUIRE(failure_in(r)->first == seen + 1);
     REQUIRE(failure_in(r)->second == last);
     REQUIRE(w.process().list.front().id == last);
@@ -280,7 +280,7 @@ TEST_CASE("a cursor beyond the journal's end says that the cluster was restored,
   for (const std::string name : {"orders", "other"}) {  // one that exists, and one that does not
     const auto r = w.ask(0, wire::begin_process{name});
     REQUIRE(refusal(r) == errc::retention_gap);
-    REQUIRE_THAT(reason(r), Contains("restored from an older state"));
+    REQUIRE_THAT(reason(r), ContainsSubstring("restored from an older state"));
     REQUIRE(expect<wire::entries>(w.ask(0, wire::begin_process{name})).list.empty());
   }
   REQUIRE(w.count().count == 0);

@@ -7,7 +7,7 @@
 using namespace coterie;
 using namespace coterie::test;
 using namespace std::chrono_literals;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 using wire::key_change;
 
 namespace {
@@ -94,7 +94,7 @@ TEST_CASE("who is away is named, and done when it is back") {
   w.restart(2);
   w.say_keys(2);
   REQUIRE(w.run_until([&] { return w[0].look().members->alive_count() == 3; }));
-  CHECK_THAT(w.all(0, key_change::use, "new"), Contains("nothing: c cannot decrypt with the key new"));
+  CHECK_THAT(w.all(0, key_change::use, "new"), ContainsSubstring("nothing: c cannot decrypt with the key new"));
   CHECK(w.files[0].front() == "old");
   CHECK(w.all(0, key_change::install, "new") == "already, already, done");
   CHECK(w.all(0, key_change::use, "new") == "done, done, done");
@@ -105,15 +105,15 @@ TEST_CASE("a key that some lack is used when that is wanted, and one in use is n
   w.files[0].push_back("new");
   w.files[1].push_back("new");
   for (std::size_t i = 0; i < 3; ++i) w.say_keys(i);
-  CHECK_THAT(w.all(2, key_change::use, "new"), Contains("nothing: c cannot decrypt"));
+  CHECK_THAT(w.all(2, key_change::use, "new"), ContainsSubstring("nothing: c cannot decrypt"));
   CHECK(w.all(2, key_change::use, "new", true) == "done, done, refused: it has no such key");
-  CHECK_THAT(w.all(0, key_change::remove, "old"), Contains("nothing: the key old is in use on c"));
+  CHECK_THAT(w.all(0, key_change::remove, "old"), ContainsSubstring("nothing: the key old is in use on c"));
 }
 
 TEST_CASE("keys go only where they are encrypted, and to versions that know what to do") {
   SECTION("without encryption") {
     keyed w(with_encryption(engine::encryption::none));
-    CHECK_THAT(w.all(0, key_change::install, "new"), Contains("done, refused: the connection to it is not"));
+    CHECK_THAT(w.all(0, key_change::install, "new"), ContainsSubstring("done, refused: the connection to it is not"));
     CHECK(w.files[1].size() == 1);
     w.say(0, 1, wire::key_order{7, {key_change::install, secret_text("new"), ""}});
     CHECK(w.files[1].size() == 1);

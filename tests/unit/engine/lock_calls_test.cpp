@@ -10,7 +10,7 @@ namespace {
 
 using namespace coterie;
 using namespace coterie::test;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 struct lock_world : active_nodes {
   using active_nodes::active_nodes;
@@ -64,7 +64,7 @@ TEST_CASE("who only tries is told by whom it is held, who waits so long is told 
   w.run(1s);
   REQUIRE(refusal(w.answers(waited).list.front()) == errc::held);
   REQUIRE_THAT(reason(w.answers(waited).list.front()),
-               Contains("l is held by the owner with fencing token " + std::to_string(fence)));
+               ContainsSubstring("l is held by the owner with fencing token " + std::to_string(fence)));
   // It waits no more: the lock is free when it is given back.
   REQUIRE(is<wire::done>(w.release(0, fence)));
   REQUIRE(w.granted(w.wait(0, 0ms)));
@@ -200,7 +200,7 @@ TEST_CASE("a stopping node tells its waiters, and those that hold") {
   w.call(1, wire::stop_node{});
   REQUIRE(refusal(w.answers(waiter).list.back()) == errc::closed);
   REQUIRE(refusal(w.answers(holder).list.back()) == errc::closed);
-  REQUIRE_THAT(reason(w.answers(holder).list.back()), Contains("m is being released"));
+  REQUIRE_THAT(reason(w.answers(holder).list.back()), ContainsSubstring("m is being released"));
   REQUIRE(refusal(w.ask(1, wire::acquire_lock{"n", "", {}})) == errc::closed);
   // A client that gives its lock back lets the node go at once.
   w.call(1, wire::release_lock{"m", w.fence(holder)});

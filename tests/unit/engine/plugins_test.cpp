@@ -9,7 +9,7 @@
 using namespace coterie;
 using namespace coterie::test;
 using namespace std::chrono_literals;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 using wire::plugin_map;
 
 namespace {
@@ -74,7 +74,7 @@ TEST_CASE("what a node can't start with is named") {
   CHECK(engine::check_plugins({{"", "1"}}).error().code == errc::bad_name);
   const auto version = engine::check_plugins({{"search", std::string(256, '1')}});
   CHECK(version.error().code == errc::bad_name);
-  CHECK_THAT(version.error().message, Contains("search"));
+  CHECK_THAT(version.error().message, ContainsSubstring("search"));
   plugin_map many;
   for (int i = 0; i < 1'000; ++i) many["p" + std::to_string(i)] = "1";
   CHECK(engine::check_plugins(many));
@@ -99,10 +99,10 @@ TEST_CASE("a node that comes back with other plugins is one event, and a warning
     CHECK(told[0].kind == "components.differ");
     CHECK(told[0].fields.at("node") == "c");
     CHECK(told[0].fields.at("differences") == "index 3 (here none), search 2.0 (here 1.0), no mail (here 1.0)");
-    CHECK_THAT(w.warnings(i), Contains("plugins differ on c: index 3 (here none)"));
+    CHECK_THAT(w.warnings(i), ContainsSubstring("plugins differ on c: index 3 (here none)"));
     CHECK(w.status(i).counters.at("setup.other_components") == 1);
   }
-  CHECK_THAT(w.warnings(2), Contains("on a, b: mail 1.0 (here none)"));
+  CHECK_THAT(w.warnings(2), ContainsSubstring("on a, b: mail 1.0 (here none)"));
   const auto all = expect<wire::plugins_info>(w.ask(0, wire::get_plugins{}));
   REQUIRE(all.sets.size() == 2);
   CHECK(all.sets[0].nodes == std::vector<std::string>{"a", "b"});
@@ -124,7 +124,7 @@ TEST_CASE("who has no plugins says so when somebody has some, and nobody speaks 
   REQUIRE(w.run_until([&] { return w.sees_alive(0, 1); }));
   w.run(2s);
   CHECK(w.events(0, "components.differ").size() == 1);
-  CHECK_THAT(w.warnings(1), Contains("on a, c: no mail (here 1.0)"));
+  CHECK_THAT(w.warnings(1), ContainsSubstring("on a, c: no mail (here 1.0)"));
   CHECK(expect<wire::plugins_info>(w.ask(0, wire::get_plugins{})).silent.empty());
 }
 
@@ -136,10 +136,10 @@ TEST_CASE("a difference is told even when nobody says which it is") {
   };
   w.equip(1, new_ones);
   REQUIRE(w.run_until([&] { return w.events(0, "components.differ").size() == 1; }, 5s));
-  CHECK_THAT(w.warnings(0), Contains("on b: 2 plugins (here 2), names not received yet"));
+  CHECK_THAT(w.warnings(0), ContainsSubstring("on b: 2 plugins (here 2), names not received yet"));
   w.lose = nullptr;
   w.run(1s);
-  CHECK_THAT(w.warnings(0), Contains("on b: index 3"));
+  CHECK_THAT(w.warnings(0), ContainsSubstring("on b: index 3"));
   CHECK(w.events(0, "components.differ").size() == 1);
 }
 
@@ -183,11 +183,12 @@ TEST_CASE("a node with other plugins stays passive, says why, and goes on when n
   REQUIRE(w.run_until([&] { return w.sees_alive(0, 2) && w.active_by_log(0).size() == 2; }));
   w.run(10s);
   CHECK(w.status(2).state == wire::node_phase::passive);
-  CHECK_THAT(w.warnings(2), Contains("stays passive") && Contains("is active with mail 1.0 (here none)"));
+  CHECK_THAT(w.warnings(2),
+             ContainsSubstring("stays passive") && ContainsSubstring("is active with mail 1.0 (here none)"));
   CHECK(w.logged(2, "stays passive") == 1);
   const auto refused = w.ask(2, wire::activate_node{});
   CHECK(refusal(refused) == errc::unavailable);
-  CHECK_THAT(reason(refused), Contains("its plugins differ from those of an active node"));
+  CHECK_THAT(reason(refused), ContainsSubstring("its plugins differ from those of an active node"));
 
   SECTION("the others are upgraded, too") {
     w.equip(1, new_ones);
@@ -223,7 +224,7 @@ TEST_CASE("a refusal to activate waits for the names of the plugins, but not for
   const bool told = GENERATE(true, false);
   if (told) w.lose = nullptr;
   REQUIRE(w.run_until([&] { return w.answers(call).over; }, 2s));
-  CHECK_THAT(reason(w.take_answer(call)), Contains(told ? "mail 1.0 (here none)" : "names not received yet"));
+  CHECK_THAT(reason(w.take_answer(call)), ContainsSubstring(told ? "mail 1.0 (here none)" : "names not received yet"));
 }
 
 TEST_CASE("of two halves that differ one is active, and the other one when that is gone") {
@@ -297,7 +298,7 @@ TEST_CASE("a node that lost its session comes back to what became active meanwhi
   REQUIRE(w.run_until([&] { return w.status(0).state == wire::node_phase::passive; }, 30s));
   w.run(2s);
   CHECK(w.active_by_log(1) == std::set<std::size_t>{1, 2});
-  CHECK_THAT(w.warnings(0), Contains("stays passive"));
+  CHECK_THAT(w.warnings(0), ContainsSubstring("stays passive"));
 }
 
 // ---- the shared home -----------------------------------------------------------------------------------------------
@@ -316,8 +317,8 @@ TEST_CASE("nodes that see different shared homes are named, until they see the s
   look();
   w.run(2s);
   CHECK(w.events(0, "home").size() == 1);
-  CHECK_THAT(w.warnings(0), Contains("the shared home /mnt/shop is a different directory on c"));
-  CHECK_THAT(w.warnings(2), Contains("is a different directory on a, b"));
+  CHECK_THAT(w.warnings(0), ContainsSubstring("the shared home /mnt/shop is a different directory on c"));
+  CHECK_THAT(w.warnings(2), ContainsSubstring("is a different directory on a, b"));
   CHECK(w.status(2).counters.at("setup.other_shared_home") == 2);
   see(2, one);
   w.run(2s);
@@ -326,10 +327,10 @@ TEST_CASE("nodes that see different shared homes are named, until they see the s
 
   w.tell(1, engine::shared_home_seen{{}, "it can't be read"});
   w.run(1s);
-  CHECK_THAT(w.warnings(1), Contains("the shared home /mnt/shop: it can't be read"));
+  CHECK_THAT(w.warnings(1), ContainsSubstring("the shared home /mnt/shop: it can't be read"));
   CHECK(w.warnings(0).empty());
   w.run(30s);
-  CHECK_THAT(w.warnings(0), Contains("it is not responding"));
+  CHECK_THAT(w.warnings(0), ContainsSubstring("it is not responding"));
   CHECK(w.is_active(0));
   CHECK(w.logged(0, "it is not responding") == 1);
   look();

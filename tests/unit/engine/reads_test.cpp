@@ -11,7 +11,7 @@ namespace {
 
 using namespace coterie;
 using namespace coterie::test;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 wire::add_job job(std::string id, std::string runner, duration every = 1h) {
   wire::add_job r;
@@ -65,7 +65,7 @@ TEST_CASE("jobs are listed all, by id or by runner, with whether anybody can run
   for (const wire::request& r : {wire::request(wire::list_jobs{"none", ""}), wire::request(wire::job_history{"none"}),
                                  wire::request(wire::list_jobs{"one", "mail"})}) {
     REQUIRE(refusal(w.ask(0, r)) == errc::not_found);
-    REQUIRE_THAT(reason(w.ask(0, r)), Contains("see coterie job list"));
+    REQUIRE_THAT(reason(w.ask(0, r)), ContainsSubstring("see coterie job list"));
   }
 }
 
@@ -155,7 +155,7 @@ TEST_CASE("a stale read needs no quorum and says how old it may be") {
     CHECK(*old.as_of->age <= 13s);
     const auto no = stale(cut, {500ms});
     CHECK(refusal(no) == errc::unavailable);
-    CHECK_THAT(reason(no), Contains("maximum age is 500 ms"));
+    CHECK_THAT(reason(no), ContainsSubstring("maximum age is 500 ms"));
     CHECK(is<wire::lock_list>(stale(cut, {1h})));
     CHECK(refusal(w.ask(cut, wire::count_journal{"orders", {500ms}})) == errc::unavailable);
     w.cut(cut, false);
@@ -178,7 +178,7 @@ TEST_CASE("a stale read needs no quorum and says how old it may be") {
     const auto unknown = expect<wire::lock_list>(stale(cut));
     CHECK(unknown.locks.size() == 1);
     CHECK_FALSE(unknown.as_of->age);
-    CHECK_THAT(reason(stale(cut, {1h})), Contains("has not reached a quorum"));
+    CHECK_THAT(reason(stale(cut, {1h})), ContainsSubstring("has not reached a quorum"));
   }
 }
 
@@ -250,7 +250,7 @@ TEST_CASE("a read that is not confirmed although there is a majority runs into i
   };
   const auto r = w.ask(other, wire::wait_visible{});
   REQUIRE(refusal(r) == errc::timeout);
-  REQUIRE_THAT(reason(r), Contains("was not confirmed in time"));
+  REQUIRE_THAT(reason(r), ContainsSubstring("was not confirmed in time"));
   // Repeated until it gets through.
   const auto id = w.call(other, wire::wait_visible{});
   w.run(1s);
@@ -278,7 +278,7 @@ TEST_CASE("reads that nobody waits for are forgotten, and only so many wait") {
   const auto one = w.call(0, wire::list_locks{}), two = w.call(0, wire::list_jobs{});
   const auto r = w.ask(0, wire::wait_visible{});
   REQUIRE(refusal(r) == errc::limit);
-  REQUIRE_THAT(reason(r), Contains("too many reads"));
+  REQUIRE_THAT(reason(r), ContainsSubstring("too many reads"));
   w.cancel(0, one);
   REQUIRE(w.run_until_active());
   REQUIRE(w.answers(one).list.empty());
@@ -363,11 +363,11 @@ TEST_CASE("who waits for members in vain is told how far it came") {
   w.cut(0);
   auto r = w.ask(0, wire::wait_members{3});
   REQUIRE(refusal(r) == errc::timeout);
-  REQUIRE_THAT(reason(r), Contains("of 3 members are alive, and the cluster is not formed"));
+  REQUIRE_THAT(reason(r), ContainsSubstring("of 3 members are alive, and the cluster is not formed"));
   w.cut(0, false);
   REQUIRE(w.run_until_active());
   r = w.ask(0, wire::wait_members{4});
-  REQUIRE_THAT(reason(r), Contains("3 of 4 members are alive: see coterie status"));
+  REQUIRE_THAT(reason(r), ContainsSubstring("3 of 4 members are alive: see coterie status"));
   engine::options o;
   o.gossip_only = true;
   nodes g(2, o);

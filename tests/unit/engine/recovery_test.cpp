@@ -12,7 +12,7 @@ namespace {
 
 using namespace coterie;
 using namespace coterie::engine;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 constexpr std::uint64_t hi = 7, lo = 8;
 
@@ -54,8 +54,8 @@ std::string refusal(const disk::image& image, bool rejoin = false) {
 void require_damaged(const disk::image& image, const std::string& what) {
   const auto text = refusal(image);
   INFO(text);
-  REQUIRE_THAT(text, Contains("the data directory is damaged: " + what));
-  REQUIRE_THAT(text, Contains("move it away and start with an empty one"));
+  REQUIRE_THAT(text, ContainsSubstring("the data directory is damaged: " + what));
+  REQUIRE_THAT(text, ContainsSubstring("move it away and start with an empty one"));
 }
 
 }  // namespace
@@ -289,7 +289,7 @@ TEST_CASE("an identity that has ended says so, and --rejoin takes a new one and 
     auto image = used();
     const auto mark = mark_ended(why);
     set(image.meta, as_text(mark.key), copy(mark.value.view()));
-    REQUIRE_THAT(refusal(image), Contains(text) && Contains("--rejoin"));
+    REQUIRE_THAT(refusal(image), ContainsSubstring(text) && ContainsSubstring("--rejoin"));
 
     const auto again = recover(image, hi, lo, true);
     REQUIRE(again);

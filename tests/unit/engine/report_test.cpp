@@ -10,7 +10,7 @@ namespace {
 
 using namespace coterie;
 using namespace coterie::test;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 struct report_world : nodes {
   using nodes::nodes;
@@ -473,12 +473,12 @@ TEST_CASE("tags are changed at run time, and every node hears of it once") {
 
   auto refused = w.ask(w.victim, wire::set_tags{{{"note", std::string(600, 'x')}}, {}});
   REQUIRE(refusal(refused) == errc::limit);
-  REQUIRE_THAT(reason(refused), Contains("at most 512"));
+  REQUIRE_THAT(reason(refused), ContainsSubstring("at most 512"));
   swim::tag_map many;
   for (int i = 0; i < 100; ++i) many[std::to_string(i)] = "x";
   refused = w.ask(w.victim, wire::set_tags{many, {}});
   REQUIRE(refusal(refused) == errc::limit);
-  REQUIRE_THAT(reason(refused), Contains("use fewer tags"));
+  REQUIRE_THAT(reason(refused), ContainsSubstring("use fewer tags"));
   REQUIRE(refusal(w.ask(w.victim, wire::set_tags{{{"", "x"}}, {}})) == errc::bad_argument);
   REQUIRE(all_see({{"zone", "c"}}));
 

@@ -63,7 +63,7 @@ TEST_CASE("a non-voter keeps its vote, with a warning, until a member can take i
   w.run(2s);
   CHECK(writes(w, 0));
   CHECK_THAT(expect<wire::status_info>(w.ask(0, wire::get_status{})).warnings.at(0),
-             Catch::Matchers::Contains("a is a non-voter but still has a vote"));
+             Catch::Matchers::ContainsSubstring("a is a non-voter but still has a vote"));
   const auto server = w.add("server");
   CHECK(w.run_until([&] { return w.leader() == server; }));
 }

@@ -9,7 +9,7 @@
 #include "render/metrics.hpp"
 
 using namespace coterie;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 
 namespace {
 
@@ -64,27 +64,28 @@ TEST_CASE("metrics have Prometheus' names and units, and texts stay texts") {
   all.members[1].name = "b\\";
   all.members[1].rtt_ms = 0.25;
   const auto text = render::metrics(status(), all);
-  CHECK_THAT(text, Contains("# TYPE coterie_raft_elections_won_total counter\ncoterie_raft_elections_won_total 2\n"));
-  CHECK_THAT(text, Contains("coterie_datagram_undecodable_total 3\n"));
-  CHECK_THAT(text, Contains("coterie_genesis_promises_not_used_total 4\n"));
-  CHECK_THAT(text, Contains("coterie_promises_not_used_total 4\n"));
-  CHECK_THAT(text, Contains("coterie_longest_turn_seconds 1.5\n"));
-  CHECK_THAT(text, Contains("coterie_node_state{state=\"passive\"} 1\n"));
-  CHECK_THAT(text, Contains("coterie_members{state=\"alive\"} 2\n"));
-  CHECK_THAT(text, Contains("coterie_passive_members 1\n"));
-  CHECK_THAT(text, Contains("coterie_round_trip_seconds{member=\"b\\\\\"} 0.00025\n"));
-  CHECK_THAT(text, Contains("coterie_node_info{node=\"a\\\"\\n\",cluster=\"shop\""));
-  CHECK_THAT(text, Contains("coterie_leads 0\n"));
+  CHECK_THAT(
+      text, ContainsSubstring("# TYPE coterie_raft_elections_won_total counter\ncoterie_raft_elections_won_total 2\n"));
+  CHECK_THAT(text, ContainsSubstring("coterie_datagram_undecodable_total 3\n"));
+  CHECK_THAT(text, ContainsSubstring("coterie_genesis_promises_not_used_total 4\n"));
+  CHECK_THAT(text, ContainsSubstring("coterie_promises_not_used_total 4\n"));
+  CHECK_THAT(text, ContainsSubstring("coterie_longest_turn_seconds 1.5\n"));
+  CHECK_THAT(text, ContainsSubstring("coterie_node_state{state=\"passive\"} 1\n"));
+  CHECK_THAT(text, ContainsSubstring("coterie_members{state=\"alive\"} 2\n"));
+  CHECK_THAT(text, ContainsSubstring("coterie_passive_members 1\n"));
+  CHECK_THAT(text, ContainsSubstring("coterie_round_trip_seconds{member=\"b\\\\\"} 0.00025\n"));
+  CHECK_THAT(text, ContainsSubstring("coterie_node_info{node=\"a\\\"\\n\",cluster=\"shop\""));
+  CHECK_THAT(text, ContainsSubstring("coterie_leads 0\n"));
 }
 
 TEST_CASE("an alert sees the first event: what is counted is there before, as 0") {
   const auto text = render::metrics({}, {});
-  CHECK_THAT(text, Contains("\ncoterie_job_runs_failed_total 0\n"));
-  CHECK_THAT(text, Contains("\ncoterie_control_closed_total 0\n"));
-  CHECK_THAT(text, Contains("\ncoterie_gossip_probes_total 0\n"));
-  CHECK_THAT(text, Contains("\ncoterie_probes_total 0\n"));
-  CHECK_THAT(text, Contains("\ncoterie_members{state=\"failed\"} 0\n"));
-  CHECK_THAT(text, Contains("\ncoterie_longest_turn_seconds 0\n"));
+  CHECK_THAT(text, ContainsSubstring("\ncoterie_job_runs_failed_total 0\n"));
+  CHECK_THAT(text, ContainsSubstring("\ncoterie_control_closed_total 0\n"));
+  CHECK_THAT(text, ContainsSubstring("\ncoterie_gossip_probes_total 0\n"));
+  CHECK_THAT(text, ContainsSubstring("\ncoterie_probes_total 0\n"));
+  CHECK_THAT(text, ContainsSubstring("\ncoterie_members{state=\"failed\"} 0\n"));
+  CHECK_THAT(text, ContainsSubstring("\ncoterie_longest_turn_seconds 0\n"));
 }
 
 TEST_CASE("every metric has a help text that no other metric shares") {
@@ -93,8 +94,8 @@ TEST_CASE("every metric has a help text that no other metric shares") {
   wire::member_list all;
   all.members.emplace_back().rtt_ms = 1;
   const auto text = render::metrics(s, all, std::vector<wire::queue_info>(1), std::vector<wire::job_success>(1));
-  CHECK_THAT(text, Contains("# HELP coterie_raft_elections_won_total Raft elections that this node won\n"));
-  CHECK_THAT(text, Contains("# HELP coterie_probes_total Alias of coterie_gossip_probes_total\n"));
+  CHECK_THAT(text, ContainsSubstring("# HELP coterie_raft_elections_won_total Raft elections that this node won\n"));
+  CHECK_THAT(text, ContainsSubstring("# HELP coterie_probes_total Alias of coterie_gossip_probes_total\n"));
 
   constexpr std::string_view marker = "# HELP ";
   std::set<std::string> help_texts;
@@ -116,7 +117,7 @@ TEST_CASE("a dead member and its successor of the same name are one series, by t
   all.members[1].rtt_ms = 0.5;
   const auto text = render::metrics(status(), all);
   const std::string series = "coterie_round_trip_seconds{member=\"c\"}";
-  CHECK_THAT(text, Contains(series + " 0.0005\n"));
+  CHECK_THAT(text, ContainsSubstring(series + " 0.0005\n"));
   CHECK(text.find(series) == text.rfind(series));
 }
 
@@ -124,9 +125,11 @@ TEST_CASE("each queue has its metrics, in seconds, and its totals as counters") 
   const wire::queue_info q{
       .name = "mail", .due = 1, .behind = 2, .later = 4, .oldest = std::chrono::milliseconds(1'500), .totals = {9, 2}};
   const auto text = render::metrics({}, {}, {q, {.name = "a\""}});
-  CHECK_THAT(text, Contains("coterie_queue_length{queue=\"mail\"} 7\ncoterie_queue_length{queue=\"a\\\"\"} 0\n"));
-  CHECK_THAT(text, Contains("coterie_queue_oldest_seconds{queue=\"mail\"} 1.5\n"));
-  CHECK_THAT(text, Contains("# TYPE coterie_queue_done_total counter\ncoterie_queue_done_total{queue=\"mail\"} 2\n"));
+  CHECK_THAT(text,
+             ContainsSubstring("coterie_queue_length{queue=\"mail\"} 7\ncoterie_queue_length{queue=\"a\\\"\"} 0\n"));
+  CHECK_THAT(text, ContainsSubstring("coterie_queue_oldest_seconds{queue=\"mail\"} 1.5\n"));
+  CHECK_THAT(
+      text, ContainsSubstring("# TYPE coterie_queue_done_total counter\ncoterie_queue_done_total{queue=\"mail\"} 2\n"));
 }
 
 TEST_CASE("of many queues the page has those that need a person") {

@@ -6,7 +6,7 @@
 
 using namespace coterie;
 using namespace coterie::runtime;
-using Catch::Matchers::Contains;
+using Catch::Matchers::ContainsSubstring;
 using std::chrono::hours;
 
 namespace {
@@ -28,8 +28,8 @@ std::string kept(const secure::certified& present, const secure::certified& foun
 TEST_CASE("a node keeps a certificate that is valid until the next one is") {
   const auto present = valid(-hours(9), hours(99)), next = valid(hours(1), hours(999)),
              old = valid(-hours(9), -hours(1));
-  CHECK_THAT(kept(present, next), Contains("/etc/a.pem is not valid before 20"));
-  CHECK_THAT(kept(present, old), Contains("/etc/a.pem expired on 20"));
+  CHECK_THAT(kept(present, next), ContainsSubstring("/etc/a.pem is not valid before 20"));
+  CHECK_THAT(kept(present, old), ContainsSubstring("/etc/a.pem expired on 20"));
   CHECK(kept(present, valid(-hours(1), hours(999))) == "");
   CHECK(kept(old, next) == "");
   CHECK(kept(next, next) == "");
@@ -42,7 +42,7 @@ TEST_CASE("people hear of a certificate that others refuse") {
     return warnings_of({nullptr, std::move(c)}, driver_options{}, now);
   };
   REQUIRE(warnings(valid(hours(1), hours(24 * 99))).size() == 1);
-  CHECK_THAT(warnings(valid(hours(1), hours(24 * 99))).front(), Contains("is not valid before 20"));
-  CHECK_THAT(warnings(valid(-hours(9), hours(24 * 9))).front(), Contains("of this node expires on 20"));
+  CHECK_THAT(warnings(valid(hours(1), hours(24 * 99))).front(), ContainsSubstring("is not valid before 20"));
+  CHECK_THAT(warnings(valid(-hours(9), hours(24 * 9))).front(), ContainsSubstring("of this node expires on 20"));
   CHECK(warnings(valid(-hours(9), hours(24 * 99))).empty());
 }
