@@ -112,8 +112,8 @@ constexpr auto all_shapes = std::to_array<shape>({
      "queue:string id:integer fence:fence complete?:boolean result?:string result_hex?:string"},
     {"transaction",
      "A transaction. If all conditions in `if` are met, the operations in `then` are applied atomically under one "
-     "revision, together with the changes to queues and journals.",
-     "if?:[condition] then?:[change] enqueue?:[transaction_entry] append?:[transaction_append] "
+     "revision, together with the changes to queues and journals. With such changes, `then` may be empty.",
+     "if?:[condition] then:[change] enqueue?:[transaction_entry] append?:[transaction_append] "
      "delivery?:transaction_delivery"},
     {"transaction_done",
      "A committed transaction. `result` comes from the last operation: a counter's new value, or the number of "

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/limit_kind.hpp"
+#include "base/traceparent.hpp"
 #include "base/utf8.hpp"
 #include "machine/due.hpp"
 
@@ -518,16 +519,6 @@ result<void> check_name(std::string_view what, std::string_view name) {
 result<void> check_journal(std::string_view name, std::string_view what) { return check_identifier(name, what, false); }
 
 result<void> check_queue(std::string_view name) { return check_identifier(name, "queue", true); }
-
-bool is_traceparent(std::string_view text) {
-  constexpr std::string_view pattern = "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx";
-  const auto fits = [](char c, char p) {
-    return p == '-' ? c == '-' : (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
-  };
-  const auto is_zero = [](std::string_view id) { return id.find_first_not_of('0') == id.npos; };
-  return std::equal(text.begin(), text.end(), pattern.begin(), pattern.end(), fits) && !text.starts_with("ff") &&
-         !is_zero(text.substr(3, 32)) && !is_zero(text.substr(36, 16));
-}
 
 void fit_to_limits(entry_end& e, const limits& max) {
   if (e.pause) e.pause = std::clamp(*e.pause, milliseconds(0), max.queue_span_max);

@@ -17,8 +17,6 @@ result<void> check_journal(std::string_view name, std::string_view what = "journ
 /// Accepts 1 to 255 characters from [a-z0-9_.-]. The name may also need a feature level; see queue_level().
 result<void> check_queue(std::string_view name);
 result<void> check(const command_body&, const limits&);
-/// Returns true for a `traceparent` of W3C Trace Context.
-bool is_traceparent(std::string_view);
 /// Shortens the message and the backoff of a worker's outcome, which must never be refused.
 void fit_to_limits(entry_end&, const limits&);
 /// At most so many bytes of it, and no part of a character.

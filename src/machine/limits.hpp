@@ -63,7 +63,8 @@ struct limits {
   std::size_t kv_keys_by_prefix = 10'000;                       ///< that one step removes
   milliseconds kv_lasts_max{10LL * 366 * 24 * 3'600'000};
 
-  std::size_t queues = 1'000, items_per_add = 10'000, queue_message_bytes = 1u << 20, error_bytes = 1'000;
+  std::size_t queues = 1'000, items_per_add = 10'000, queue_message_bytes = max_queue_message_bytes,
+              error_bytes = 1'000;
   std::size_t queue_keys = 1'000'000;  ///< of all queues together; from level 5 on, of one (queue_table::key_room)
   std::size_t queue_places = 1'000;    ///< entries of one queue that a node does at a time
   std::size_t queue_attempts = 1'000'000;
@@ -72,7 +73,7 @@ struct limits {
   /// Cards in memory: of each priority of a queue, behind the head of a group, and behind all heads of a queue.
   std::size_t line_cards = 1'000, group_cards = 8, behind_cards = 4'000;
   std::size_t groups = 100'000;  ///< that a queue has begun; no further one begins
-  std::size_t result_bytes = 65'536;
+  std::size_t result_bytes = max_result_bytes;
   /// A queue keeps this many finished entries, with this total size. Beyond that, it evicts the oldest.
   std::uint64_t finished_entries = 1'000'000, finished_bytes = 1u << 30;
   std::size_t entries_per_change = 1'000;

@@ -24,6 +24,7 @@ namespace coterie::machine {
 using milliseconds = std::chrono::milliseconds;
 
 inline constexpr std::size_t priorities = 10;
+inline constexpr std::size_t max_queue_message_bytes = 1u << 20, max_result_bytes = 65'536;
 
 struct queue_options {
   std::uint32_t attempts = 10;

@@ -1,9 +1,9 @@
 // Queues, and what they have put aside. Their workers are in work_kinds.cpp.
 #include <fmt/format.h>
 
+#include "base/traceparent.hpp"
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
-#include "machine/check.hpp"
 #include "render/items.hpp"
 #include "render/queue_fields.hpp"
 
@@ -12,7 +12,7 @@ namespace coterie::gateway {
 namespace {
 
 /// W3C Trace Context requires that an invalid header is ignored.
-std::string traceparent_of(const request& r) { return machine::is_traceparent(r.traceparent) ? r.traceparent : ""; }
+std::string traceparent_of(const request& r) { return is_traceparent(r.traceparent) ? r.traceparent : ""; }
 
 machine::queue_item single_item(exchange& x) {
   return x.query.parse(render::queue_item_fields, {.message = std::move(x.asked.body),

@@ -7,7 +7,6 @@
 
 #include "commands.hpp"
 #include "commands/queue_environment.hpp"
-#include "machine/limits.hpp"
 #include "node/restarts.hpp"
 #include "shell/output.hpp"
 #include "shell/text.hpp"
@@ -77,8 +76,7 @@ void add_queue_and_journal_parts(const kv_step_options& parts, machine::step_kv&
   if (!parts.completes && !parts.if_current) return;
   step.delivery = inherited_delivery(parts.completes ? "--complete" : "--if-current");
   step.delivery->completes = parts.completes;
-  step.delivery->result =
-      parts.result == "-" ? read_standard_input("result", machine::limits{}.result_bytes) : parts.result;
+  step.delivery->result = parts.result == "-" ? read_standard_input("result", machine::max_result_bytes) : parts.result;
 }
 
 }  // namespace

@@ -11,7 +11,6 @@
 #include "commands/line_import.hpp"
 #include "commands/queue_entries.hpp"
 #include "commands/queue_environment.hpp"
-#include "machine/limits.hpp"
 #include "shell/text.hpp"
 
 namespace coterie::command {
@@ -156,7 +155,7 @@ int queue_add(const common& c, const std::string& name, const queue_add_options&
                         "argument '-', which reads one entry per line from standard input");
   const bool needs_control = o.wait || item.binary || item.handler_timeout != ms(0) || !item.traceparent.empty();
   if (item.binary && item.message == "-")
-    item.message = read_standard_input("message", machine::limits{}.queue_message_bytes);
+    item.message = read_standard_input("message", machine::max_queue_message_bytes);
   inherit_traceparent(item);
   auto node = needs_control ? connect_for_queue_control(c) : connect_for_queues(c);
   if (o.wait) return add_and_wait(c, node, {name, {item}}, o.max_wait);

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "machine/check.hpp"
+#include "base/traceparent.hpp"
 #include "shell/errors.hpp"
 
 namespace coterie::command {
@@ -45,7 +45,7 @@ machine::delivery_guard inherited_delivery(const char* needed_by) {
 }
 
 void inherit_traceparent(machine::queue_item& item) {
-  if (auto value = environment_value("TRACEPARENT"); item.traceparent.empty() && machine::is_traceparent(value))
+  if (auto value = environment_value("TRACEPARENT"); item.traceparent.empty() && is_traceparent(value))
     item.traceparent = std::move(value);
 }
 

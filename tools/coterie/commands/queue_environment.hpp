@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "machine/kv_types.hpp"
+#include "wire/kv_requests.hpp"
 #include "wire/queue_requests.hpp"
 
 namespace coterie::command {

@@ -9,7 +9,6 @@
 #include <fmt/format.h>
 
 #include "commands/queue_environment.hpp"
-#include "machine/limits.hpp"
 
 namespace coterie::command {
 
@@ -26,7 +25,7 @@ void queue_task::begin(const queue_work_options& o, const std::filesystem::path&
   s.environment = delivery_environment(o.name, entry_, socket);
   command_.emplace(std::move(s), line, w, output);
   // The extra byte lets the cluster discard an oversized result instead of storing a part of it.
-  if (o.stores_result) command_->capture_output(machine::limits{}.result_bytes + 1);
+  if (o.stores_result) command_->capture_output(machine::max_result_bytes + 1);
 }
 
 void queue_task::renew(clock_pair until) {
