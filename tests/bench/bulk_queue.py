@@ -3,13 +3,15 @@
 
 usage: COTERIE=build/tools/coterie/coterie tests/bench/bulk_queue.py [COUNT]
 
-COUNT defaults to a million entries of 100 bytes. Adding and rejecting them is not measured, and takes a few minutes. Each node has two bystanders,
+COUNT defaults to a million entries of 100 bytes. Adding and rejecting them is not measured, and takes about a minute. Each node has two bystanders,
 one with a client session and one without. Each holds a lock with the default TTL and makes a fenced write every 100 ms. The exit status is 1 if a
 count is wrong or a bystander loses its lock."""
 
-import asyncio
 import contextlib
+import itertools
+import json
 import pathlib
+import secrets
 import sys
 import tempfile
 import threading
@@ -22,20 +24,34 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "tests/integration"), str(ROOT / "src/clients/python")]
 
 import coterie  # noqa: E402
+from api import door  # noqa: E402
 from nodes import check, cluster, finish, same  # noqa: E402
 
 NODES, QUEUE, BATCH, TIMEOUT = "abc", "bulk", 1_000, 120
 
 
-async def add_dead_letters(node: pathlib.Path, count: int) -> None:
-    async with coterie.aio.connect(node, timeout=TIMEOUT, session_ttl=TIMEOUT) as client:
-        queue = client.queue(QUEUE)
-        await queue.configure(coterie.QueueOptions(most_entries=count))
-        async with queue.work(BATCH) as worker:
-            for first in range(0, count, BATCH):
-                ids = await queue.add_all([f"{number:0100}" for number in range(first, min(first + BATCH, count))], key="")
-                tasks = [await worker.take() for _ in ids]
-                await asyncio.gather(*(task.reject("the database is down") for task in tasks if task))
+def add_dead_letters(node: pathlib.Path, count: int) -> None:
+    """Uses the session protocol directly, because a client's worker would take several times as long."""
+    connection, sequence, headers = door(node / "api.sock").connect(), itertools.count(1), {}
+
+    def call(method: str, path: str, body: dict | None = None, writes: bool = True) -> dict:
+        number = next(sequence)
+        numbered = {"Coterie-Sequence": f"{number} {number - 1} 0"} if writes else {}
+        connection.request(method, f"/v1/{path}", None if body is None else json.dumps(body), headers | numbered)
+        response = connection.getresponse()
+        text = response.read()
+        assert response.status < 300, text
+        return json.loads(text or "{}")
+
+    headers["Coterie-Session"] = call("POST", "sessions", {"key": secrets.token_hex(16), "ttl_ms": 60_000}, writes=False)["handle"]
+    call("PUT", f"queues/{QUEUE}", {"most_entries": count})
+    call("PUT", f"session/queues/{QUEUE}?concurrency={BATCH}")
+    for first in range(0, count, BATCH):
+        call("POST", "session/renew", {}, writes=False)
+        call("POST", f"queues/{QUEUE}?batch=true", {"entries": [{"message": f"{n:0100}"} for n in range(first, min(first + BATCH, count))]})
+        while tickets := call("POST", "session/poll", {}, writes=False)["tickets"]:
+            call("POST", f"session/entries/{QUEUE}", {"results": [{"ticket": t, "what": "reject", "message": "the database is down"} for t in tickets]})
+    call("POST", "session/close", {"started": []}, writes=False)
 
 
 def write_until(stop: threading.Event, client: coterie.Cluster, hold: coterie.Hold) -> float:
@@ -73,7 +89,7 @@ def main(count: int) -> None:
         if not check("three nodes are ready", nodes.all_ready()):
             return
         follower = nodes.folder / NODES.replace(nodes.leader(), "")[0]
-        asyncio.run(add_dead_letters(follower, count))
+        add_dead_letters(follower, count)
         queue = cleanup.enter_context(coterie.connect(follower, timeout=TIMEOUT)).queue(QUEUE)
         clients = [cleanup.enter_context(coterie.connect(nodes.folder / node, sessions=sessions)) for node in NODES for sessions in (True, False)]
         bystanders = [(client, client.lock(f"bystander-{number}")) for number, client in enumerate(clients)]
