@@ -30,9 +30,9 @@ if is_variable('coterie_command')
   test('chaos_read_errors', files('read_errors.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 300)
   test('chaos_first_packet', files('first_packet.py'), suite: 'chaos', env: chaos_env, depends: [coterie_command, chaos_shim], timeout: 180)
   chaos_wire = executable('chaos_wire', 'sites/wire.cpp', override_options: quickly_compiled)
-  test('chaos_sites', files('sites/run.py'), suite: 'chaos', env: chaos_env + {'CHAOS_WIRE': chaos_wire.full_path()}, args: ['--short', 'placement', 'far_leader', 'cut_off'],
+  test('chaos_sites', files('sites/run.py'), suite: 'long', env: chaos_env + {'CHAOS_WIRE': chaos_wire.full_path()}, args: ['--short', 'placement', 'far_leader', 'cut_off'],
     depends: chaos_needs + chaos_wire, is_parallel: false, priority: -1, timeout: 400)
-  test('chaos_membership_hour', files('membership_hour.py'), suite: 'chaos', env: {'COTERIE': coterie_command.full_path()}, args: ['--minutes', '1'],
+  test('chaos_membership_hour', files('membership_hour.py'), suite: 'long', env: {'COTERIE': coterie_command.full_path()}, args: ['--minutes', '1'],
     depends: coterie_command, is_parallel: false, priority: -1, timeout: 180)
   service_host = executable('service_host', 'service_host.cpp', dependencies: [coterie_dep, fmt_dep, dependency('threads')],
     override_options: hardly_run)

@@ -58,6 +58,11 @@ test('sim', sim, args: ['--seed-file', files('seeds.txt'), '--marks', files('mar
   suite: 'sim', timeout: 600, priority: 1)
 test('long_sweep', find_program('python3'), args: [files('sweep.py'), sim, meson.project_build_root() / 'sweep', '--seeds', '5000'],
   suite: 'long', is_parallel: false, timeout: 0)
+foreach mode, seeds : {'clients': '5000', 'queues': '1000'}
+  test('long_sweep_' + mode, find_program('python3'),
+    args: [files('sweep.py'), sim, meson.project_build_root() / 'sweep', '--seeds', seeds, '--' + mode],
+    suite: 'long', is_parallel: false, timeout: 0)
+endforeach
 # Machines that are founded carelessly.
 test('sim_founding', sim, args: ['--founding', '--seeds', '100', '--once'], suite: 'sim', timeout: 300)
 # Queues, with few cards in memory.
