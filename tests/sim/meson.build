@@ -124,7 +124,7 @@ first_seeds = {
   'double_vote': '14',
   'missing_incarnation_check': '117',
   'open_door': '4',
-  'short_memory': '680',
+  'short_memory': '808',
   'skip_read_confirmation': '22',
   'unscoped_gossip': '13',
   'young_age': '14',
