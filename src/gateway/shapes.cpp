@@ -144,10 +144,11 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"queue",
      "A queue's statistics. Entries are ready (`due`), blocked by their group (`behind`), delayed (`later`), active "
      "(`taken`) or dead-lettered (`aside`). `length` is the sum of the first three, and `places` is the combined "
-     "concurrency of all workers. `finished` counts the entries that are kept for the result TTL.",
+     "concurrency of all workers. `finished` counts the entries that are kept for the result TTL. `cancelled` and "
+     "`timed_out` are totals since the queue was created.",
      "name:string length:integer due:integer behind:integer later:integer taken:integer aside:integer bytes:integer "
      "places:integer oldest_ms:integer done_per_s:number totals:object warning:string? options:queue_options "
-     "finished:integer controls:queue_controls workers?:[queue_worker]"},
+     "cancelled:integer timed_out:integer finished:integer controls:queue_controls workers?:[queue_worker]"},
     {"queue_list", "All queues.", "items:[queue] next:string?"},
     {"queue_entry", "An entry of a queue. If `binary` is true, `message` consists of hexadecimal digits.",
      "id:integer queue:string created:time type:string message:string key:string? group:string? priority:integer "

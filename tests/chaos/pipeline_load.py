@@ -81,8 +81,9 @@ class Pipeline:
         """Notes the final state, once the queues are drained and the late handlers have tried to commit."""
         socket = self.sockets[0]
         await asyncio.gather(*self.handlers)
+        queues = {stage: await insist(socket, f"GET queues/{stage}") for stage in STAGES}
         self.note("settled",
                   payments=[value["key"].removeprefix("payment/") for value in await items(socket, "values?prefix=payment/")],
                   balances={value["key"].removeprefix("money/"): int(value["value"]) for value in await items(socket, "values?prefix=money/")},
                   journals={stage: [entry["message"] for entry in await items(socket, f"journals/?name={stage}")] for stage in STAGES},
-                  totals={stage: (await insist(socket, f"GET queues/{stage}"))["totals"] for stage in STAGES})
+                  totals={stage: {**queue["totals"], "timed_out": queue["timed_out"]} for stage, queue in queues.items()})

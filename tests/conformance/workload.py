@@ -49,8 +49,7 @@ class Application:
         equal(self.client.get(key=f"{self.name}/counter"), str(increments))
         equal(set(self.sums) ^ set(range(1, increments + 1)), set())
         self.end_handlers()
-        becomes(lambda: bed.http("a", "GET", f"queues/{self.name}")["totals"],
-                {"added": 1, "done": 1, "failed": 0, "expired": 0, "cancelled": 0, "timed_out": 0})
+        becomes(lambda: bed.http("a", "GET", f"queues/{self.name}")["totals"], {"added": 1, "done": 1, "failed": 0, "expired": 0})
         becomes(lambda: self.client.history(name=self.name), ["success"])
         assert self.worker.events.empty() and self.runner.events.empty(), "work was delivered twice"
         self.lock.release()

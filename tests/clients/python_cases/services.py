@@ -151,8 +151,7 @@ def case_closing_a_worker_finishes_what_has_begun_and_hands_back_the_rest(nodes)
         equal(seen, (True, False, False))
         raises(coterie.LockLost, taken.__enter__)
         until(lambda: (info := queue.info()).due == 4 and info.taken == 0)
-        equal(queue.info().totals, {"added": 5, "done": 1, "failed": 0, "expired": 0,
-                                    "cancelled": 0, "timed_out": 0})
+        equal(queue.info().totals, {"added": 5, "done": 1, "failed": 0, "expired": 0})
 
 
 def case_closing_a_worker_waits_for_a_handler_that_outlasts_the_timeout(nodes):

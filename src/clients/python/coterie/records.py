@@ -386,6 +386,8 @@ class QueueInfo:
     finished: Optional[int] = None
     controls: Optional[QueueControls] = None
     workers: Optional[list[WorkerInfo]] = None
+    cancelled: Optional[int] = None
+    timed_out: Optional[int] = None
 
 
 @dataclass(frozen=True)

@@ -195,9 +195,11 @@ export interface QueueInfo {
     done: number;
     failed: number;
     expired: number;
-    cancelled?: number;
-    timedOut?: number;
   };
+  /** The number of entries that were cancelled since the queue was created. */
+  cancelled?: number;
+  /** The number of handler timeouts since the queue was created. */
+  timedOut?: number;
   warning: string | null;
   options: QueueSettings;
   /** The number of finished entries that are kept for the result TTL. */

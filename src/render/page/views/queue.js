@@ -41,7 +41,7 @@ export const queueView = {
     block('Workers', q.workers.length ? table('rows', ['Worker', 'Slots', 'Active', 'Stopping'], q.workers.map(workerRow))
       : emptyNote('No worker is attached.')),
     block('Totals', properties({Added: number(q.totals.added), Completed: number(q.totals.done), 'Failed attempts': number(q.totals.failed),
-      'Timed out': number(q.totals.timed_out), Cancelled: number(q.totals.cancelled), Expired: number(q.totals.expired)})),
+      'Timed out': number(q.timed_out), Cancelled: number(q.cancelled), Expired: number(q.totals.expired)})),
     block('Options', properties({Attempts: q.options.attempts, Backoff: `${exactDuration(q.options.pause_ms)} to ${exactDuration(q.options.longest_pause_ms)}`,
       'Deduplication window': exactDuration(q.options.key_window_ms), 'Maximum entries': number(q.options.most_entries),
       Size: `${byteSize(q.bytes)} of ${byteSize(q.options.most_bytes)}`}))],
