@@ -208,7 +208,7 @@ def queue_entries(a, b):
     a("PUT", "progress/pay", "40%", **delivery)
     same("a wait that expires returns the current state", some(b("GET", "entry/pay", id=first, wait_ms=1).body, "state", "worker", "progress"),
          ["active", "b", "40%"])
-    step = {"enqueue": [{"queue": "receipts", "message": "r"}], "append": [{"journal": "ledger", "message": "l"}],
+    step = {"then": [], "enqueue": [{"queue": "receipts", "message": "r"}], "append": [{"journal": "ledger", "message": "l"}],
             "delivery": {"queue": "pay", **delivery, "complete": True, "result_hex": "fe"}}
     done = a("POST", "transactions", step).body
     same("a completed delivery is fenced", [a("POST", "transactions", step).code, a("PUT", "progress/pay", "late", **delivery).code], ["lock_lost"] * 2)
