@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/ascii.hpp"
 #include "base/big_endian.hpp"
 #include "base/hash.hpp"
 
@@ -62,10 +63,7 @@ const zone_rules* zone_set::find(std::string_view name) const {
 
 std::optional<std::string> zone_set::spelled(std::string_view name) const {
   if (find(name) != nullptr) return std::string(name);
-  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; };
-  const auto same = [&](std::string_view other) {
-    return std::ranges::equal(name, other, [&](char a, char b) { return lower(a) == lower(b); });
-  };
+  const auto same = [&](std::string_view other) { return equal_ignoring_case(name, other); };
   if (same("UTC")) return "UTC";
   const auto it = std::ranges::find_if(rules, [&](const auto& zone) { return same(zone.first); });
   return it == rules.end() ? std::nullopt : std::optional(it->first);

@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/ascii.hpp"
+
 namespace coterie::gateway {
 
 struct request {
@@ -21,12 +23,5 @@ struct request {
   bool has_body() const { return chunked || length > 0; }
   std::string_view path() const { return std::string_view(target).substr(0, target.find('?')); }
 };
-
-/// ASCII alone has cases here.
-inline std::string lowered(std::string_view text) {
-  std::string out(text);
-  for (auto& c : out) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  return out;
-}
 
 }  // namespace coterie::gateway

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "base/ascii.hpp"
 #include "swim/genesis.hpp"
 
 namespace coterie::swim {
@@ -62,7 +63,7 @@ std::uint64_t genesis::digest_of(const std::vector<address>& sorted) {
 
 address genesis::normal(address a) {
   if (a.port == 0) a.port = default_port;
-  for (char& c : a.host) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  a.host = lowered(a.host);
   return a;
 }
 

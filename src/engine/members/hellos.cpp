@@ -6,18 +6,15 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/ascii.hpp"
+
 namespace coterie::engine {
 
 namespace {
-bool same_name(std::string_view a, std::string_view b) {
-  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; };
-  return std::ranges::equal(a, b, {}, lower, lower);
-}
-
 /// A node may have its machine's name without the domain.
 bool names_node(const std::vector<std::string>& certified, std::string_view node) {
   return std::ranges::any_of(certified, [&](std::string_view name) {
-    return same_name(name, node) || same_name(name.substr(0, name.find('.')), node);
+    return equal_ignoring_case(name, node) || equal_ignoring_case(name.substr(0, name.find('.')), node);
   });
 }
 /// What each end of an encrypted stream signs, so that nobody can say hello in another one's name.

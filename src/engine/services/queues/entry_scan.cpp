@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/ascii.hpp"
 #include "engine/services/rows.hpp"
 
 namespace coterie::engine {
@@ -17,14 +18,9 @@ bool matches_card(const wire::entry_filter& f, const machine::entry_card& c) {
 bool matches_text(const wire::entry_filter& f, const machine::entry_card& c, const machine::entry_text& t) {
   if (!f.type.empty() && f.type != t.type) return false;
   if (f.search.empty()) return true;
-  const auto folded = [](std::string text) {
-    for (auto& letter : text)
-      if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
-    return text;
-  };
-  const auto needle = folded(f.search);
+  const auto needle = lowered(f.search);
   const auto fields = {&t.type, &t.message, &t.key, &c.group, &c.error, &c.details.worker};
-  return std::ranges::any_of(fields, [&](const auto* text) { return folded(*text).find(needle) != needle.npos; });
+  return std::ranges::any_of(fields, [&](const auto* text) { return lowered(*text).find(needle) != needle.npos; });
 }
 }  // namespace
 
