@@ -59,7 +59,8 @@ answer queue::change(turn& t, queue_change& c) {
   // The store inserts consecutive keys faster, so the rows of the old lanes are erased before any new ones are written.
   std::vector<entry_card> extracted;
   extracted.reserve(c.targets.size());
-  t.data.reserve(4 * c.targets.size());
+  // An entry changes up to four rows. The fifth share leaves room for the records that a save appends.
+  t.data.reserve(5 * c.targets.size());
   for (auto& target : c.targets) {
     const auto* card = lanes_.find(target.id);
     if (card != nullptr && card->place == entry_place::taken)
