@@ -22,6 +22,7 @@
 #include "store/store.hpp"
 #include "support/catch.hpp"
 #include "unit/runtime/places.hpp"
+#include "unit/runtime/wal_damage.hpp"
 #include "wire/codec.hpp"
 
 namespace {
@@ -57,18 +58,6 @@ std::unique_ptr<driver> started(driver_options o) {
   INFO((d ? "" : d.error().message));
   REQUIRE(d);
   return std::move(*d);
-}
-
-/// Changes a byte in each part of a node's write-ahead log, at this share of what is written there.
-void damage(const fs::path& home, double where) {
-  for (const auto& x : fs::directory_iterator(home / "db" / "wal")) {
-    if (x.path().extension() != ".log") continue;
-    std::fstream file(x.path(), std::ios::in | std::ios::out | std::ios::binary);
-    const std::string all{std::istreambuf_iterator<char>(file), {}};
-    file.clear();
-    file.seekp(static_cast<std::streamoff>(where * static_cast<double>(all.find_last_not_of('\0'))));
-    file.put('?');
-  }
 }
 
 /// The answer of this type; anything else fails the test.
@@ -198,7 +187,7 @@ TEST_CASE("a node whose log lost what was synced does not start, but as a new on
     REQUIRE(disk);
     REQUIRE((*disk)->mark_synced());
   }
-  damage(f.alone().home, 1.0);
+  coterie::test::damage_wal(f.alone().home, 1.0);
   const auto refused = driver::start(f.alone());
   REQUIRE_FALSE(refused);
   INFO(refused.error().message);
@@ -231,9 +220,9 @@ TEST_CASE("a node whose log is damaged below what the tables have comes back as 
     REQUIRE((*disk)->install_chunk(all->state));
     REQUIRE((*disk)->install_commit({}));
   }
-  damage(f.alone().home, 0.01);  // nobody needs it any more
+  coterie::test::damage_wal(f.alone().home, 0.01);  // nobody needs it any more
   REQUIRE(started(f.alone())->self() == self);
-  damage(f.alone().home, 0.5);
+  coterie::test::damage_wal(f.alone().home, 0.5);
   const auto refused = driver::start(f.alone());
   REQUIRE_FALSE(refused);
   INFO(refused.error().message);

@@ -10,6 +10,7 @@
 #include "engine/log/recovery.hpp"
 #include "support/catch.hpp"
 #include "unit/runtime/places.hpp"
+#include "unit/runtime/wal_damage.hpp"
 
 namespace {
 
@@ -174,14 +175,7 @@ TEST_CASE("what is durable is noted, so that a log that has lost its end tells")
   f.heard.wait<engine::read_done>(4);
   f.thread.reset();
   const auto home = f.place / "data";
-  for (const auto& x : std::filesystem::directory_iterator(home / "db" / "wal")) {
-    if (x.path().extension() != ".log") continue;
-    std::fstream file(x.path(), std::ios::in | std::ios::out | std::ios::binary);
-    const std::string all{std::istreambuf_iterator<char>(file), {}};
-    file.clear();
-    file.seekp(static_cast<std::streamoff>(all.find_last_not_of('\0')));
-    file.put('?');
-  }
+  coterie::test::damage_wal(home, 1.0);
   const auto again = coterie::store::open(home);
   REQUIRE(again);
   REQUIRE((*again)->damage());
