@@ -71,7 +71,7 @@ class cluster {
   /// As of now: it is told what its clocks say.
   raft::core& operator[](std::uint64_t n) {
     tell(id(n));
-    return *hosts_.at(id(n)).core;
+    return hosts_.at(id(n)).core.value();
   }
   host& at(std::uint64_t n) { return hosts_.at(id(n)); }
   bool up(std::uint64_t n) { return hosts_.at(id(n)).core.has_value(); }

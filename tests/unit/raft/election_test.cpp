@@ -324,7 +324,7 @@ void advance_slowly(cluster& c, duration d, duration delay) {
   for (const auto end = c.now() + d; c.now() < end;) {
     c.skip(5ms);
     for (std::uint64_t n = 1; n <= 3; ++n) {
-      if (c[n].next_wake() <= c.now()) c.tick(n);
+      if (c.up(n) && c[n].next_wake() <= c.now()) c.tick(n);
     }
     due.resize(c.network.size(), c.now() + delay);
     while (!due.empty() && due.front() <= c.now()) {
