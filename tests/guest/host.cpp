@@ -288,6 +288,7 @@ void has_workers() {
   ::close(ends[1]);
   const auto end = end_of(worker, 10s);
   check(end.empty(), "the worker: " + end);
+  if (ISOLATED == 0) return;  // The child then skips earlier exit handlers, as docs/how-to/install.md states.
   check(fs::file_size(o.local_home / "report") > 0, "a global stream of the worker was not written");
   check(fs::exists(o.local_home / "report.handler"), "an exit handler of the worker was not called");
 }
