@@ -18,16 +18,20 @@ foreach folder : layers + ['command', 'linearizability']
     sources = custom_target(input: sources, output: folder + '_cases.cpp', command: merge_tests)
     common = []
   endif
-  test('unit_' + folder,
-    executable('unit_' + folder, sources, apart,
-      include_directories: tests_include,
-      cpp_pch: common,
-      dependencies: [get_variable(folder + '_dep', []), catch_dep] + uses,
-      override_options: folder in computing ? quickly_compiled : hardly_run,
-    ),
+  cases = executable('unit_' + folder, sources, apart,
+    include_directories: tests_include,
+    cpp_pch: common,
+    dependencies: [get_variable(folder + '_dep', []), catch_dep] + uses,
+    override_options: folder in computing ? quickly_compiled : hardly_run,
+  )
+  test('unit_' + folder, cases,
     suite: folder in single_threaded ? ['unit', 'single_threaded'] : 'unit',
     timeout: 300,
   )
+  if folder == 'api'
+    # These cases expect no election, but a leader rightly steps down when other tests stall the disk.
+    test('unit_api_alone', cases, args: '[alone]', suite: 'unit', is_parallel: false, priority: -1, timeout: 300)
+  endif
 endforeach
 
 # What the cores of Raft say, step by step, in files that a person can read.

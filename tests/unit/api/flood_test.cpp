@@ -17,13 +17,14 @@ std::string leader_of(const node& n) {
   return "";
 }
 
-TEST_CASE("a million calls in a loop cost a node neither its lock nor its leader") {
+TEST_CASE("a million calls in a loop cost a node neither its lock nor its leader", "[.alone]") {
   three_nodes w(10s);
   auto& n = w[0];
   auto work = n.locks().get("work");
   work.lock();
   const auto fence = work.fence();
   const auto leader = leader_of(n);
+  REQUIRE_FALSE(leader.empty());
 
   auto prices = n.caches().get<int, int>("prices", [](const int& k) { return k; });
   auto rate = n.caches().reference<int>("rate", [] { return 1; });
