@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """Clusters with keys: what passes between the nodes, who gets in, and how keys come and change while the cluster works."""
 
+import ctypes
 import json
 import os
 import pathlib
 import select
 import socket
+import struct
 import subprocess
 import tarfile
 import tempfile
@@ -16,7 +18,7 @@ from load import load, messages
 from nodes import check, cluster, eventually, finish, skip
 from ports import free_ports
 
-ETHERNET_ALL = 3
+ETHERNET_IP, SO_ATTACH_FILTER, SO_RCVBUFFORCE, SOL_PACKET, PACKET_STATISTICS = 0x800, 26, 33, 263, 6
 SECRETS = [b"node-one", b"orders_journal", b"a-secret-message", b"the-lock", b"our-cluster", b"ctre"]
 
 
@@ -27,25 +29,39 @@ def new_key(path):
                                                        capture_output=True, text=True, check=True).stdout)][0]
 
 
+def keep_only(ports, packets):
+    """Attaches a BPF filter for these TCP and UDP ports, so that the traffic of other tests cannot fill the socket's buffer."""
+    load_half_word, jump_if_equal, accept_bytes = 0x28, 0x15, 0x06
+    program = []
+    for offset in (34, 36):  # The source and destination ports follow the Ethernet and IPv4 headers.
+        program.append((load_half_word, 0, 0, offset))
+        for port in ports:
+            program += [(jump_if_equal, 0, 1, port), (accept_bytes, 0, 0, 1 << 17)]
+    program.append((accept_bytes, 0, 0, 0))
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *instruction) for instruction in program))
+    packets.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(program), ctypes.addressof(code)))
+
+
 class capture(threading.Thread):
     """Everything that passes over loopback from or to the ports of a cluster."""
 
     def __init__(self, ports):
         super().__init__(daemon=True)
-        self.ports, self.over, self.bytes, self.found = set(ports), threading.Event(), 0, set()
-        self.socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETHERNET_ALL))
-        self.socket.bind(("lo", 0))
+        self.over, self.bytes, self.found = threading.Event(), 0, set()
+        self.socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
+        keep_only(ports, self.socket)
+        self.socket.bind(("lo", ETHERNET_IP))
         self.socket.settimeout(0.2)
-        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8 << 20)
+        self.socket.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 8 << 20)
 
     def run(self):
-        while not self.over.is_set():
+        while True:
+            is_last = self.over.is_set()
             try:
                 packet = self.socket.recv(1 << 17)
             except TimeoutError:
-                continue
-            at = 14 + (packet[14] & 15) * 4  # behind Ethernet and IPv4
-            if not {int.from_bytes(packet[at:at + 2], "big"), int.from_bytes(packet[at + 2:at + 4], "big")} & self.ports:
+                if is_last:
+                    return
                 continue
             self.bytes += len(packet)
             self.found |= {s for s in SECRETS if s in packet}
@@ -53,6 +69,8 @@ class capture(threading.Thread):
     def end(self):
         self.over.set()
         self.join()
+        _, dropped = struct.unpack("II", self.socket.getsockopt(SOL_PACKET, PACKET_STATISTICS, 8))
+        check("the capture dropped no packet", dropped == 0, dropped)
         self.socket.close()
         return self
 
