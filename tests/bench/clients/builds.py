@@ -1,0 +1,74 @@
+"""Builds each client and its benchmark driver in a copy of the source tree."""
+
+import dataclasses
+import importlib.metadata
+import json
+import os
+import pathlib
+import platform
+import shutil
+import subprocess
+import sys
+
+HERE = pathlib.Path(__file__).resolve().parent
+ROOT = HERE.parents[2]
+DRIVERS = HERE.relative_to(ROOT)
+JAVA_WARM_UP = 10_000
+
+
+@dataclasses.dataclass
+class Driver:
+    command: list[str]
+    versions: list[str]
+    missing: dict[str, str] = dataclasses.field(default_factory=dict)  # Maps an unavailable system to the remedy.
+    environment: dict[str, str] = dataclasses.field(default_factory=dict)
+
+
+def output(*command: object, cwd: pathlib.Path | None = None) -> str:
+    words = list(map(str, command))
+    done = subprocess.run(words, cwd=cwd, capture_output=True, text=True)
+    if done.returncode:
+        raise RuntimeError(f"{' '.join(words)} failed:\n{done.stdout}{done.stderr}")
+    return done.stdout.strip()
+
+
+def copy_tree(checkout: pathlib.Path, tree: pathlib.Path) -> None:
+    """Combines the clients of a checkout with the current drivers."""
+    products = shutil.ignore_patterns("node_modules", "dist", "target", "__pycache__", ".mypy_cache")
+    shutil.copytree(checkout / "src/clients", tree / "src/clients", ignore=products)
+    shutil.copytree(HERE, tree / DRIVERS, ignore=products)
+    shutil.copy(ROOT / "LICENSE", tree)
+
+
+def python(tree: pathlib.Path, scale: float) -> Driver:
+    driver = Driver([sys.executable, str(tree / DRIVERS / "python_driver.py")], [f"Python {platform.python_version()}"])
+    driver.environment["PYTHONPATH"] = os.pathsep.join(filter(None, [str(tree / "src/clients/python"), os.environ.get("PYTHONPATH")]))
+    for package in ("redis", "hiredis", "rq", "celery"):
+        try:
+            driver.versions.append(f"{package} {importlib.metadata.version(package)}")
+        except importlib.metadata.PackageNotFoundError:
+            driver.missing[package] = f"install the package {package} for {sys.executable}"
+    return driver
+
+
+def node(tree: pathlib.Path, scale: float) -> Driver:
+    client, folder = tree / "src/clients/typescript", tree / DRIVERS / "node"
+    for package in (client, folder):
+        output("npm", "ci", "--ignore-scripts", "--include=dev", "--prefer-offline", "--no-audit", cwd=package)
+    output(client / "node_modules/.bin/tsc", cwd=client)
+    installed = json.loads(output("npm", "ls", "--json", cwd=folder))["dependencies"]
+    versions = [f"Node.js {output('node', '--version')[1:]}", *(f"{name} {package['version']}" for name, package in installed.items())]
+    return Driver(["node", str(folder / "driver.mjs")], versions)
+
+
+def java(tree: pathlib.Path, scale: float) -> Driver:
+    classes, jedis = tree / "classes", os.environ.get("JEDIS_CLASSPATH", "")
+    path = os.pathsep.join(filter(None, [str(classes), output(tree / "src/clients/java/build.sh", classes), jedis]))
+    output("javac", "-cp", path, "-d", classes, HERE / "Driver.java", *([HERE / "JedisStore.java"] if jedis else []))
+    jars = [pathlib.Path(jar).stem for jar in jedis.split(os.pathsep)]
+    versions = [output("java", "--version").splitlines()[0], *(jar for jar in jars if "jedis" in jar)]
+    return Driver(["java", f"-Dwarmup={max(100, int(JAVA_WARM_UP * scale))}", "-cp", path, "Driver"], versions,
+                  {} if jedis else {"redis": "set JEDIS_CLASSPATH to the jars of Jedis and its dependencies"})
+
+
+LANGUAGES = {"python": python, "node": node, "java": java}

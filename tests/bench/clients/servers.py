@@ -1,0 +1,95 @@
+"""Starts the servers of the client benchmark on loopback, and reads their CPU time."""
+
+import contextlib
+import ctypes
+import dataclasses
+import os
+import pathlib
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
+os.environ.setdefault("COTERIE", "coterie")
+
+from nodes import cluster, eventually  # noqa: E402
+from ports import free_ports  # noqa: E402
+
+STARTUP_TIMEOUT = 90
+
+
+@dataclasses.dataclass
+class Server:
+    pids: list[int]
+    address: Callable[[], str]
+    token: str = ""
+
+    def cpu_seconds(self) -> float:
+        """Returns the CPU time of all processes. Their CPU clocks are more precise than /proc."""
+        clock, total = ctypes.c_int(), 0.0
+        for pid in self.pids:
+            if ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)):
+                raise RuntimeError(f"server process {pid} has exited")
+            total += time.clock_gettime(clock.value)
+        return total
+
+
+def wait_for_startup(folder: pathlib.Path, ready: Callable[[], bool]) -> None:
+    if not eventually(ready, STARTUP_TIMEOUT):
+        raise RuntimeError("the servers did not start:\n" + "\n".join(log.read_text()[-1000:] for log in folder.glob("*.log")))
+
+
+@contextlib.contextmanager
+def coterie(folder: pathlib.Path, options: list[str]) -> Iterator[Server]:
+    """Runs three voters. The address is always that of a current follower."""
+    nodes, ports = cluster(folder), dict(zip("abc", free_ports(3)))
+
+    def follower() -> str:
+        leader = eventually(nodes.leader)
+        return next(f"http://127.0.0.1:{port}" for name, port in ports.items() if name != leader)
+
+    def ready(name: str) -> bool:
+        status = nodes.json(name, "status")
+        return bool(status and status["ready"] and status["role"] in ("leader", "voter"))
+
+    try:
+        for name, port in ports.items():
+            nodes.start(name, "--api", f"127.0.0.1:{port}", *options)
+        wait_for_startup(folder, lambda: all(map(ready, ports)))
+        status, token, errors = nodes.run("a", "token", "add", "bench")
+        if status:
+            raise RuntimeError(f"could not create an API token: {errors}")
+        yield Server([node.pid for node in nodes.nodes.values()], follower, token.strip())
+    finally:
+        nodes.end()
+
+
+@contextlib.contextmanager
+def redis(folder: pathlib.Path, program: str, replicas: int) -> Iterator[Server]:
+    """Runs a primary and its replicas. Each flushes every write, and none rewrites its log."""
+    ports = free_ports(1 + replicas)
+
+    def ready() -> bool:
+        try:
+            with socket.create_connection(("127.0.0.1", ports[0]), timeout=10) as connection, connection.makefile() as replies:
+                connection.sendall(f"SET ready 1\r\nWAIT {replicas} 1000\r\n".encode())
+                return [replies.readline(), replies.readline()] == ["+OK\n", f":{replicas}\n"]
+        except OSError:
+            return False
+
+    with contextlib.ExitStack() as stack:
+        pids = []
+        for port in ports:
+            (folder / str(port)).mkdir()
+            command = [program, "--bind", "127.0.0.1", "--port", str(port), "--dir", str(folder / str(port)), "--save", "", "--appendonly", "yes",
+                       "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0"]
+            if port != ports[0]:
+                command += ["--replicaof", "127.0.0.1", str(ports[0])]
+            with open(folder / f"{port}.log", "w") as log:
+                process = stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log))
+            stack.callback(process.kill)
+            pids.append(process.pid)
+        wait_for_startup(folder, ready)
+        yield Server(pids, lambda: f"redis://127.0.0.1:{ports[0]}")
