@@ -9,7 +9,7 @@ import { Door, type Credentials } from "./door.js";
 import { CoterieError, messageOf, unless } from "./errors.js";
 import { Feed, type Cut } from "./feed.js";
 import type { Hold } from "./hold.js";
-import { identityOf, type SessionOptions } from "./identity.js";
+import { identityOf, type Environment, type SessionOptions } from "./identity.js";
 import { Instance, type InstanceInfo } from "./instance.js";
 import { Jobs } from "./jobs.js";
 import { Journal } from "./journals.js";
@@ -72,13 +72,13 @@ export interface Member {
   depth: number;
 }
 
-async function credentialsOf(options: ConnectOptions): Promise<Credentials> {
-  const token = (options.token ?? process.env.COTERIE_TOKEN)?.trim();
+async function credentialsOf(options: ConnectOptions, env: Environment): Promise<Credentials> {
+  const token = (options.token ?? env.COTERIE_TOKEN)?.trim();
   if (token && /[^!-~]/.test(token)) {
     throw new CoterieError("bad_argument",
       "the token contains invalid characters: expected cot_NAME_SECRET");
   }
-  const caFile = options.caFile ?? process.env.COTERIE_CA;
+  const caFile = options.caFile ?? env.COTERIE_CA;
   if (!caFile) return { token };
   try {
     const ca = await readFile(caFile, "utf8");
@@ -90,8 +90,11 @@ async function credentialsOf(options: ConnectOptions): Promise<Credentials> {
   }
 }
 
-async function addressesOf({ addresses, signal }: ConnectOptions): Promise<readonly string[]> {
-  const given = addresses ?? (process.env.COTERIE_API?.trim() || undefined);
+async function addressesOf(
+  { addresses, signal }: ConnectOptions,
+  env: Environment,
+): Promise<readonly string[]> {
+  const given = addresses ?? (env.COTERIE_API?.trim() || undefined);
   if (given === undefined) return discover(controlDirectories(), signal);
   if (typeof given !== "string") return given;
   return given.split(",").map((one) => one.trim()).filter(Boolean);
@@ -104,14 +107,19 @@ async function addressesOf({ addresses, signal }: ConnectOptions): Promise<reado
  * if an option is invalid or the nodes discovered on this machine belong to different clusters. It
  * also throws if the token is invalid or the node's certificate is not trusted.
  */
-export async function connect(options: ConnectOptions = {}): Promise<Cluster> {
+export function connect(options: ConnectOptions = {}): Promise<Cluster> {
+  return connectWith(options, process.env);
+}
+
+/** @internal Like `connect`, but reads the COTERIE_* variables from `env`. */
+export async function connectWith(options: ConnectOptions, env: Environment): Promise<Cluster> {
   warnUnknown("connect", options, [
     ...CALL, "addresses", "token", "caFile", "application", "instance", "tags", "advertise",
     "sessionTtlMs", "sessions", "jobConcurrency", "followNode",
   ]);
-  const identity = identityOf(options);
-  const credentials = await credentialsOf(options);
-  const doors = (await addressesOf(options)).map((address) => new Door(address, credentials));
+  const identity = identityOf(options, env);
+  const credentials = await credentialsOf(options, env);
+  const doors = (await addressesOf(options, env)).map((address) => new Door(address, credentials));
   const ttlMs = identity.usesSessions ? identity.fields.ttlMs : undefined;
   const sessions = new Sessions(new Transport(doors, options.timeoutMs ?? 30_000, ttlMs), identity);
   const cluster = new Cluster(sessions);

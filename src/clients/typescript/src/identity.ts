@@ -53,12 +53,15 @@ export interface Identity {
   };
 }
 
-function variable(name: string): string | undefined {
-  return process.env[name]?.trim() || undefined;
+/** @internal */
+export type Environment = Record<string, string | undefined>;
+
+function variable(env: Environment, name: string): string | undefined {
+  return env[name]?.trim() || undefined;
 }
 
-function sessionsByDefault(): boolean {
-  const value = variable("COTERIE_SESSIONS") ?? "true";
+function sessionsByDefault(env: Environment): boolean {
+  const value = variable(env, "COTERIE_SESSIONS") ?? "true";
   if (/^(true|1|yes|on)$/i.test(value)) return true;
   if (/^(false|0|no|off)$/i.test(value)) return false;
   throw new CoterieError("bad_argument", `COTERIE_SESSIONS must be true or false, not '${value}'`);
@@ -78,11 +81,11 @@ function describeProcess(): string | undefined {
 }
 
 /** @internal Applies the defaults. Throws `bad_argument` if an option is invalid. */
-export function identityOf(options: SessionOptions): Identity {
+export function identityOf(options: SessionOptions, env: Environment): Identity {
   const { sessionTtlMs: ttlMs = 15_000, jobConcurrency, followNode = false } = options;
-  const application = options.application ?? variable("COTERIE_APP") ?? "default";
-  const instance = options.instance ?? variable("COTERIE_INSTANCE");
-  const usesSessions = options.sessions ?? sessionsByDefault();
+  const application = options.application ?? variable(env, "COTERIE_APP") ?? "default";
+  const instance = options.instance ?? variable(env, "COTERIE_INSTANCE");
+  const usesSessions = options.sessions ?? sessionsByDefault(env);
   checkInteger("sessionTtlMs", ttlMs, 2_000, 600_000);
   checkInteger("jobConcurrency", jobConcurrency, 1);
   if (!/^[^/]+$/.test(application)) {
