@@ -1,0 +1,9 @@
+"""Back ends for Django's cache, sessions and tasks, and the command `manage.py coterie_worker`.
+
+The setting COTERIE is a dictionary of arguments for `coterie.connect`. `cluster()` returns the
+client that the back ends share, which the application can also use, e.g. for locks.
+"""
+
+from .._shared import cluster
+
+__all__ = ["cluster"]

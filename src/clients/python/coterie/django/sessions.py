@@ -1,0 +1,62 @@
+"""A Django session engine on the key-value store."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Any
+
+from django.conf import settings
+from django.contrib.sessions.backends.base import CreateError, SessionBase, UpdateError
+
+from .._shared import cluster
+from ._storage import apply_if_absent, apply_if_present, digest, write_step
+
+
+class SessionStore(SessionBase):
+    """Stores each session as a key with a TTL, under the setting COTERIE_SESSION_PREFIX.
+
+    If the cluster is unreachable, calls raise `coterie.Error` instead of logging the user out.
+    """
+
+    _session_key: str | None
+
+    def load(self) -> Any:
+        if self.session_key and (stored := cluster().values.get(_storage_key(self.session_key))):
+            return self.decode(stored.text)
+        self._session_key = None
+        return {}
+
+    def exists(self, session_key: str | None) -> bool:
+        return bool(session_key and cluster().values.get(_storage_key(session_key)))
+
+    def create(self) -> None:
+        self.modified = True
+        while True:
+            with contextlib.suppress(CreateError):
+                self._session_key = self._get_new_session_key()
+                return self.save(must_create=True)
+
+    def save(self, must_create: bool = False) -> None:
+        """Raises UpdateError if the session has been deleted, so a logout is never undone."""
+        data = self._get_session(no_load=must_create)  # Loading discards an unknown session key.
+        if self.session_key is None:
+            return self.create()
+        step = write_step(_storage_key(self.session_key), self.encode(data), self.get_expiry_age())
+        if must_create:
+            if not apply_if_absent(step):
+                raise CreateError
+        elif not apply_if_present(step.key, lambda _: step):
+            raise UpdateError
+
+    def delete(self, session_key: str | None = None) -> None:
+        if key := self.session_key if session_key is None else session_key:
+            cluster().values.remove(_storage_key(key))
+
+    @classmethod
+    def clear_expired(cls) -> None:
+        """Does nothing, because the cluster removes expired sessions."""
+
+
+def _storage_key(session_key: str) -> str:
+    """Hashes the cookie, which can be any text, and must not appear in key listings or logs."""
+    return getattr(settings, "COTERIE_SESSION_PREFIX", "django/sessions/") + digest(session_key)

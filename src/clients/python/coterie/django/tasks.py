@@ -1,0 +1,170 @@
+"""A back end for `django.tasks`, which requires Django 6.0 or later."""
+
+from __future__ import annotations
+
+import functools
+import json
+import math
+import os
+import socket
+import time
+import traceback
+from dataclasses import replace
+from datetime import datetime
+from typing import Any, Mapping, Sequence
+
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+from django.tasks import Task, TaskContext, TaskResult, TaskResultStatus, signals, task_backends
+from django.tasks.backends.base import BaseTaskBackend
+from django.tasks.base import DEFAULT_TASK_QUEUE_NAME, TaskError
+from django.tasks.exceptions import TaskResultDoesNotExist
+from django.utils import timezone
+from django.utils.json import normalize_json
+from django.utils.module_loading import import_string
+
+from .. import EntryStatus, tasks
+from .._shared import cluster
+from ..tasks._entries import current_attempt, last_failure, parse_message, to_json
+from ..tasks._execution import Handler, RetryPolicy, log
+
+_STATUS_BY_STATE = {
+    "active": TaskResultStatus.RUNNING, "completed": TaskResultStatus.SUCCESSFUL,
+    "dead": TaskResultStatus.FAILED, "cancelled": TaskResultStatus.FAILED,
+    "expired": TaskResultStatus.FAILED}
+
+
+class CoterieBackend(BaseTaskBackend):
+    """Stores tasks in the coterie queues that QUEUES names, for `manage.py coterie_worker`.
+
+    OPTIONS accepts `retries`, `backoff`, `max_backoff` and `retry_on` of `coterie.tasks.task`.
+    """
+
+    supports_async_task = True
+    supports_defer = True
+    supports_get_result = True
+    supports_priority = True
+
+    def __init__(self, alias: str, params: Mapping[str, Any]) -> None:
+        super().__init__(alias, params)
+        try:
+            self._policy = RetryPolicy(**self.options)
+        except (TypeError, ValueError) as error:
+            raise ImproperlyConfigured(f"invalid OPTIONS in TASKS[{alias!r}]: {error}") from None
+
+    def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
+        self.validate_task(task)
+        run_after, now = task.run_after, timezone.now()
+        message = normalize_json({"args": args, "kwargs": kwargs, "django": {
+            "backend": self.alias, "queue_name": task.queue_name, "priority": task.priority,
+            "run_after": run_after and run_after.isoformat()}})
+        entry = cluster().queue(task.queue_name).add(
+            to_json(message), type=task.module_path, priority=_queue_priority(task.priority),
+            delay=run_after and max(run_after.timestamp() - time.time(), 0))
+        result = self._ready_result(task, f"{task.queue_name}:{entry}", message, now)
+        signals.task_enqueued.send(type(self), task_result=result)
+        return result
+
+    def get_result(self, result_id: str) -> TaskResult:
+        try:
+            entry = tasks.TaskResult(str(result_id)).status()
+            message = parse_message(entry) if entry else {}
+        except ValueError:
+            raise TaskResultDoesNotExist(result_id) from None
+        if entry is None or "django" not in message:
+            raise TaskResultDoesNotExist(result_id)
+        status = _STATUS_BY_STATE.get(entry.state, TaskResultStatus.READY)
+        has_failed = status == TaskResultStatus.FAILED
+        failures = last_failure(entry)[0]
+        attempts = current_attempt(entry) if entry.state in ("active", "completed") else failures
+        started = _local(entry.started) if attempts else None
+        result = replace(
+            self._ready_result(_load_task(entry.type, message), result_id, message, entry.created),
+            status=status, started_at=started, last_attempted_at=started,
+            finished_at=_local(entry.finished), worker_ids=[entry.worker or ""] * attempts,
+            errors=[_task_error(entry)] if has_failed or (entry.error and attempts) else [])
+        return _with_value(result, json.loads(entry.result or "null"))
+
+    def _ready_result(self, task: Task, id: str, message: Mapping[str, Any],
+                      enqueued: datetime) -> TaskResult:
+        return TaskResult(
+            task=task, id=id, backend=self.alias, args=message["args"], kwargs=message["kwargs"],
+            status=TaskResultStatus.READY, enqueued_at=_local(enqueued), started_at=None,
+            last_attempted_at=None, finished_at=None, errors=[], worker_ids=[])
+
+    def _run(self, task: Task, context: tasks.TaskContext, message: dict[str, Any]) -> object:
+        now, worker = timezone.now(), f"{socket.gethostname()}/{os.getpid()}"
+        result = replace(self._ready_result(task, context.id, message, context.delivery.created),
+                         status=TaskResultStatus.RUNNING, started_at=now, last_attempted_at=now,
+                         worker_ids=[worker] * context.attempt)
+
+        def finish(value: object, **changes: Any) -> None:
+            finished = _with_value(replace(result, finished_at=timezone.now(), **changes), value)
+            signals.task_finished.send_robust(type(self), task_result=finished)
+
+        signals.task_started.send_robust(type(self), task_result=result)
+        leading = [TaskContext(task_result=result)] if task.takes_context else []
+        try:
+            value = normalize_json(task.call(*leading, *result.args, **result.kwargs))
+        except BaseException as error:
+            if not (context.delivery.stop.is_set()
+                    or self._policy.allows_retry(context.attempt, error)):
+                path = f"{type(error).__module__}.{type(error).__qualname__}"
+                finish(None, status=TaskResultStatus.FAILED, errors=[
+                    TaskError(exception_class_path=path, traceback=traceback.format_exc())])
+            raise
+        finish(value, status=TaskResultStatus.SUCCESSFUL)
+        return value
+
+
+def configured_queues() -> set[str]:
+    """Returns the queues of all CoterieBackends in the setting TASKS."""
+    return {queue for backend in task_backends.all() if isinstance(backend, CoterieBackend)
+            for queue in backend.queues or [DEFAULT_TASK_QUEUE_NAME]}
+
+
+def find_handler(path: str, message: Mapping[str, Any]) -> Handler | None:
+    """Returns the handler for an enqueued task, or None if this process cannot load the task."""
+    try:
+        task = _load_task(path, message)
+    except Exception as error:
+        log.warning("cannot load task %s: %r", path, error)
+        return None
+    backend = task.get_backend()
+    if not isinstance(backend, CoterieBackend):
+        return None
+    return Handler(functools.partial(backend._run, task), backend._policy)
+
+
+def _load_task(path: str, message: Mapping[str, Any]) -> Task:
+    task, options = import_string(path), message["django"]
+    if not isinstance(task, Task):
+        raise ImportError(f"{path} is not a task: decorate it with django.tasks.task")
+    run_after = options["run_after"] and datetime.fromisoformat(options["run_after"])
+    return task.using(backend=options["backend"], queue_name=options["queue_name"],
+                      priority=options["priority"], run_after=run_after)
+
+
+def _queue_priority(priority: int) -> int:
+    """Maps -100 to 100 onto 0 to 9. Only Django's default maps to the queue's default of 4."""
+    return 4 + (math.ceil(priority / 20) if priority > 0 else math.floor(priority / 25))
+
+
+def _task_error(entry: EntryStatus) -> TaskError:
+    reason = last_failure(entry)[1]
+    summary, _, trace = reason.partition("\n")
+    if trace:
+        return TaskError(exception_class_path=summary.partition(":")[0], traceback=trace)
+    return TaskError(exception_class_path="coterie.tasks.TaskFailed",
+                     traceback=reason or f"the task is {entry.state}")
+
+
+def _with_value(result: TaskResult, value: object) -> TaskResult:
+    object.__setattr__(result, "_return_value", value)  # Django has no public way to set it.
+    return result
+
+
+def _local(moment: datetime | None) -> datetime | None:
+    if moment and moment.tzinfo and not settings.USE_TZ:
+        return moment.astimezone().replace(tzinfo=None)
+    return moment

@@ -1,0 +1,13 @@
+"""Background tasks: decorate a function with `task`, call its `enqueue`, and run `coterie-worker`.
+
+Tasks need version 0.4.0 on all nodes. All durations are in seconds.
+"""
+
+from .._shared import cluster, configure
+from ._definition import TaskFunction, task
+from ._execution import TaskContext, current_task
+from ._results import TaskFailed, TaskResult
+from ._worker import TaskWorker
+
+__all__ = ["TaskContext", "TaskFailed", "TaskFunction", "TaskResult", "TaskWorker", "cluster",
+           "configure", "current_task", "task"]

@@ -1,0 +1,73 @@
+"""The `coterie-worker` command, and the parts that `manage.py coterie_worker` shares with it."""
+
+from __future__ import annotations
+
+import argparse
+import importlib
+import logging
+import os
+import signal
+import sys
+from typing import Any, Mapping
+
+from .. import Error
+from ._execution import log
+from ._worker import DEFAULT_CONCURRENCY, TaskWorker
+
+DESCRIPTION = ("Run background tasks until SIGTERM or SIGINT, and then wait for the running ones. "
+               "A second signal exits immediately, and the interrupted tasks are delivered again.")
+_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--queue", action="append", default=[], metavar="NAME",
+                        help="Process this queue; repeat for several. Default: all tasks' queues.")
+    parser.add_argument("--concurrency", type=int, default=DEFAULT_CONCURRENCY, metavar="N",
+                        help="Run this many tasks of each queue at once. Default: %(default)s.")
+    parser.add_argument("--log-level", choices=("debug", "info", "warning", "error"),
+                        default="info", help="Log at this level and above, unless the application "
+                        "configures logging. Default: %(default)s.")
+
+
+def run(worker_class: type[TaskWorker], options: Mapping[str, Any]) -> None:
+    """Imports the modules, and runs a worker until a signal or a permanent error stops it."""
+    for module in options["modules"]:
+        importlib.import_module(module)
+    worker = worker_class(options["queue"], concurrency=options["concurrency"])
+    if not log.hasHandlers():
+        logging.basicConfig(level=options["log_level"].upper(),
+                            format="%(asctime)s %(levelname)s %(name)s: %(message)s")
+
+    def on_signal(number: int, frame: object) -> None:
+        if worker._is_finishing:
+            # A normal exit would end the session, and so redeliver tasks that are still running.
+            os._exit(128 + number)
+        worker.finish()
+        log.info("stopping after the running tasks; send the signal again to exit immediately")
+
+    previous = {number: signal.signal(number, on_signal) for number in _SIGNALS}
+    try:
+        with worker:
+            log.info("ready for tasks from: %s", ", ".join(worker.queues))
+            worker.wait()
+    finally:
+        for number, handler in previous.items():
+            signal.signal(number, handler)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="coterie-worker", description=DESCRIPTION)
+    parser.add_argument("modules", nargs="+", metavar="MODULE",
+                        help="Import the tasks of this module, e.g. shop.tasks.")
+    add_options(parser)
+    options = parser.parse_args()
+    sys.path.insert(0, os.getcwd())
+    try:
+        run(TaskWorker, vars(options))
+    except ModuleNotFoundError as error:
+        if not any(f"{module}.".startswith(f"{error.name}.") for module in options.modules):
+            raise
+        parser.error(f"cannot find the module {error.name!r}: pass a dotted name such as "
+                     "shop.tasks, and run the command in the directory that contains it")
+    except Error as error:
+        sys.exit(f"coterie-worker: {error}")

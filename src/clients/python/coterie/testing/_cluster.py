@@ -1,0 +1,184 @@
+"""A temporary cluster of real nodes."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import secrets
+import shutil
+import tempfile
+import time
+from pathlib import Path
+from typing import Any, Callable, Iterator, Mapping, Sequence, TypeVar
+
+from .. import _shared
+from .._blocking.cluster import Cluster, connect
+from ..errors import BadArgument, Closed, Unavailable
+from ._node import LocalNode
+from ._ports import reserve_port
+
+T = TypeVar("T")
+
+_MAX_TMPDIR = 50  # A longer path leaves too few of a Unix socket address's 107 bytes.
+_POLL_INTERVAL = 0.01
+_LOG_TAIL = 4000
+
+
+class LocalCluster:
+    """Starts 1, 3 or 5 nodes in a temporary directory, and waits until all of them are voters.
+
+    Use it in a `with` block or call `close`. The nodes also exit if this process is killed.
+
+    The CLI is the program in COTERIE_BIN, or else `coterie` on the PATH. Other COTERIE_* variables
+    are ignored. `args` are additional options of `coterie run`. If a node exits, or the cluster is
+    not ready within `timeout` seconds, the constructor raises Unavailable with the nodes' logs.
+    """
+
+    def __init__(self, nodes: int = 1, *, args: Sequence[str] = (), timeout: float = 60) -> None:
+        if nodes not in (1, 3, 5):
+            raise BadArgument(f"invalid number of nodes {nodes!r}: use 1, 3 or 5")
+        command = [_find_cli(), "run", "--cluster", f"test-{secrets.token_hex(8)}",
+                   "--no-busy-wait", *args]
+        self.nodes: list[LocalNode] = []
+        self._timeout = timeout
+        self._owner = os.getpid()
+        self._probes: dict[LocalNode, Cluster] = {}
+        self._cleanup = contextlib.ExitStack()
+        is_short = len(os.fsencode(os.path.realpath(tempfile.gettempdir()))) <= _MAX_TMPDIR
+        self.directory = Path(tempfile.mkdtemp("", "coterie-test-", None if is_short else "/tmp"))
+        self._cleanup.callback(shutil.rmtree, self.directory, ignore_errors=True)
+        try:
+            self._start(nodes, command)
+        except BaseException:
+            self.close()
+            raise
+
+    def _start(self, count: int, command: list[str]) -> None:
+        binds = [f"127.0.0.1:{reserve_port(self._cleanup)}" for _ in range(count)]
+        forming = ["--bootstrap", "single"] if count == 1 else ["--seeds", ",".join(binds)]
+        # A private runtime directory hides the nodes from other programs' local discovery.
+        env = {**_environment_without_settings(), "XDG_RUNTIME_DIR": str(self.directory)}
+        for name, bind in zip("abcde", binds):
+            node = LocalNode(name, self.directory, [*command, *forming, "--bind", bind], env,
+                             self._wait_until_ready)
+            self.nodes.append(node)
+            self._cleanup.callback(node.kill)
+            node._start()
+            self._probes[node] = self.connect(node, timeout=1, sessions=False)
+        self._wait_until_ready()
+
+    @property
+    def addresses(self) -> list[str]:
+        """The addresses of all nodes, for `coterie.connect` or `coterie.aio.connect`."""
+        return [node.address for node in self.nodes]
+
+    @property
+    def env(self) -> dict[str, str]:
+        """A complete environment for a child process, in which clients and the CLI use these nodes.
+        """
+        return {**_environment_without_settings(), "COTERIE_API": ",".join(self.addresses),
+                "COTERIE_NODE": self.nodes[0].address}
+
+    def connect(self, *nodes: LocalNode, **options: Any) -> Cluster:
+        """Returns a new client of the given nodes, or of all nodes. It closes with the cluster.
+
+        `options` are those of `coterie.connect`.
+        """
+        if not self.directory.exists():
+            raise Closed("cannot connect: the LocalCluster is closed")
+        options = {"token": "", "application": "default", "instance": "", "sessions": True,
+                   **options}
+        addresses = [node.address for node in nodes or self.nodes]
+        return self._cleanup.enter_context(connect(addresses, **options))
+
+    @contextlib.contextmanager
+    def as_default(self) -> Iterator[LocalCluster]:
+        """Makes this the process's default cluster for the duration of a `with` block.
+
+        Tasks and the Django back ends use it regardless of their configuration. So do calls of
+        `coterie.connect` without addresses, also in child processes. Existing clients do not.
+        """
+        saved = dict(os.environ)
+        client = self.connect()
+        _replace_settings(self.env)
+        try:
+            with _shared.override(client):
+                yield self
+        finally:
+            _replace_settings(saved)
+
+    def leader(self) -> LocalNode:
+        """Waits until the nodes that are neither killed nor frozen agree on a leader among them.
+
+        Returns that node, or raises Unavailable after the cluster's timeout.
+        """
+        def agreed() -> LocalNode | None:
+            running = self._running()
+            names = {self._probes[node].status().leader for node in running}
+            return next((node for node in running if names == {node.name}), None)
+        return self._wait_for("a leader", agreed)
+
+    def close(self) -> None:
+        """Closes the clients from `connect`, kills the nodes and deletes their data."""
+        if os.getpid() == self._owner:
+            for node in self.nodes:
+                with contextlib.suppress(RuntimeError):
+                    node.thaw()  # Clients end their sessions faster with a quorum.
+            self._cleanup.close()
+
+    def __enter__(self) -> LocalCluster:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
+
+    def _running(self) -> list[LocalNode]:
+        return [node for node in self.nodes if node._should_respond()]
+
+    def _wait_until_ready(self) -> None:
+        def is_ready(node: LocalNode) -> bool:
+            if not Path(node.address, "api.sock").exists():
+                return False  # Polling the file is faster than the client's backoff.
+            status = self._probes[node].status()
+            return status.ready and status.quorum and status.voters == len(self.nodes)
+
+        if 2 * len(self._running()) > len(self.nodes):
+            self._wait_for("the nodes to be ready", lambda: all(map(is_ready, self._running())))
+
+    def _wait_for(self, goal: str, attempt: Callable[[], T | None]) -> T:
+        deadline = time.monotonic() + self._timeout
+        while time.monotonic() < deadline:
+            for node in self.nodes:
+                if (status := node._exit_status()) is not None:
+                    raise self._failure(f"node {node.name} exited with status {status}")
+            with contextlib.suppress(Unavailable):
+                if result := attempt():
+                    return result
+            time.sleep(_POLL_INTERVAL)
+        raise self._failure(f"timed out after {self._timeout} s while waiting for {goal}")
+
+    def _failure(self, reason: str) -> Unavailable:
+        logs = (f"Log of node {node.name}:\n{node.log()[-_LOG_TAIL:]}" for node in self.nodes)
+        return Unavailable("\n\n".join([reason, *logs]))
+
+
+def _find_cli() -> str:
+    name = os.environ.get("COTERIE_BIN") or "coterie"
+    if path := shutil.which(name):
+        return os.path.abspath(path)
+    raise FileNotFoundError(f"cannot find the program {name!r}: add the coterie CLI to the PATH, "
+                            "or set COTERIE_BIN to its path")
+
+
+def _is_setting(variable: str) -> bool:
+    return variable.startswith("COTERIE_") and variable != "COTERIE_BIN"
+
+
+def _environment_without_settings() -> dict[str, str]:
+    return {name: value for name, value in os.environ.items() if not _is_setting(name)}
+
+
+def _replace_settings(env: Mapping[str, str]) -> None:
+    os.environ.update({name: env[name] for name in filter(_is_setting, env)})
+    for name in filter(_is_setting, os.environ.keys() - env.keys()):
+        del os.environ[name]

@@ -1,0 +1,45 @@
+"""The pytest fixtures. Installing the package registers them."""
+
+from __future__ import annotations
+
+import sys
+from typing import Iterator
+
+import pytest
+
+from .. import Cluster
+from ..tasks import TaskWorker
+from ._cluster import LocalCluster
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line(
+        "markers", "coterie(nodes=1, args=(), timeout=60): configure the coterie_cluster fixture")
+
+
+@pytest.fixture
+def coterie_cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
+    """A new LocalCluster, which is the default cluster during the test.
+
+    It has one node, unless the test has a marker such as `@pytest.mark.coterie(nodes=3)`.
+    """
+    marker = request.node.get_closest_marker("coterie") or pytest.mark.coterie
+    with LocalCluster(*marker.args, **marker.kwargs) as cluster, cluster.as_default():
+        yield cluster
+
+
+@pytest.fixture
+def coterie_client(coterie_cluster: LocalCluster) -> Cluster:
+    """A blocking client of `coterie_cluster`."""
+    return coterie_cluster.connect()
+
+
+@pytest.fixture
+def coterie_worker(coterie_cluster: LocalCluster) -> Iterator[TaskWorker]:
+    """A worker that runs the imported tasks in background threads, without their schedules."""
+    worker_class = TaskWorker
+    if (django := sys.modules.get("django.apps")) and django.apps.ready:
+        from ..django.worker import DjangoWorker
+        worker_class = DjangoWorker
+    with worker_class(schedules=False) as worker:
+        yield worker
