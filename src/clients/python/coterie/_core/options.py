@@ -27,7 +27,7 @@ def session_options(*, enabled: bool | None, application: str | None, instance: 
     """Applies the environment's defaults. Raises BadArgument for an invalid option."""
     enabled = _enabled_by_environment() if enabled is None else enabled
     application = application or os.environ.get("COTERIE_APP") or "default"
-    instance = instance or os.environ.get("COTERIE_INSTANCE") or None
+    instance = (os.environ.get("COTERIE_INSTANCE") if instance is None else instance) or None
     tags = dict(tags or {})
     if "/" in application:
         raise BadArgument(f"invalid application name {application!r}: remove the '/'")
