@@ -16,18 +16,23 @@ boost_package=libboost-dev
 
 # The programs and libraries that the tools need, as Debian names them.
 command_packages=(g++ meson ninja-build pkg-config capnproto)
-build_packages=("${command_packages[@]}" libcapnp-dev libfmt-dev libexpected-dev libxxhash-dev librocksdb-dev libasio-dev
-  libcli11-dev libtomlplusplus-dev nlohmann-json3-dev libssl-dev prometheus-cpp-dev libjemalloc-dev
-  tzdata "$boost_package")
+# The code of these libraries is compiled into the programs, so the tarball includes their licences.
+header_packages=(libexpected-dev libxxhash-dev libasio-dev libcli11-dev libtomlplusplus-dev nlohmann-json3-dev "$boost_package")
+build_packages=("${command_packages[@]}" "${header_packages[@]}" libcapnp-dev libfmt-dev librocksdb-dev libssl-dev
+  prometheus-cpp-dev libjemalloc-dev tzdata)
 # Without dpkg-dev, Meson installs to lib64, where Debian does not look.
 ! command -v apt-get >/dev/null || build_packages+=(dpkg-dev)
 test_packages=(catch2 clang-format flake8 mypy python3 iproute2 iptables openssl curl git procps)
+# The clients' builds need these.
+wheel_packages=(python3-pip python3-setuptools python3-wheel)
+npm_packages=()
+command -v npm >/dev/null || npm_packages+=(nodejs npm)
+jar_packages=(libspring-context-java junit5)
+command -v javac >/dev/null || jar_packages+=(default-jdk-headless)
 # Without these some tests are skipped.
-more_test_packages=(buildah checkstyle chromium cmake fish libfelix-framework-java python3-kubernetes python3-pip
-  python3-setuptools python3-wheel python3-yaml zsh libmimalloc-dev libgoogle-perftools-dev mkdocs python3-gevent
-  python3-gunicorn)
-command -v javac >/dev/null || more_test_packages+=(default-jdk-headless)
-command -v npm >/dev/null || more_test_packages+=(nodejs npm)
+more_test_packages=("${wheel_packages[@]}" "${npm_packages[@]}" "${jar_packages[@]}" buildah checkstyle chromium cmake fish
+  libfelix-framework-java python3-kubernetes python3-yaml zsh libmimalloc-dev libgoogle-perftools-dev mkdocs python3-gevent
+  python3-gunicorn python3-django python3-pytest)
 fuzz_packages=(clang libclang-rt-dev)
 tidy_packages=(clang-tidy libclang-dev llvm-dev)
 

@@ -114,7 +114,7 @@ class clean_root:
 
 def make_packages(folder):
     fast = {**os.environ, "DPKG_DEB_COMPRESSOR_TYPE": "gzip", "DPKG_DEB_COMPRESSOR_LEVEL": "1"}
-    status, out = run(SOURCE / "tools/package", "--built", BUILD, folder, env=fast)
+    status, out = run(SOURCE / "tools/package", "--built", BUILD, "--only", "deb", folder, env=fast)
     check("tools/package", status == 0, out)
     packages = sorted(folder.glob("*.deb"))
     check("three packages", [p.name.split("_")[0] for p in packages] == ["coterie", "libcoterie-dev", "libcoterie1"], packages)

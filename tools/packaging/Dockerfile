@@ -1,5 +1,5 @@
 # Builds the container image of a node from the Debian package (docs/how-to/kubernetes.md):
-#   tools/package
+#   tools/package --only deb
 #   docker build -f tools/packaging/Dockerfile -t coterie build/packages
 
 # The base image must match the Debian release that the package was built on.
