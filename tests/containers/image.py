@@ -1,4 +1,4 @@
-"""The image of tools/packaging/Dockerfile, built by buildah, and containers of it.
+"""The images of a node and of the example worker, built by Buildah, and their containers.
 
 No registry is asked: the Debian that the Dockerfile begins with is made of this machine's own packages.
 """
@@ -43,25 +43,20 @@ def pack(folder, needs):
 
 
 class image:
-    def __init__(self, folder):
+    def __init__(self, folder, packages):
+        """Prepares a base image with these Debian packages, in the directory self.base."""
         folder.mkdir()
         self.folder = folder
         must("mount", "-t", "tmpfs", "-o", "mode=755", "none", folder)  # overlays work on it, whatever the machine's own disk is
-        needs = ["adduser", "tzdata", *libraries()]
-        base = self.buildah("from", "scratch")
-        debian = pathlib.Path(self.buildah("mount", base))
-        clean_root(debian, ["apt", *needs])
-        # As in Debian's own image: no manuals, but the licences.
-        for package in must("dpkg-query", "--root", debian, "-W", "-f", "${Package} ").split():
-            licence = debian / "usr/share/doc" / package / "copyright"
-            licence.parent.mkdir(parents=True, exist_ok=True)
-            own = pathlib.Path("/") / licence.relative_to(debian)
-            licence.write_bytes(own.read_bytes() if own.exists() else b"")
-        self.buildah("commit", "--quiet", "--rm", base, "localhost/debian")
-        self.buildah("build", "--isolation=chroot", "--pull-never", "--build-arg=BASE=localhost/debian", "--tag=coterie",
-                     "--file", PACKAGING / "Dockerfile", pack(folder, needs))
-        self.config = json.loads(self.buildah("inspect", "--type=image", "coterie"))["OCIv1"]["config"]
-        self.root = pathlib.Path(self.buildah("mount", self.buildah("from", "--pull-never", "coterie")))
+        self.base = pathlib.Path(self.buildah("mount", self.buildah("from", "--name=base", "scratch")))
+        clean_root(self.base, packages)
+
+    def build(self, *arguments):
+        self.buildah("commit", "--quiet", "--rm", "base", "localhost/debian")
+        self.buildah("build", "--isolation=chroot", "--pull-never", "--build-arg=BASE=localhost/debian", "--tag=built", *arguments)
+        self.config = json.loads(self.buildah("inspect", "--type=image", "built"))["OCIv1"]["config"]
+        self.root = pathlib.Path(self.buildah("mount", self.buildah("from", "--pull-never", "built")))
+        return self
 
     def buildah(self, *words):
         done = subprocess.run(["buildah", "--root", self.folder / "storage", "--runroot", self.folder / "run", "--storage-driver=overlay", *words],
@@ -69,6 +64,27 @@ class image:
         if done.returncode != 0:
             raise RuntimeError(f"buildah {words[0]}: {done.stdout[-1000:]} {done.stderr[-1000:]}")
         return done.stdout.strip()
+
+
+def node_image(folder):
+    needs = ["adduser", "tzdata", *libraries()]
+    made = image(folder, ["apt", *needs])
+    # As in Debian's own image: no manuals, but the licences.
+    for package in must("dpkg-query", "--root", made.base, "-W", "-f", "${Package} ").split():
+        licence = made.base / "usr/share/doc" / package / "copyright"
+        licence.parent.mkdir(parents=True, exist_ok=True)
+        own = pathlib.Path("/") / licence.relative_to(made.base)
+        licence.write_bytes(own.read_bytes() if own.exists() else b"")
+    return made.build("--file", PACKAGING / "Dockerfile", pack(folder, needs))
+
+
+def worker_image(folder):
+    made = image(folder, ["python3-pip"])
+    # As in the official Python image, pip may install outside a virtual environment.
+    for marker in made.base.glob("usr/lib/python3*/EXTERNALLY-MANAGED"):
+        marker.unlink()
+    must(PACKAGING.parent / "package", "--only", "python", folder / "packages")
+    return made.build(f"--build-context=packages={folder / 'packages'}", PACKAGING / "worker")
 
 
 class container:
@@ -98,7 +114,7 @@ class container:
         net = ["nsenter", f"--net={network}"] if network else ["unshare", "--net"]
         with open(log, "ab") as out:
             self.process = subprocess.Popen([*net, "unshare", "--pid", "--mount", "--uts", "--ipc", "--fork", "sh", "-ec", script, self.pid_file,
-                                             *self.enter, *of.config["Entrypoint"], *(args or of.config["Cmd"])],
+                                             *self.enter, *of.config["Entrypoint"], *(args or of.config.get("Cmd", []))],
                                             stdin=subprocess.DEVNULL, stdout=out, stderr=out)
 
     def pid(self):

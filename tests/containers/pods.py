@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """The image is built, and runs alone and as the pods of tools/packaging/kubernetes.yaml: killed, lost with a volume, and updated one
-at a time, while work goes on.
+at a time, while work goes on. The example worker uses them through the client Service, with the manual's certificate and token.
 
 usage: COTERIE=path/to/coterie PYTHONPATH=tests/integration tests/containers/pods.py
 """
@@ -16,10 +16,12 @@ import sys
 import tempfile
 import threading
 
-from image import PACKAGING, container, image
+import application
+import manual
+from image import container, node_image, worker_image
 from installed import must
 from nodes import COTERIE, check, eventually, finish, results
-from stand_in import stateful_set
+from stand_in import deployment, namespace, stateful_set
 
 NAMESPACES = ["setpriv", "--pdeathsig=KILL", "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 PATIENCE = 180
@@ -78,11 +80,12 @@ def voters(pods, asked):
 
 
 class load(threading.Thread):
-    """Appends and takes a lock at the pods that are ready, also while they are killed: calls may fail, what was acknowledged counts."""
+    """Appends, enqueues and takes a lock at the pods that are ready, also while they are killed: calls may fail, what was acknowledged counts."""
 
     def __init__(self, pods):
         super().__init__(daemon=True)
         self.pods, self.over, self.appended, self.fences, self.failed = pods, threading.Event(), [], [], 0
+        self.recipients = []
         self.start()
 
     def run(self):
@@ -95,6 +98,8 @@ class load(threading.Thread):
                 self.appended += [f"m{turn}"] if appended else []
                 self.fences += [int(fence)] if fence else []
                 self.failed += not appended
+                if turn % 4 == 0 and ask(self.pods, name, "queue", "add", "shop.mail", "welcome", f"{turn}@example.org"):
+                    self.recipients.append(f"{turn}@example.org")
 
     def goes_on(self):
         appended, fences = len(self.appended), len(self.fences)
@@ -156,10 +161,15 @@ def update(pods):
 
 def as_pods(made, folder):
     import yaml
-    manifests = list(yaml.safe_load_all((PACKAGING / "kubernetes.yaml").read_text()))
-    pods = stateful_set(manifests, made, {"coterie-key": {"cluster.key": must(COTERIE, "key", "generate")}}, folder)
+    shared = namespace(folder)
+    application.create_secrets(shared)
+    pods = stateful_set(list(yaml.safe_load_all(manual.NODES.read_text())), made, shared)
+    workers = deployment(yaml.safe_load(manual.WORKER.read_text()), worker_image(folder / "worker-image"), shared)
     try:
         found(pods)
+        need("the example worker processes an entry", application.start(pods, workers))
+        application.check_access(pods, workers)
+        application.check_renewal(pods)
         first, *others = pods.members
         before = voters(pods, first)
         work = load(pods)
@@ -169,9 +179,11 @@ def as_pods(made, folder):
         lose_a_volume(pods, first)
         update(pods)
         work.settle()
+        application.check_results(pods, workers, work.recipients)
         after = voters(pods, first)
         check("who kept its volume is the node that it was", all(after.get(n) == before[n] for n in others), (before, after))
     finally:
+        workers.end()
         pods.end()
         if results["failed"] or sys.exc_info()[0]:
             for log in sorted(folder.glob("*.log")):
@@ -179,8 +191,8 @@ def as_pods(made, folder):
 
 
 def obstacle():
-    if not all(map(shutil.which, ("buildah", "dpkg-deb", "ip", "strip", "setpriv"))) or not importlib.util.find_spec("yaml"):
-        return "it needs Debian, and apt-get install buildah binutils iproute2 python3-yaml"
+    if not all(map(shutil.which, ("buildah", "dpkg-deb", "ip", "strip", "setpriv"))) or not all(map(importlib.util.find_spec, ("yaml", "pip", "wheel"))):
+        return "it needs Debian, and apt-get install buildah binutils iproute2 python3-pip python3-yaml"
     tried = 'ip link add pods type bridge && ip link add type veth && mount -t tmpfs none "$0" && cd "$0" && mkdir l u w m && ' \
             'mount -t overlay -o lowerdir=l,upperdir=u,workdir=w none m'
     with tempfile.TemporaryDirectory() as folder:
@@ -199,7 +211,7 @@ def main():
             sys.exit(subprocess.run([*NAMESPACES, sys.executable, __file__, folder], check=False).returncode)
     os.umask(0o022)
     folder = pathlib.Path(sys.argv[1])
-    made = image(folder / "image")
+    made = node_image(folder / "image")
     alone(made, folder)
     as_pods(made, folder / "pods")
     finish()

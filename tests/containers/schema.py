@@ -6,10 +6,10 @@ The schema is that of Debian's python3-kubernetes, whose classes are generated f
 usage: COTERIE=path/to/coterie PYTHONPATH=tests/integration tests/containers/schema.py
 """
 
-import pathlib
 import re
 import sys
 
+from manual import NODES, WORKER
 from nodes import check, finish
 
 try:
@@ -19,8 +19,7 @@ except ImportError:
     print("it needs apt-get install python3-kubernetes")
     sys.exit(77)
 
-MANIFESTS = pathlib.Path(__file__).resolve().parents[2] / "tools/packaging/kubernetes.yaml"
-VERSIONS = {"Service": "v1", "PodDisruptionBudget": "policy/v1", "StatefulSet": "apps/v1"}
+VERSIONS = {"Service": "v1", "PodDisruptionBudget": "policy/v1", "StatefulSet": "apps/v1", "Deployment": "apps/v1"}
 PLAIN = {"str": [str], "int": [int], "bool": [bool], "object": [int, str]}
 # Fields that are newer than that schema, with their permitted values.
 NEWER = {"PodDisruptionBudget.spec.unhealthyPodEvictionPolicy": ("IfHealthyBudget", "AlwaysAllow")}
@@ -56,9 +55,9 @@ def all_faults(text):
 
 
 def main():
-    text = MANIFESTS.read_text()
+    text = NODES.read_text() + "---\n" + WORKER.read_text()
     versions = {m["kind"]: m["apiVersion"] for m in yaml.safe_load_all(text)}
-    check("a Service, a budget and a StatefulSet", versions == VERSIONS, versions)
+    check("Services, a budget, a StatefulSet and a Deployment", versions == VERSIONS, versions)
     check("they fit the schema", not all_faults(text), all_faults(text))
     specs = {m["kind"]: m["spec"] for m in yaml.safe_load_all(text)}
     check("unready pods do not block a drain", specs["PodDisruptionBudget"].get("unhealthyPodEvictionPolicy") == "AlwaysAllow")

@@ -1,7 +1,5 @@
-# A three-node cluster (docs/how-to/kubernetes.md). Set `image` below, and create the Secret first:
-#   coterie key generate cluster.key
-#   kubectl create secret generic coterie-key --from-file=cluster.key
-#   kubectl apply -f kubernetes.yaml
+# A three-node cluster. Set `image` below, and first create the Secrets coterie-key and
+# coterie-api-tls, as docs/how-to/kubernetes.md describes.
 
 # This headless Service gives each pod a DNS name, such as coterie-0.coterie.
 apiVersion: v1
@@ -18,6 +16,17 @@ spec:
     - {name: streams, port: 7400, protocol: TCP}
     - {name: gossip, port: 7400, protocol: UDP}
     - {name: http, port: 8400, protocol: TCP}
+---
+# Applications connect to https://coterie-api:7420, which leads to any ready node.
+apiVersion: v1
+kind: Service
+metadata:
+  name: coterie-api
+  labels: {app: coterie}
+spec:
+  selector: {app: coterie}
+  ports:
+    - {name: api, port: 7420, targetPort: api, protocol: TCP, appProtocol: https}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -56,7 +65,7 @@ spec:
         runAsNonRoot: true
         runAsUser: 10001
         runAsGroup: 10001
-        # This group lets the node read the key and write to its volume.
+        # This group lets the node read its Secrets and write to its volume.
         fsGroup: 10001
         # The default policy would make all data accessible to the group at every start.
         fsGroupChangePolicy: OnRootMismatch
@@ -77,6 +86,9 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
             - name: POD_IP
               valueFrom:
                 fieldRef: {fieldPath: status.podIP}
@@ -92,9 +104,17 @@ spec:
             - --key=/etc/coterie/key/cluster.key
             # All IPv4 and IPv6 addresses: probes use the pod's address, and kubectl port-forward uses loopback.
             - --http=[::]:8400
+            - --api=[::]:7420
+            - --api-certificate=/etc/coterie/api/tls.crt
+            - --api-certificate-key=/etc/coterie/api/tls.key
+            # The host names that clients may use. The certificate must contain them as well.
+            - --api-names=coterie-api,coterie-api.$(POD_NAMESPACE),coterie-api.$(POD_NAMESPACE).svc
+            - --api-names=coterie-api.$(POD_NAMESPACE).svc.cluster.local
+            - --api-names=$(POD_NAME).coterie.$(POD_NAMESPACE).svc
           ports:
             - {name: streams, containerPort: 7400, protocol: TCP}
             - {name: gossip, containerPort: 7400, protocol: UDP}
+            - {name: api, containerPort: 7420, protocol: TCP}
             - {name: http, containerPort: 8400, protocol: TCP}
           # Allows 10 minutes, because a node reads all its data at startup after it has detected corruption.
           startupProbe:
@@ -130,10 +150,15 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/coterie}
             - {name: key, mountPath: /etc/coterie/key, readOnly: true}
+            - {name: api-tls, mountPath: /etc/coterie/api, readOnly: true}
       volumes:
         - name: key
           secret:
             secretName: coterie-key
+            defaultMode: 0440
+        - name: api-tls
+          secret:
+            secretName: coterie-api-tls
             defaultMode: 0440
   volumeClaimTemplates:
     - metadata:
