@@ -58,6 +58,14 @@ TEST_CASE("levels: a cluster of one version takes its level by itself") {
   CHECK(l.waits_for.empty());
 }
 
+TEST_CASE("levels: a new single-node cluster is active as soon as it has raised its level") {
+  nodes w(0);
+  const auto only = w.add_alone("only");
+  REQUIRE(w.run_until([&] { return w.logged(only, "the cluster now uses it") != 0; }));
+  CHECK(w.run_until([&] { return w.active(only); }, 20ms));
+  CHECK(level_at(w, only) == newest_level);
+}
+
 TEST_CASE("levels: one node of an earlier version keeps all at its level, also while it is away") {
   active_nodes w(3, of_level(1));
   w.exchange(0, 2);
