@@ -76,7 +76,7 @@ def calm(b, at):
     check("names of nodes have room on a small screen", room > 90, room)
     b.look(1400)
     jobs = rows(b, "jobs")
-    check("each job has its row", len(jobs) == 9 and jobs["shop.mail.queue"][1] == "every 1m" and jobs["shop.mail.queue"][5].startswith(("in ", "now")), jobs)
+    check("each job has its row", len(jobs) == 9 and jobs["shop.mail.queue"][1] == "every 60 s" and jobs["shop.mail.queue"][5].startswith(("in ", "now")), jobs)
     marks = b.run("""Object.fromEntries([...document.querySelectorAll('#jobs tbody tr')].map(r => {
         const x = s => [...r.querySelectorAll(s)].map(m => m.getBoundingClientRect().left);
         return [r.cells[0].innerText, {past: x('.success, .failed'), now: x('.now')[0], next: x('.next')}]}))""")["shop.mail.queue"]

@@ -38,14 +38,14 @@ def draw(*what):
 # Job, runner, schedule, period and offset in seconds, how long a run takes.
 JOBS = [
     ("shop.backup.nightly", "backup", "0 30 2 * * ?", 86400, 9000, 1900),
-    ("shop.cart.expire", "cart.expire", "every 30s", 30, 4, 0.8),
+    ("shop.cart.expire", "cart.expire", "every 30 s", 30, 4, 0.8),
     ("shop.feed.import", "feed.import", "0 */5 * * * ?", 300, 0, 140),
     ("shop.index.rebuild", "index", "0 0/15 * * * ?", 900, 0, 260),
     ("shop.mail.hourly", "mail", "0 0 * * * ?", 3600, 0, 45),
-    ("shop.mail.queue", "mail", "every 1m", 60, 17, 6),
+    ("shop.mail.queue", "mail", "every 60 s", 60, 17, 6),
     ("shop.prices.refresh", "prices", "0 */2 * * * ?", 120, 0, 21),
     ("shop.report.daily", "report", "0 0 6 * * ?", 86400, 21600, 300),
-    ("shop.sessions.sweep", "sweep", "every 2m", 120, 44, 3),
+    ("shop.sessions.sweep", "sweep", "every 2 min", 120, 44, 3),
 ]
 
 
@@ -198,7 +198,7 @@ def many(now, start):
         return {"job": job(k), "node": w.names[k % 40], "scheduled": text(k / rate), "started": text(k / rate + 0.01), "attempt": 1}
     d["runs"] = [{**run(k), "took_ms": 40 + k % 90, "outcome": "failed" if k % 97 == 0 else "success"} for k in range(first - 40, first - 340, -1)]
     d["jobs"] = {"total": 100000, "shown": [
-        {"id": job(k), "runner": "sync", "schedule": "every 5m", "zone": None, "owner": w.names[k % 40], "next": text(k / rate + (300 if k < first else 0)),
+        {"id": job(k), "runner": "sync", "schedule": "every 5 min", "zone": None, "owner": w.names[k % 40], "next": text(k / rate + (300 if k < first else 0)),
          "last": text(k / rate - (0 if k < first else 300)), "last_outcome": "success", "runnable": True,
          "running": [run(k)] if k < first else []} for k in range(first - 20, first + 180)]}
     d.update(node="node-00", leader="node-03", locks={"total": 41200, "shown": d["locks"]["shown"]})

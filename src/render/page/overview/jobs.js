@@ -8,7 +8,7 @@ import {buttons, choose, first, head, left_out, more, none, table, total} from '
 import {gone} from './summary.js';
 
 const spans = {60000: '1 min', 600000: '10 min', 3600000: '1 h', 21600000: '6 h', 86400000: '1 day', 604800000: '7 days'};
-const units = {ms: 1, s: 1000, m: 60000, h: 3600000, d: 86400000};
+const units = {ms: 1, s: 1000, min: 60000, h: 3600000, d: 86400000};
 
 /// The span in which a third of the jobs is seen to run twice, if the node tells of so many runs.
 function usualSpan(jobs, known) {
@@ -19,8 +19,9 @@ function usualSpan(jobs, known) {
 
 /// What comes next: an interval goes on for ever, of other schedules the node tells one time.
 function nextTimes(job, until, least) {
-  const first = time(job.next), words = /^every ((?:\d+(?:ms|[smhd]))+)$/.exec(job.schedule ?? '');
-  const period = words ? [...words[1].matchAll(/(\d+)(ms|[smhd])/g)].reduce((sum, [, n, u]) => sum + n * units[u], 0) : 0;
+  const first = time(job.next), words = /^every ([\w. ]+)$/.exec(job.schedule ?? '')?.[1] ?? '';
+  const stated = [...words.matchAll(/(\S+) (\S+)/g)].reduce((sum, [, n, u]) => sum + n * units[u], 0);
+  const period = Math.abs(first - time(job.last) - stated) < 1000 ? stated : 0;  // The text may be rounded.
   const all = Number.isNaN(first) ? [] : [first];
   while (period >= least && all.length && all.at(-1) + period <= until) all.push(all.at(-1) + period);
   return all;
