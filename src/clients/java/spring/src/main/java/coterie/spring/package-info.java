@@ -1,0 +1,4 @@
+/**
+ * A back end for Spring's cache abstraction. Start with {@link coterie.spring.CoterieCacheManager}.
+ */
+package coterie.spring;
