@@ -83,7 +83,7 @@ def run_cases(module, word, *given):
     from python_cases.support import Skipped
 
     mode = ", without sessions" if "COTERIE_SESSIONS" in os.environ else ""
-    for name, case in vars(module).items():
+    for name, case in list(vars(module).items()):
         if name.startswith("case_") and word in f"{module.__name__}.{name}":
             what, began = name[5:].replace("_", " ") + mode, time.monotonic()
             faulthandler.dump_traceback_later(200)  # shows where it hangs
@@ -100,19 +100,19 @@ def run_cases(module, word, *given):
 def use(folder, site, examples, word):
     sys.path.insert(0, str(site))
     from python_cases import caches, failures, instances, processes, scripted, servers, services
-    from python_cases import queues, session_races, support
+    from python_cases import batches, concurrency, direct, queues, session_races, support
 
     with support.live_cluster(folder) as nodes:
         with support.without_sessions():
             run_cases(scripted, word, folder)
-        for module in (session_races, caches, queues):
+        for module in (session_races, caches, queues, batches, direct):
             run_cases(module, word, folder)
         if not check("three nodes are ready", nodes.is_ready(), nodes.logs()):
             return
         for path, prints in examples if word in "readme" else []:
             program = start(sys.executable, "-X", "dev", path, env=nodes.for_programs("ab"))
             ends_well(f"the README's {path.stem} prints what it says", program, prints)
-        for module in (services, processes, servers, instances):
+        for module in (services, processes, servers, instances, concurrency):
             run_cases(module, word, nodes)
 
     # The service cases expect an empty cluster.

@@ -91,7 +91,7 @@ def case_only_unsent_writes_continue_in_the_next_session(folder):
         first_key = node.open(window=1).json["key"]
         attempt = node.next("PUT values")
         unsent = beside(node.cluster.values.put, "unsent", "")
-        until(lambda: node.cluster._inner._client.sessions.latest._window_bell._waiters)
+        until(lambda: node.cluster._inner._client.sessions.latest._window.waiters)
         attempt.respond(410, code="session_ended")
         raises(coterie.Indeterminate, sent.result, PATIENCE)
         equal(node.next("POST session/close").respond().sequence, "0 1 1")

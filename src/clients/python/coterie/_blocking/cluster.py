@@ -13,7 +13,7 @@ from .._core.finding import Addresses, Trust
 from ..aio._caches import MAX_ENTRIES, K, V
 from . import lifetime
 from .caches import CachedReference, LoadingCache
-from .facade import Facade, call, listing
+from .facade import Facade, call, direct_call, listing
 from .holds import holding
 from .instance import Instance
 from .jobs import Jobs
@@ -65,12 +65,12 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
 class Values(Facade[aio.Values]):
     __doc__ = aio.Values.__doc__
 
-    get = call(aio.Values.get)
-    put = call(aio.Values.put)
-    remove = call(aio.Values.remove)
+    get = direct_call(aio.Values.get)
+    put = direct_call(aio.Values.put)
+    remove = direct_call(aio.Values.remove)
     items = listing(aio.Values.items)
     keys = listing(aio.Values.keys)
-    transact = call(aio.Values.transact)
+    transact = direct_call(aio.Values.transact)
     watch = watching(aio.Values.watch)
     watch_key = watching(aio.Values.watch_key)
 

@@ -25,7 +25,7 @@ def manage(first: LoopThread, owner: Owner) -> Callable[[], LoopThread]:
     """Returns a function that returns the client's thread, and starts one in a forked child."""
     def attach(thread: LoopThread) -> LoopThread:
         client = owner.client
-        _threads[client] = thread
+        _threads[client] = client.thread = thread
         when_collected(owner, lambda: thread.begin_stopping(client.close))
         return thread
 

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import os
 import sys
-from typing import Any, Awaitable, Callable, TypeVar
+from typing import Any, Awaitable, Callable, Coroutine, Generator, Generic, TypeVar
 
 from .._core import native
 from .._core.process import INHERITED
@@ -14,6 +14,16 @@ from ..errors import Closed
 from .loop import Loop
 
 T = TypeVar("T")
+
+
+class _Suspended(Generic[T]):
+    """Continues a coroutine that has already started, which a plain `await` refuses to do."""
+
+    def __init__(self, coroutine: Coroutine[Any, Any, T]) -> None:
+        self._coroutine = coroutine
+
+    def __await__(self) -> Generator[Any, None, T]:
+        return self._coroutine.__await__()
 
 
 class LoopThread:
@@ -25,11 +35,11 @@ class LoopThread:
         self._gate = native.new_reentrant_lock()  # a signal's handler may enter it again
         self.is_stopped = False
         self._tasks: set[asyncio.Future[Any]] = set()  # the loop does not keep them alive
-        self._id: int | None = None
+        self.id: int | None = None
         self._join = native.start_thread(self._serve)
 
     def _serve(self) -> None:
-        self._id = native.thread_id()
+        self.id = native.thread_id()
         try:
             self._loop.run_forever()
             self._loop.run_until_complete(self._end_tasks())
@@ -70,10 +80,11 @@ class LoopThread:
                 results.append(await make())
             except Exception as error:
                 errors.append(error)
+            finally:
+                finished.set()
 
         def start() -> None:
-            tasks.append(self._start(work()))
-            tasks[0].add_done_callback(lambda _: finished.set())
+            tasks.append(self._loop.create_task(work()))  # The blocked caller keeps it alive.
 
         async def clean_up(result: T) -> None:
             with contextlib.suppress(Exception):
@@ -84,7 +95,7 @@ class LoopThread:
             if results:
                 self._start(clean_up(results[0]))
             elif tasks:
-                tasks[0].cancel()
+                self._start(tasks[0]).cancel()
 
         try:
             self.soon(start)
@@ -97,6 +108,28 @@ class LoopThread:
             raise
         raise errors.pop() if errors else Closed("the client is closed")
 
+    def run_direct(self, make: Callable[[], Coroutine[Any, Any, T]]) -> T:
+        """Runs a coroutine in the calling thread, and moves it to the event loop if it suspends."""
+        if native.is_patched():  # Blocking on a socket would stop all greenlets.
+            return self.run(make)
+        unmoved = [make()]  # The thread that removes the coroutine owns it.
+        try:
+            while True:
+                unmoved[0].send(None)
+                try:
+                    return self.run(lambda: _Suspended(unmoved.pop()))
+                except Closed:
+                    # Without a loop, the call finishes here: it must report what it may have done.
+                    if not unmoved:
+                        raise
+        except StopIteration as finished:
+            result: T = finished.value
+            return result
+        except BaseException:
+            with contextlib.suppress(IndexError):
+                unmoved.pop().close()
+            raise
+
     def _start(self, what: Awaitable[T]) -> asyncio.Future[T]:
         task = asyncio.ensure_future(what)
         self._tasks.add(task)
@@ -106,7 +139,7 @@ class LoopThread:
     def end(self, make: Callable[[], Awaitable[object]]) -> None:
         """Runs what closes something, unless all is closed. The collector may call it anywhere."""
         with contextlib.suppress(Closed):
-            if native.thread_id() == self._id:
+            if native.thread_id() == self.id:
                 self.soon(lambda: self._start(make()))
             elif not sys.is_finalizing():
                 self.run(make)

@@ -11,7 +11,7 @@ from .. import aio
 from .._core import handlers
 from .._core.progress import Progress
 from .._core.work import Piece
-from ..errors import Closed
+from ..errors import Closed, Error
 from ..records import Asked, DueRun, Entries, Gap, QueueEntry
 from .facade import Facade, call
 from .thread import LoopThread
@@ -59,10 +59,15 @@ class Work(Facade[aio.Work]):
     back = requeue
 
     def __enter__(self: S) -> S:
-        async def begin() -> None:
+        self._piece._worker.client.check_open()
+        try:
             self._piece.begin()
-        self._thread.run(begin, undo=lambda _: self._piece.settle("back"))
-        handlers.enter(self._piece)
+            handlers.enter(self._piece)
+        except BaseException:
+            if self._piece.has_begun:  # A signal has interrupted it, so `__exit__` will not run.
+                with contextlib.suppress(Error):
+                    self.requeue()
+            raise
         return self
 
     def __exit__(self, kind: Any, error: BaseException | None, trace: Any) -> bool:

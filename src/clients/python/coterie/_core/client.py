@@ -1,4 +1,9 @@
-"""The nodes of one cluster, the connections to them, and what is repeated where."""
+"""The nodes of one cluster, the connections to them, and what is repeated where.
+
+A *direct call* of the blocking client starts its coroutine in the application's thread, which saves
+two thread switches. It stays there only while its first attempt goes well. Code on that path must
+be thread-safe, and must await `Client.move_to_loop` before it waits or handles a failure.
+"""
 
 from __future__ import annotations
 
@@ -13,18 +18,22 @@ import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, TypeVar
 
-from ..errors import BadArgument, Closed, Error, Indeterminate, Limit, Unavailable, error_of
-from . import handlers, sockets
+from ..errors import BadArgument, Closed, Error, Indeterminate, Limit, NotFound, OtherRevision
+from ..errors import Unavailable, error_of
+from . import handlers, native
+from .adds import Adds
 from .http import Connection, Reply, Request
 from .nodes import Node
 from .options import SessionOptions
+from .pool import Pool
 from .process import INHERITED
 from .retries import NODE_SHARE, Tries, log, passes
 from .sessions import RECHECK_SUPPORT, Sessions
 from .shapes import Json, ms, parse
-from .waiting import Bell, within
+from .waiting import Bell
 
 if TYPE_CHECKING:
+    from .._blocking.thread import LoopThread
     from .watches import CacheSubscription
     from .work import WorkFeed
 
@@ -32,8 +41,6 @@ T = TypeVar("T")
 
 SILENCE = 15.0  # a stream without a line for so long is dead
 LATENESS = 1.0  # a node has so long to say that its own time was over
-MOST_IDLE = 16  # connections to each node
-LONGEST_IDLE = 60.0  # half of the time after which a node closes one
 ATTEMPT_TIME = 2.0  # With sessions, a node that is silent for this long is skipped.
 UPLOAD_RATE = 1 << 20  # An attempt gets one more second for this many bytes of its body.
 FIRST_NODE_CHECK = 5.0  # After a failover, the first node is checked at most this often.
@@ -51,6 +58,9 @@ class Client:
         self.attempt_time = min(ATTEMPT_TIME, options.ttl / 4, self.patience + LATENESS)
         self.attempts_per_round = max(len(nodes), 3)  # One address may be a load balancer.
         self.sessions = Sessions(self)
+        self.adds = Adds(self)
+        self.pool = Pool(nodes, tls)
+        self.thread: LoopThread | None = None  # Only the blocking client has one.
         self.owner: Callable[[], object] = lambda: None  # A weak reference to the Owner.
         self.caches: set[CacheSubscription[Any]] = set()
         self.cursor_node: Node | None = None  # The node of the latest request-bound consumer.
@@ -65,10 +75,7 @@ class Client:
         self._is_closed = False
         self._closing: asyncio.Task[None] | None = None
         self._bell = Bell()
-        self._on_lost = Bell()
         self._tasks: set[asyncio.Task[Any]] = set()
-        self._busy: set[Connection] = set()
-        self._idle: dict[Node, list[tuple[Connection, float]]] = {node: [] for node in nodes}
         self._is_old_until = dict.fromkeys(nodes, -math.inf)
         self._responded = dict.fromkeys(nodes, -math.inf)
         self._first_node_checked = -math.inf
@@ -86,12 +93,12 @@ class Client:
         try:
             while True:
                 node = only_at or self.node
-                patience = max(min(self.patience, tries.left()), min(self.patience, LATENESS))
-                # What can't be repeated has no better use for its time than to wait.
-                waits = patience if request.may_repeat else max(tries.left(), patience)
                 try:
                     if fails_over_early and request.may_repeat:
                         return await self.attempt(node, request, tries.begin_attempt(), lasts)
+                    patience = max(min(self.patience, tries.left()), min(self.patience, LATENESS))
+                    # What can't be repeated has no better use for its time than to wait.
+                    waits = patience if request.may_repeat else max(tries.left(), patience)
                     if fails_over_early:
                         await self._check_responsive(node, tries)
                     return await self.call_at(node, request, patience, waits + lasts)
@@ -131,13 +138,18 @@ class Client:
 
     async def call_at(self, node: Node, request: Request, patience: float, waits: float) -> Reply:
         """One attempt."""
-        connection = await self._ask(node, request, ms(patience), waits + LATENESS)
         try:
-            body = await connection.body()
-            is_json = connection.headers.get("content-type", "").startswith("application/json")
-            return Reply(connection.headers, body, connection.object_in(body) if is_json else {})
-        finally:
-            self.give_back(connection)
+            connection = await self._ask(node, request, ms(patience), waits + LATENESS)
+            try:
+                headers, body = connection.headers, await connection.body()
+                is_json = headers.get("content-type", "").startswith("application/json")
+                return Reply(headers, body, connection.object_in(body) if is_json else {})
+            finally:
+                self.give_back(connection)
+        except Error as error:
+            if not isinstance(error, (NotFound, OtherRevision)):  # These are ordinary outcomes.
+                await self.move_to_loop()
+            raise
 
     async def json(self, request: Request) -> Json:
         return (await self.call(request)).json
@@ -163,6 +175,24 @@ class Client:
                     yield parse(kind, item)
         return parsed(self.owner())
 
+    # ---- direct calls
+
+    def is_off_loop(self) -> bool:
+        return self.thread is not None and self.thread.id != native.thread_id()
+
+    async def move_to_loop(self) -> None:
+        """Suspends a direct call, which `LoopThread.run_direct` then resumes on the event loop."""
+        if self.is_off_loop():
+            await asyncio.sleep(0)
+
+    def call_on_loop(self, action: Callable[[], object]) -> None:
+        """Runs `action` immediately, or schedules it if this is a direct call."""
+        if self.thread and self.is_off_loop():
+            with contextlib.suppress(Closed):
+                self.thread.soon(action)
+        else:
+            action()
+
     # ---- the health of nodes
 
     async def status_of(self, node: Node) -> Json:
@@ -177,17 +207,17 @@ class Client:
                 raise Unavailable(str(error)) from error
 
     def _check_first_node(self) -> None:
-        async def return_if_healthy() -> None:
-            status = await self.status_of(self.nodes[0])
-            if status["ready"] and status["quorum"] and status["state"] == "active":
-                self.node = self.nodes[0]
-
         now = time.monotonic()
         if self.node == self.nodes[0] or not self.options.enabled:
             self._first_node_checked = now
         elif now > self._first_node_checked + FIRST_NODE_CHECK and not self._closing:
             self._first_node_checked = now
-            self.spawn(return_if_healthy())
+            self.call_on_loop(lambda: self.spawn(self._return_to_first_node()))
+
+    async def _return_to_first_node(self) -> None:
+        status = await self.status_of(self.nodes[0])
+        if status["ready"] and status["quorum"] and status["state"] == "active":
+            self.node = self.nodes[0]
 
     # ---- streams
 
@@ -225,7 +255,9 @@ class Client:
     async def _send(self, node: Node, request: Request, timeout_ms: int | None,
                     waits: float) -> Connection:
         data = request.encoded(node, self._token, timeout_ms)
-        connection = await self._take(node, min(self.patience, waits))
+        self.check_open()
+        connection = (self.pool.take_idle(node, self.is_off_loop())
+                      or await self._connect(node, min(self.patience, waits)))
         try:
             await connection.ask(data, waits)
             self._responded[node] = time.monotonic()
@@ -236,56 +268,26 @@ class Client:
             raise
         return connection
 
-    async def _take(self, node: Node, timeout: float) -> Connection:
-        self.check_open()
-        while self._idle[node]:
-            connection, since = self._idle[node].pop()
-            if time.monotonic() - since < LONGEST_IDLE and connection.is_reusable():
-                self._busy.add(connection)
-                return connection
-            connection.close()
-        try:
-            connection = await self._connect(node, timeout)
-        except OSError as error:
-            raise Unavailable(f"cannot reach {node}: {str(error) or 'disconnected'}") from error
+    async def _connect(self, node: Node, timeout: float) -> Connection:
+        connection: Connection
+        if self.thread and self.is_off_loop():
+            connection = direct = self.thread.run(lambda: self.pool.connect_direct(node, timeout))
+            direct.shake_hands(timeout)
+        else:
+            self._loop = asyncio.get_running_loop()
+            connection = await self.pool.connect(node, timeout)
         if self._is_closed:
             connection.close()
             self.check_open()
-        self._busy.add(connection)
-        return connection
-
-    async def _connect(self, node: Node, timeout: float) -> Connection:
-        self._loop = asyncio.get_running_loop()
-        sock = await sockets.connected(node, timeout)
-        connection = Connection(node, sock, self._on_lost)
-        try:
-            await within(timeout, self._loop.create_connection(
-                lambda: connection, sock=sock, ssl=self._tls if node.tls else None,
-                server_hostname=node.host if node.tls else None))
-        except BaseException:
-            connection.close()
-            sock.close()
-            raise
         return connection
 
     def give_back(self, connection: Connection) -> None:
-        """Closes it, unless its answer was read to the end."""
-        if connection not in self._busy or self.is_inherited():
-            return
-        self._busy.remove(connection)
-        idle = self._idle[connection.node]
-        if len(idle) < MOST_IDLE and connection.is_reusable():
-            idle.append((connection, time.monotonic()))
-        else:
-            connection.close()
-
-    def close_idle_connections(self, node: Node) -> None:
-        while self._idle[node]:
-            self._idle[node].pop()[0].close()
+        if not self.is_inherited():
+            self.pool.give_back(connection)
 
     def avoid(self, node: Node) -> None:
         if self.options.enabled:  # A load balancer chooses another node only for a new connection.
-            self.close_idle_connections(node)
+            self.pool.close_idle(node)
         if self.node == node:
             self.node = self.nodes[(self.nodes.index(node) + 1) % len(self.nodes)]
 
@@ -354,7 +356,7 @@ class Client:
         def disconnect(_: object = None) -> None:
             self._is_closed = True
             for node in self.nodes:
-                self.close_idle_connections(node)
+                self.pool.close_idle(node)
             for task in self._tasks:
                 task.cancel()
 
@@ -373,15 +375,11 @@ class Client:
         self._is_closed = True
         self._kept_owner = None
         self._bell.ring()
-        connections = [*self._busy, *(c for idle in self._idle.values() for c, _ in idle)]
-        self._busy.clear()
-        for connection in connections:
-            connection.close()
+        connections = self.pool.close()
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-        await asyncio.sleep(0)  # for transports that were closed a moment ago
-        await self._on_lost.until(lambda: not any(c.is_open for c in connections), LATENESS)
+        await self.pool.wait_closed(connections, LATENESS)
 
 
 def _problem_in(connection: Connection, body: bytes) -> Json:

@@ -34,6 +34,10 @@ class _Result:
     body: bytes
     outcome: asyncio.Future[Error | None]
 
+    def finish(self, error: Error | None) -> None:
+        if not self.outcome.cancelled():
+            self.outcome.set_result(error)
+
 
 class Deliveries:
     """All workers of one source share a single registration with their combined concurrency."""
@@ -168,7 +172,7 @@ class Deliveries:
             self._client.spawn(self._flush(source.name))
         result = _Result(body, asyncio.get_running_loop().create_future())
         self._results[source.name].append(result)
-        return await asyncio.shield(result.outcome)
+        return await result.outcome
 
     async def _flush(self, queue: str) -> None:
         pending = self._results[queue]
@@ -182,7 +186,7 @@ class Deliveries:
                 await self._send_batch(queue, batch)
         finally:
             for result in self._results.pop(queue):
-                result.outcome.set_result(LockLost("the client has stopped"))
+                result.finish(LockLost("the client has stopped"))
 
     async def _send_batch(self, queue: str, batch: list[_Result]) -> None:
         body = b'{"results":[%b]}' % b",".join(result.body for result in batch)
@@ -191,7 +195,7 @@ class Deliveries:
             if error and len(batch) > 1:  # One invalid result must not fail the others.
                 await self._send_batch(queue, [result])
             else:
-                result.outcome.set_result(error)
+                result.finish(error)
 
     async def _write(self, request: Request) -> Error | None:
         try:

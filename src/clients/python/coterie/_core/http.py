@@ -2,33 +2,48 @@
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
+import functools
 import json
+import os
 import re
+import select
 import socket
 import time
-import uuid
 from dataclasses import dataclass, field
-from typing import cast
 from urllib.parse import quote
 
 from ..errors import BadArgument, Indeterminate
+from . import native
 from .nodes import Node
 from .shapes import Json, as_text
-from .waiting import Bell
 
 MOST_HEAD = 64 << 10
-MOST_AHEAD = 256 << 10  # is read from the socket before somebody asks for it
 MOST_BODY = 160 << 20  # of an answer or a line: JSON makes up to six bytes of each of 24 MiB
+
+_UNRESERVED = re.compile(r"[A-Za-z0-9_.~/-]*")
+_INVALID_KEY = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff]|^ | $")
+_STATUS = re.compile(r"HTTP/1\.[01] ([2-5]\d\d)")
 
 
 def _quoted(value: object) -> str:
-    return quote(as_text(value), errors="surrogateescape")
+    text = as_text(value)
+    return text if _UNRESERVED.fullmatch(text) else quote(text, errors="surrogateescape")
+
+
+@functools.lru_cache(maxsize=64)
+def _header(line: str) -> tuple[str, str]:
+    name, _, value = line.partition(":")
+    return name.lower(), value.strip()
 
 
 def key_or_new(key: str | None) -> str:
-    return uuid.uuid4().hex if key is None else key
+    return os.urandom(16).hex() if key is None else key
+
+
+def check_key(key: str) -> None:
+    if _INVALID_KEY.search(key):
+        raise BadArgument(f"invalid idempotency key {key!r}: remove control characters and "
+                          "leading or trailing spaces")
 
 
 @dataclass
@@ -63,41 +78,48 @@ class Request:
         """Also when nobody knows what came of it."""
         return self.method == "GET" or bool(self.key) or self.is_idempotent
 
+    def with_headers(self, headers: dict[str, str]) -> Request:
+        """Returns a copy with additional headers, much faster than `dataclasses.replace`."""
+        return Request(self.method, self.route, self.name, self.query, self.body,
+                       {**self.headers, **headers}, self.key, self.is_idempotent,
+                       self.is_key_automatic, self.new_query)
+
     def encoded(self, node: Node, token: str | None, timeout_ms: int | None) -> bytes:
         # A name in the path would not pass every proxy as it is.
-        options = {"name": self.name, "timeout_ms": timeout_ms, **self.query}
-        query = "&".join(
-            f"{name}={'true' if value is True else _quoted(value)}"
-            for name, value in options.items() if value is not None and value is not False)
-        headers = {"Host": node.authority, **self.headers}
+        head = f"{self.method} /v1/{self.route}{'' if self.name is None else '/'}"
+        separator = "?"
+        for name, value in {"name": self.name, "timeout_ms": timeout_ms, **self.query}.items():
+            if value is not None and value is not False:
+                head += f"{separator}{name}={'true' if value is True else _quoted(value)}"
+                separator = "&"
+        head += f" HTTP/1.1\r\nHost: {node.authority}\r\n"
+        for name, value in self.headers.items():
+            head += f"{name}: {value}\r\n"
         if self.method != "GET":
-            headers["Content-Length"] = str(len(self.body))
+            head += f"Content-Length: {len(self.body)}\r\n"
         if token and not node.path:
-            headers["Authorization"] = "Bearer " + token
+            head += f"Authorization: Bearer {token}\r\n"
         if self.key:
-            if re.search(r"[\x00-\x1f\x7f]|^ | $", self.key):
-                raise BadArgument(f"invalid idempotency key {self.key!r}: remove control "
-                                  "characters and leading or trailing spaces")
-            headers["Idempotency-Key"] = self.key
-        target = f"/v1/{self.route}{'' if self.name is None else '/'}{query and '?'}{query}"
-        lines = [f"{self.method} {target} HTTP/1.1", *(f"{n}: {v}" for n, v in headers.items())]
-        return "\r\n".join([*lines, "", ""]).encode() + self.body
+            check_key(self.key)
+            head += f"Idempotency-Key: {self.key}\r\n"
+        return f"{head}\r\n".encode() + self.body
 
 
-class Connection(asyncio.Protocol):
+class Connection:
     """Reads raise Indeterminate when it is cut, or silent for `patience`. They never close it."""
 
-    def __init__(self, node: Node, sock: socket.socket, bell: Bell) -> None:
+    is_direct = False
+
+    def __init__(self, node: Node, sock: socket.socket) -> None:
         self.node = node
         self.status = 0
         self.headers: dict[str, str] = {}
         self.sent = 0.0
         self.patience = 0.0
-        self.is_open = False  # the transport has the socket
+        self.is_open = False  # An event loop's transport has the socket.
         self._socket = sock
-        self._on_lost = bell
-        self._transport: asyncio.Transport | None = None
-        self._bell = Bell()
+        self._poller = native.original("select", "poll")()
+        self._poller.register(sock, select.POLLIN)
         self._in = bytearray()
         self._lines = bytearray()
         self._is_cut = False
@@ -105,63 +127,45 @@ class Connection(asyncio.Protocol):
         self._left: int | None = 0  # of the body or the chunk; None: until the connection ends
         self._is_whole = True
 
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)
-        self.is_open = True
-
-    def data_received(self, data: bytes) -> None:
-        self._in += data
-        if len(self._in) > MOST_AHEAD and self._transport:
-            self._transport.pause_reading()
-        self._bell.ring()
-
-    def connection_lost(self, exc: Exception | None) -> None:
-        self.is_open = False
-        self._is_cut = True
-        self._bell.ring()
-        self._on_lost.ring()
-
     def close(self) -> None:
-        if self._transport and not self._is_cut:
-            with contextlib.suppress(OSError):
-                self._socket.shutdown(socket.SHUT_WR)  # in order, even with something unread
-            self._transport.abort()
-        self._is_cut = True
-        self._bell.ring()
+        raise NotImplementedError
+
+    def _write(self, data: bytes) -> None:
+        raise NotImplementedError
+
+    async def _receive(self) -> None:
+        """Waits up to `patience` seconds to extend `_in` or to set `_is_cut`."""
+        raise NotImplementedError
 
     def is_reusable(self) -> bool:
+        return not (self._is_cut or not self._is_whole or self._in or self._lines
+                    or "close" in self.headers.get("connection", "").lower())
+
+    def is_quiet(self) -> bool:
         """Asks the system, for the loop may not have seen yet that the node has closed it."""
-        if (self._is_cut or not self._is_whole or self._in or self._lines
-                or self._socket.fileno() < 0
-                or "close" in self.headers.get("connection", "").lower()):
-            return False
-        try:
-            self._socket.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
-        except OSError as error:
-            return isinstance(error, BlockingIOError)
-        return False
+        return not (self._is_cut or self._in or self._socket.fileno() < 0 or self._poller.poll(0))
 
     async def ask(self, request: bytes, patience: float) -> None:
         """Sends it, and reads the head of the answer."""
-        assert self._transport
         self.patience, self.sent, self._is_whole = patience, time.monotonic(), False
-        self._transport.write(request)
+        self._write(request)
         first, *rest = (await self._through(b"\r\n\r\n")).decode("latin-1").split("\r\n")
-        self.headers = {name.lower(): value.strip()
-                        for name, _, value in (line.partition(":") for line in rest)}
-        status = re.match(r"HTTP/1\.[01] ([2-5]\d\d)", first)
-        length = self.headers.get("content-length")
-        if not status or not re.fullmatch("[0-9]{1,18}", length or "0"):
+        headers = self.headers = dict(map(_header, rest))
+        status = _STATUS.match(first)
+        length = headers.get("content-length")
+        if not status or (length and not (length.isdecimal() and len(length) <= 18)):
             raise self._cut("sent an invalid HTTP response: check the API address")
         self.status = int(status[1])
-        self._is_chunked = self.headers.get("transfer-encoding", "").lower() == "chunked"
+        self._is_chunked = headers.get("transfer-encoding", "").lower() == "chunked"
         self._left = int(length) if length else None
         if self._is_chunked or self.status == 204:
             self._left = 0
 
     async def body(self) -> bytes:
         whole = bytearray()
-        while part := await self._part():
+        if self._left == len(self._in) and not self._is_chunked:  # It arrived with the head.
+            whole, self._in, self._left, self._is_whole = self._in, whole, 0, True
+        while not self._is_whole and (part := await self._part()):
             whole += part
             if len(whole) > MOST_BODY:
                 raise self._cut(f"sent a response larger than {MOST_BODY >> 20} MiB")
@@ -182,9 +186,11 @@ class Connection(asyncio.Protocol):
         return self.object_in(text)
 
     def object_in(self, text: bytes) -> Json:
-        with contextlib.suppress(ValueError):
-            if isinstance(found := json.loads(text), dict):
+        try:
+            if isinstance(found := json.loads(text.decode()), dict):
                 return found
+        except ValueError:
+            pass
         raise self._cut("sent a response that is not a JSON object: check the API address")
 
     async def _part(self) -> bytes:
@@ -223,9 +229,7 @@ class Connection(asyncio.Protocol):
 
     async def _more(self) -> None:
         had = len(self._in)
-        if self._transport and not self._is_cut:
-            self._transport.resume_reading()
-        await self._bell.until(lambda: len(self._in) > had or self._is_cut, self.patience)
+        await self._receive()
         if len(self._in) == had:
             raise self._cut("closed the connection" if self._is_cut else "did not respond in time")
 

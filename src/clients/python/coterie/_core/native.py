@@ -14,6 +14,12 @@ def uses_gevent() -> bool:
     return bool(monkey and monkey.is_module_patched("threading"))
 
 
+def is_patched() -> bool:
+    """Returns whether gevent has replaced any part of the standard library."""
+    monkey = sys.modules.get("gevent.monkey")
+    return bool(monkey and monkey.saved)
+
+
 def original(module: str, name: str) -> Any:
     """Returns a member of the standard library as it was before any monkey patching by gevent."""
     if monkey := sys.modules.get("gevent.monkey"):

@@ -6,14 +6,13 @@ import glob
 import os
 import re
 import stat
-from dataclasses import dataclass
+from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from ..errors import BadArgument
 
 
-@dataclass(frozen=True)
-class Node:
+class Node(NamedTuple):
     """Has a path, or a host and a port."""
 
     path: str = ""

@@ -61,5 +61,5 @@ async def _must_pause(session: Session) -> bool:
                     return False
                 must_pause = True
             if not node.path and not follows:
-                client.close_idle_connections(node)
+                client.pool.close_idle(node)
     return must_pause

@@ -75,6 +75,7 @@ class Tries:
 
     async def after(self, node: Node, error: Error) -> None:
         """Raises the error when there is to be no further attempt."""
+        await self._client.move_to_loop()
         self._client.check_open()
         if error.code != "session_ended":
             self._client.avoid(node)

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import math
-from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, TypeVar
 
 from ..errors import BadArgument, Error, Indeterminate, NotAllowed, Unavailable
@@ -18,6 +17,7 @@ from .retries import Tries, is_committed, is_proxy_refusal, log, passes
 from .shapes import Json, encoded, ms
 from .validity import Validity, lease_clock
 from .waiting import Bell
+from .window import Window, Write
 
 if TYPE_CHECKING:
     from .client import Client
@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 LAPSE_GRACE = 1.0  # Handlers have this long to stop before a lapsed session is closed.
+HOLD_POLL_DELAY = 0.05  # Most locks are released sooner than this, and then need no poll.
+STALLED_ATTEMPTS = 3  # A direct call may take an attempt's time to connect, for TLS, and to read.
 
 
 class Session:
@@ -42,6 +44,7 @@ class Session:
         self.is_active: bool = opened["active"]
         self.is_node_active = True
         self.is_paused = is_paused
+        self.is_polling = False
         self.lock_waiters = 0
         self.holds: set[SessionHeld] = set()
         self.cursors: set[tuple[str, str]] = set()  # The journals and consumers that are in use.
@@ -51,11 +54,7 @@ class Session:
         self._handle: str = opened["handle"]
         self._renewal_period: float = opened["ttl_ms"] / 3000
         self._renewed = sent
-        self._window: int = opened["window"]
-        self._window_bell = Bell()
-        self._last_number = 0
-        self._unresolved: dict[int, None] = {}  # Sequence numbers, in ascending order.
-        self._abandoned = 0
+        self._window = Window(client, opened["window"])
         self._has_ended = False
         self._grace = 0.0
         self._tasks: list[asyncio.Task[None]] = []
@@ -102,7 +101,7 @@ class Session:
         for task in self._tasks:
             task.cancel()
         self.bell.ring()
-        self._window_bell.ring()
+        self._window.notify()
 
     def _expire(self) -> None:
         self.lapse(self.end_reason)
@@ -124,7 +123,7 @@ class Session:
 
     async def _close(self) -> None:
         await asyncio.sleep(self._grace)
-        request = Request("POST", "session/close", headers=self._sequence_header(0),
+        request = Request("POST", "session/close", headers={"Coterie-Sequence": self._sequence(0)},
                           body=encoded({"started": self.deliveries.started()}))
         tries = Tries(self.client, self.client.timeout, urgent=True)
         for _ in range(self.client.attempts_per_round):
@@ -168,10 +167,13 @@ class Session:
             except Error as error:
                 await tries.after(node, error if passes(error) else Unavailable(str(error)))
 
-    async def _attempt(self, node: Node, request: Request, limit: float, lasts: float = 0) -> Reply:
-        request = replace(request, headers={**request.headers, "Coterie-Session": self._handle})
+    async def _attempt(self, node: Node, request: Request, limit: float, lasts: float = 0, *,
+                       number: int = 0) -> Reply:
+        headers = {"Coterie-Session": self._handle}
+        if number:
+            headers["Coterie-Sequence"] = self._sequence(number, request.is_key_automatic)
         try:
-            return await self.client.attempt(node, request, limit, lasts)
+            return await self.client.attempt(node, request.with_headers(headers), limit, lasts)
         except Error as error:
             if error.code == "session_ended":
                 self.lapse(str(error))
@@ -208,37 +210,47 @@ class Session:
             body["known"] = reply.json["tickets"]
             self.deliveries.on_poll(reply.json)
 
+        def expects_changes() -> bool:
+            return bool(self.lock_waiters or self.deliveries.need_polls()
+                        or self.client.sessions.is_registered)
+
         while True:
-            await self.until(lambda: self.holds or self.lock_waiters or self.deliveries.need_polls()
-                             or self.client.sessions.is_registered)
-            await self._insist(poll_at)
+            self.is_polling = False
+            await self.until(lambda: self.holds or expects_changes())
+            self.is_polling = True
+            if await self.until(expects_changes, HOLD_POLL_DELAY) or self.holds:
+                await self._insist(poll_at)
 
     # ---- writes
 
-    async def reserve(self, tries: Tries) -> int:
-        """Returns the next sequence number, which the caller must pass to `send` immediately."""
-        has_room = await self._window_bell.until(
-            lambda: self._has_ended or self._last_number - self._acknowledged() < self._window,
-            tries.left())
+    async def reserve(self, write: Write, tries: Tries) -> None:
+        """Assigns the next sequence number. The caller must call `send` immediately."""
+        window, patience = self._window, self.client.attempt_time
+        # Direct calls race for their numbers, so they stay away from the end of the window.
+        if window.used() >= window.size / 2:
+            await self.client.move_to_loop()
+            while not await window.until(lambda: self._has_ended or window.used() < window.size,
+                                         min(tries.left(), patience)):
+                window.abandon_stalled(STALLED_ATTEMPTS * patience)
+                if tries.left() <= 0:
+                    raise Unavailable(f"the write timed out behind {window.size} earlier writes")
         self.check_valid()
-        if not has_room:
-            raise Unavailable(f"the write timed out behind {self._window} earlier writes")
-        self._last_number += 1
-        self._unresolved[self._last_number] = None
-        return self._last_number
+        window.begin(write)
 
-    async def send(self, number: int, request: Request, tries: Tries) -> Reply:
+    async def send(self, write: Write, request: Request, tries: Tries) -> Reply:
         """Retries a write until its outcome is known. Raises Indeterminate if it stays unknown."""
         is_in_doubt = False
         try:
             while True:
                 self.check_valid()
+                if write not in self._window:
+                    raise Unavailable("the calling thread was suspended during the write")
                 node = self.client.node
-                sequence = self._sequence_header(number, request.is_key_automatic)
-                numbered = replace(request, headers={**request.headers, **sequence})
                 try:
-                    return await self._attempt(node, numbered, tries.begin_attempt())
+                    return await self._attempt(node, request, tries.begin_attempt(),
+                                               number=write.number)
                 except Error as error:
+                    write.direct_since = math.inf
                     # A proxy may have delivered an earlier copy before the session ended.
                     if isinstance(error, Indeterminate) or error.code == "session_ended":
                         is_in_doubt = True
@@ -253,19 +265,24 @@ class Session:
         except Error as error:
             if not isinstance(error, Indeterminate) and (is_committed(error) or not is_in_doubt):
                 raise
-            self._abandoned = max(self._abandoned, number)
+            self._window.abandon(write)
             unknown = Indeterminate(f"the outcome of the write is unknown: {error}")
             unknown.key = request.key or None
             raise unknown from error
-        except asyncio.CancelledError:
-            self._abandoned = max(self._abandoned, number)
+        except BaseException:
+            self._window.abandon(write)
             raise
         finally:
-            del self._unresolved[number]
-            self._window_bell.ring()
+            self._window.resolve(write)
 
     async def write(self, request: Request, tries: Tries) -> Reply:
-        return await self.send(await self.reserve(tries), request, tries)
+        write = Write()
+        try:
+            await self.reserve(write, tries)
+            return await self.send(write, request, tries)
+        except BaseException:  # A signal can interrupt a direct call outside of `send`'s cleanup.
+            self._window.abandon(write)
+            raise
 
     async def persist(self, request: Request) -> Reply:
         """Retries a write for as long as the session is valid."""
@@ -281,12 +298,9 @@ class Session:
 
     async def outlast_abandoned_writes(self) -> None:
         """Waits until no write that has been abandoned can be executed after the next write."""
-        last = self._abandoned
-        await self._window_bell.until(lambda: self._has_ended or self._acknowledged() >= last)
+        last = self._window.abandoned()
+        await self._window.until(lambda: self._has_ended or self._window.acknowledged() >= last)
 
-    def _acknowledged(self) -> int:
-        return next(iter(self._unresolved), self._last_number + 1) - 1
-
-    def _sequence_header(self, number: int, is_key_automatic: bool = False) -> dict[str, str]:
+    def _sequence(self, number: int, is_key_automatic: bool = False) -> str:
         suffix = " automatic" if is_key_automatic else ""
-        return {"Coterie-Sequence": f"{number} {self._acknowledged()} {self._abandoned}{suffix}"}
+        return f"{number} {self._window.acknowledged()} {self._window.abandoned()}{suffix}"

@@ -14,6 +14,7 @@ from .http import Request
 from .retries import Tries, is_committed, log, passes
 from .session import Session
 from .shapes import ms
+from .window import Write
 
 RECALL_TIME = 2.0  # A node has this long to return a cached grant to a caller that does not wait.
 
@@ -77,7 +78,8 @@ class SessionHeld(holds.Held):
 
     def _detach(self) -> None:
         self._session.holds.discard(self)
-        self._session.bell.ring()
+        if self.ending.is_set():  # A drain or `revoke` may be waiting.
+            self._session.bell.ring()
         self._client.streams.discard(self._close)
 
     async def release(self) -> None:
@@ -160,9 +162,11 @@ async def acquire(client: Client, request: Request, fallback: Request,
 
 async def _submit(session: Session, request: Request, tries: Tries) -> Claim:
     assert request.name is not None
-    claim = Claim(session, request.name, await session.reserve(tries))
+    write = Write()
+    await session.reserve(write, tries)
+    claim = Claim(session, request.name, write.number)
     try:
-        reply = await session.send(claim.number, request, tries)
+        reply = await session.send(write, request, tries)
     except asyncio.CancelledError:
         session.client.spawn(claim.withdraw())
         raise
@@ -180,7 +184,8 @@ async def _await_grant(claim: Claim, timeout: float) -> str | None:
     """Returns the fencing token, or None if the wait has ended without the lock."""
     session = claim.session
     session.lock_waiters += 1
-    session.bell.ring()
+    if not claim.fence() or not session.is_polling:
+        session.bell.ring()
     try:
         await session.until(lambda: claim.fence() or claim.is_gone(), timeout)
     except asyncio.CancelledError:

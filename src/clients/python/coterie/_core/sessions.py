@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 RECHECK_SUPPORT = 30.0  # A missing feature is requested again after this many seconds.
 REOPEN_DELAY = 0.25  # A registered instance waits this long before it replaces an ended session.
+MAX_DIRECT_BODY = 64 << 10  # The loop sends larger bodies, because it also reads an early refusal.
 
 
 class Sessions:
@@ -53,10 +54,13 @@ class Sessions:
             self._client.check_open()
             if self._is_closed:
                 raise Closed("the client is closed")
-            if self.latest and self.latest.is_valid():
-                return self.latest
+            if (latest := self.latest) and latest.is_valid():
+                return latest
             if time.monotonic() < self._unsupported_until:
                 break
+            if self._client.is_off_loop():
+                await self._client.move_to_loop()
+                continue
             if self._is_opening:
                 if not await self._bell.until(lambda: not self._is_opening, tries.left()):
                     raise Unavailable("no node opened a session within the timeout")
@@ -120,9 +124,12 @@ class Sessions:
         session.check_valid()
         self.lifecycle.observe(session)
 
-    async def write(self, request: Request, feature: str | None = None) -> Reply:
+    async def write(self, request: Request, feature: str | None = None, *,
+                    timeout: float | None = None) -> Reply:
         """Executes a write exactly once. It needs no session unless `feature` names a reason."""
-        tries = Tries(self._client, self._client.timeout, urgent=True)
+        tries = Tries(self._client, timeout or self._client.timeout, urgent=True)
+        if len(request.body) > MAX_DIRECT_BODY:
+            await self._client.move_to_loop()
         doubt: Indeterminate | None = None
         try:
             while session := await (self.required(feature, tries) if feature

@@ -7,13 +7,15 @@ import functools
 import json
 import math
 from datetime import datetime, timezone
-from typing import Any, Dict, TypeVar, Union, get_args, get_origin, get_type_hints
+from typing import Any, Callable, Dict, TypeVar, Union, get_args, get_origin, get_type_hints
 
 from ..errors import BadArgument
 from ..records import Guard
 
 Json = Dict[str, Any]
 T = TypeVar("T")
+
+_ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
 
 
 def ms(seconds: float | None) -> int | None:
@@ -56,7 +58,7 @@ def guarded(guard: Guard | None) -> Json:
 def encoded(members: Json) -> bytes:
     """Without the members that are None."""
     given = {name: value for name, value in members.items() if value is not None}
-    return json.dumps(given, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
+    return _ENCODER.encode(given).encode()
 
 
 @functools.lru_cache(maxsize=None)
@@ -85,28 +87,35 @@ def parse(kind: type[T], members: Json) -> T:
     """Takes the fields of a record from NAME, NAME_ms or NAME_hex, and ignores the rest."""
     fields: Json = {}
     key: Any = kind
-    for name, hint in _members(key).items():
-        if members.get(name + "_ms") is not None:
-            fields[name] = members[name + "_ms"] / 1000
-        elif name + "_hex" in members:
-            data = bytes.fromhex(members[name + "_hex"])
-            fields[name] = data if hint is bytes else data.decode(errors="surrogateescape")
+    for name, name_ms, name_hex, is_bytes, convert in _readers(key):
+        if members.get(name_ms) is not None:
+            fields[name] = members[name_ms] / 1000
+        elif name_hex in members:
+            data = bytes.fromhex(members[name_hex])
+            fields[name] = data if is_bytes else data.decode(errors="surrogateescape")
         else:
-            fields[name] = _converted(hint, members.get(name))
+            fields[name] = convert(members.get(name))
     return kind(**fields)
 
 
-def _converted(hint: Any, value: Any) -> Any:
+@functools.lru_cache(maxsize=None)
+def _readers(kind: Any) -> list[tuple[str, str, str, bool, Callable[[Any], Any]]]:
+    return [(name, name + "_ms", name + "_hex", hint is bytes, _converter(hint))
+            for name, hint in _members(kind).items()]
+
+
+def _converter(hint: Any) -> Callable[[Any], Any]:
     if hint is bytes:
-        return (value or "").encode()
+        return lambda value: (value or "").encode()
     if hint is bool:
-        return bool(value)
-    if value is None:
-        return None
+        return bool
     if hint is int:
-        return int(value)
+        return lambda value: None if value is None else int(value)
     if hint is datetime:
-        return time_of(value)
+        return lambda value: None if value is None else time_of(value)
     if get_origin(hint) is list:
-        return [_converted(get_args(hint)[0], one) for one in value]
-    return parse(hint, value) if dataclasses.is_dataclass(hint) else value
+        convert = _converter(get_args(hint)[0])
+        return lambda value: None if value is None else [convert(one) for one in value]
+    if dataclasses.is_dataclass(hint):
+        return lambda value: None if value is None else parse(hint, value)
+    return lambda value: value

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import os
 import socket
+import ssl
 import weakref
 from typing import Any
 
@@ -46,6 +47,14 @@ async def connected(node: Node, timeout: float) -> socket.socket:
         with contextlib.suppress(OSError):
             return await _connected(family, address, timeout / len(found))
     return await _connected(found[-1][0], found[-1][4], timeout / len(found))
+
+
+def with_tls(sock: socket.socket, context: ssl.SSLContext, host: str) -> ssl.SSLSocket:
+    """Replaces a socket with a TLS socket that has not begun its handshake."""
+    with _no_fork:
+        made = context.wrap_socket(sock, server_hostname=host, do_handshake_on_connect=False)
+        _all.add(made)
+    return made
 
 
 async def _connected(family: int, address: Any, timeout: float) -> socket.socket:

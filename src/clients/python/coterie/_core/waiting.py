@@ -22,22 +22,23 @@ class Bell:
     def ring(self) -> None:
         for waiter in self._waiters:
             _wake(waiter)
+        self._waiters.clear()
 
     async def until(self, condition: Callable[[], object], timeout: float | None = None) -> bool:
         """False: the time was over first."""
-        loop = asyncio.get_running_loop()
         end = None if timeout is None or timeout == math.inf else time.monotonic() + timeout
         while not condition():
             left = None if end is None else end - time.monotonic()
             if left is not None and left <= 0:
                 return False
+            loop = asyncio.get_running_loop()
             waiter = loop.create_future()
             timer = None if left is None else loop.call_later(left, _wake, waiter)
             self._waiters[waiter] = None
             try:
                 await waiter
             finally:
-                del self._waiters[waiter]
+                self._waiters.pop(waiter, None)
                 if timer:
                     timer.cancel()
         return True
@@ -65,9 +66,12 @@ class _Event(threading.Event):
     """Does not depend on the loop's thread having had its turn, as after a pause of the process."""
 
     def __init__(self, is_due: Callable[[], bool]) -> None:
-        super().__init__()
+        # The base class's condition variable is expensive to create, and no method uses it.
         self._is_due = is_due
         self._latch = Latch()  # Unlike the base class, it can wake a greenlet of another thread.
+
+    def __repr__(self) -> str:
+        return f"<Event: {'set' if self.is_set() else 'unset'}>"
 
     def set(self) -> None:
         self._latch.set()

@@ -108,9 +108,7 @@ class Piece:
         self.stop = Signal(self._has_run_out)
         self.since = time.monotonic()
         self.is_taken = False  # The application has received it.
-        self.has_begun = False
         self.is_settled = False
-        self.is_recalled = False  # by closing, before it began
         self.may_see_stop = False  # otherwise a handler that returns has completed its work
         self.is_stopped_by_node = False
         self.closes_client = False  # its handler is blocked until the client has closed
@@ -118,15 +116,30 @@ class Piece:
         self._worker = worker
         self._shift = shift
         self._is_requeued = False
+        self._claims: list[str] = []  # "begin" and "recall" come from any thread. The first wins.
         shift.out[self.ticket] = self
 
     def _has_run_out(self) -> bool:
         return not self.is_settled and self.validity is not None and self.validity.is_over()
 
+    @property
+    def has_begun(self) -> bool:
+        return self._claims[:1] == ["begin"]
+
+    @property
+    def is_recalled(self) -> bool:
+        return self._claims[:1] == ["recall"]
+
+    def recall(self) -> bool:
+        """Prevents the piece from beginning, or returns False if it is too late for that."""
+        self._claims.append("recall")
+        return self.is_recalled
+
     def begin(self) -> None:
+        """Raises LockLost if the piece was recalled. This method is thread-safe."""
+        self._claims.append("begin")
         if self.is_recalled:
             raise LockLost("cannot start this work item: it was requeued when its worker closed")
-        self.has_begun = True
 
     def may_have_started(self) -> bool:
         """An application may process an item without `with`, so receiving it counts."""
@@ -353,9 +366,8 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
                        for piece in shift.out.values())
 
         self._drop_waiting(shift)
-        recalled = [p for p in shift.out.values() if not p.has_begun and not p.is_settled]
+        recalled = [p for p in shift.out.values() if not p.is_settled and p.recall()]
         for piece in recalled:
-            piece.is_recalled = True
             piece.stop._set()
         # First this, else the node would give again what is handed back.
         await shift.stop_deliveries()

@@ -47,6 +47,8 @@ class Queue(Service):
 
         `handler_timeout` replaces the queue's handler timeout. `traceparent` is a W3C trace context
         to pass to the worker; an invalid one is ignored.
+
+        Concurrent calls share requests, but keep their order and their own outcomes.
         """
         body, trace = as_bytes(message), valid_traceparent(traceparent)
         query = {"type": type, "group": group, "priority": priority, "delay_ms": ms(delay),
@@ -54,9 +56,9 @@ class Queue(Service):
                  "binary": is_binary(body)}
         request = Request("POST", "queues", self.name, query, body,
                           {"Traceparent": trace} if trace else {},
-                          key=key_or_new(key), is_key_automatic=key is None)
+                          key=key, is_key_automatic=key is None)
         with requires("binary messages and handler timeouts"):
-            return int((await self._client.write(request))["ids"][0])
+            return await self._client.adds.add(request)
 
     async def add_all(self, entries: Iterable[NewTask | str | bytes], *,
                       key: str | None = None) -> list[int]:

@@ -1,0 +1,114 @@
+"""Concurrent adds share requests, but each keeps its own outcome. The node is a mock."""
+
+import asyncio
+import time
+
+import coterie
+from coterie._core import adds
+
+from .session_mock import SessionNode
+from .support import PATIENCE, equal, raises, until
+
+TRACE = "00-" + "1" * 32 + "-" + "2" * 16 + "-01"
+
+
+def start(node, *entries):
+    """Starts an add for each message or dictionary of arguments at once, and returns futures."""
+    async def all_at_once():
+        queue, loop = node.cluster._inner.queue("q"), asyncio.get_running_loop()
+        calls = [queue.add(**one) if isinstance(one, dict) else queue.add(one) for one in entries]
+        return [asyncio.run_coroutine_threadsafe(call, loop) for call in calls]
+
+    futures = node.cluster._thread.run(all_at_once)
+    if not node.sessions:
+        node.open()
+    return futures
+
+
+def expect(node, *messages):
+    sent = node.next("POST queues")
+    equal([entry["message"] for entry in sent.json["entries"]] if "batch" in sent.query
+          else [sent.body.decode()], list(messages))
+    return sent
+
+
+def ids(futures):
+    return [future.result(PATIENCE) for future in futures]
+
+
+def case_a_batch_keeps_the_order_options_and_keys_of_its_adds(folder):
+    with SessionNode(folder) as node:
+        calls = start(node, dict(message="ä", traceparent=TRACE, priority=0),
+                      dict(message=b"\xff", group="g", delay=1), dict(message="c", key="C"),
+                      dict(message="d", key="D"), "e", dict(message="f", key="\n"))
+        sent = node.next("POST queues").respond(committed=1, ids=[1, 2])
+        equal((sent.sequence, sent.headers["Traceparent"]), ("1 0 0 automatic", None))
+        equal(sent.json["entries"], [
+            {"message": "ä", "traceparent": TRACE, "priority": 0},
+            {"message": "ff", "binary": True, "group": "g", "delay_ms": 1000}])
+        sent = expect(node, "c", "d").respond(committed=2, ids=[9, 3])
+        equal((sent.sequence, [one["key"] for one in sent.json["entries"]]), ("2 1 0", ["C", "D"]))
+        expect(node, "e").respond(committed=3, ids=[4])
+        raises(coterie.BadArgument, calls.pop().result, PATIENCE)
+        equal(ids(calls), [1, 2, 9, 3, 4])
+
+
+def case_a_batch_is_bounded_in_entries_and_bytes(folder):
+    with SessionNode(folder) as node:
+        full, large = ["a"] * adds.MAX_BATCH, "c" * adds.MAX_BATCH_BYTES
+        calls = start(node, *full, "b", large, "d")
+        for batch in (full, ["b"], [large], ["d"]):
+            expect(node, *batch).respond(committed=1, ids=[1] * len(batch))
+        ids(calls)
+
+
+def case_an_add_in_doubt_keeps_the_key_that_its_batch_gave_it(folder):
+    with SessionNode(folder) as node:
+        first, second = start(node, "a", "b")
+        key = expect(node, "a", "b").drop().headers["Idempotency-Key"]
+        equal(expect(node, "a", "b").respond(403).sequence, "1 0 0 automatic")
+        sent = expect(node, "a").respond(committed=1, ids=[1])
+        equal((sent.headers["Idempotency-Key"], sent.sequence), (key + "/0", "2 1 1"))
+        expect(node, "b").respond(403)
+        equal(first.result(PATIENCE), 1)
+        equal(raises(coterie.Indeterminate, second.result, PATIENCE).key, key + "/1")
+
+
+def case_adds_in_doubt_are_not_sent_again_without_keys(folder):
+    with SessionNode(folder) as node:
+        calls = start(node, *[dict(message="a", key="")] * 2)
+        sent = expect(node, "a", "a").respond(410, code="session_ended")
+        for call in calls:
+            equal(raises(coterie.Indeterminate, call.result, PATIENCE).key, None)
+        equal((sent.headers["Idempotency-Key"], node.count("POST queues")), (None, 1))
+
+
+def case_cancellations_and_deadlines_affect_only_their_own_add(folder):
+    with SessionNode(folder) as node:
+        a, b = start(node, "a", "b")
+        sent = expect(node, "a", "b")
+        c, d, e = start(node, "c", "d", "e")
+        waiting = node.cluster._inner._client.adds._waiting["q"]
+        until(lambda: len(waiting) == 3)
+        list(waiting)[1].deadline = time.monotonic()
+        a.cancel()
+        c.cancel()
+        until(lambda: len(waiting) == 2)
+        sent.respond(committed=1, ids=[1, 2])
+        equal(b.result(PATIENCE), 2)
+        raises(coterie.Unavailable, d.result, PATIENCE)
+        expect(node, "e")
+        e.cancel()
+        start(node, "f")
+        equal(expect(node, "f").sequence, "3 2 2 automatic")
+
+
+def case_closing_distinguishes_sent_adds_from_unsent_ones(folder):
+    with SessionNode(folder) as node:
+        *calls, unsent = start(node, "a", "b", dict(message="c", key="C"))
+        key = expect(node, "a", "b").headers["Idempotency-Key"]
+        node.is_ending = True
+        node.cluster.close()
+        equal([raises(coterie.Indeterminate, call.result, PATIENCE).key for call in calls],
+              [key + "/0", key + "/1"])
+        raises(coterie.Closed, unsent.result, PATIENCE)
