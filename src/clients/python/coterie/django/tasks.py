@@ -54,14 +54,15 @@ class CoterieBackend(BaseTaskBackend):
 
     def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         self.validate_task(task)
-        run_after, now = task.run_after, timezone.now()
+        run_after = task.run_after
         message = normalize_json({"args": args, "kwargs": kwargs, "django": {
             "backend": self.alias, "queue_name": task.queue_name, "priority": task.priority,
-            "run_after": run_after and run_after.isoformat()}})
+            "run_after": run_after and run_after.isoformat(),
+            "enqueued_at": timezone.now().isoformat()}})
         entry = cluster().queue(task.queue_name).add(
             to_json(message), type=task.module_path, priority=_queue_priority(task.priority),
             delay=run_after and max(run_after.timestamp() - time.time(), 0))
-        result = self._ready_result(task, f"{task.queue_name}:{entry}", message, now)
+        result = self._ready_result(task, f"{task.queue_name}:{entry}", message)
         signals.task_enqueued.send(type(self), task_result=result)
         return result
 
@@ -79,22 +80,22 @@ class CoterieBackend(BaseTaskBackend):
         attempts = current_attempt(entry) if entry.state in ("active", "completed") else failures
         started = _local(entry.started) if attempts else None
         result = replace(
-            self._ready_result(_load_task(entry.type, message), result_id, message, entry.created),
+            self._ready_result(_load_task(entry.type, message), result_id, message),
             status=status, started_at=started, last_attempted_at=started,
             finished_at=_local(entry.finished), worker_ids=[entry.worker or ""] * attempts,
             errors=[_task_error(entry)] if has_failed or (entry.error and attempts) else [])
         return _with_value(result, json.loads(entry.result or "null"))
 
-    def _ready_result(self, task: Task, id: str, message: Mapping[str, Any],
-                      enqueued: datetime) -> TaskResult:
+    def _ready_result(self, task: Task, id: str, message: Mapping[str, Any]) -> TaskResult:
+        enqueued = datetime.fromisoformat(message["django"]["enqueued_at"])
         return TaskResult(
             task=task, id=id, backend=self.alias, args=message["args"], kwargs=message["kwargs"],
-            status=TaskResultStatus.READY, enqueued_at=_local(enqueued), started_at=None,
+            status=TaskResultStatus.READY, enqueued_at=enqueued, started_at=None,
             last_attempted_at=None, finished_at=None, errors=[], worker_ids=[])
 
     def _run(self, task: Task, context: tasks.TaskContext, message: dict[str, Any]) -> object:
         now, worker = timezone.now(), f"{socket.gethostname()}/{os.getpid()}"
-        result = replace(self._ready_result(task, context.id, message, context.delivery.created),
+        result = replace(self._ready_result(task, context.id, message),
                          status=TaskResultStatus.RUNNING, started_at=now, last_attempted_at=now,
                          worker_ids=[worker] * context.attempt)
 
@@ -165,6 +166,6 @@ def _with_value(result: TaskResult, value: object) -> TaskResult:
 
 
 def _local(moment: datetime | None) -> datetime | None:
-    if moment and moment.tzinfo and not settings.USE_TZ:
+    if moment and not settings.USE_TZ:
         return moment.astimezone().replace(tzinfo=None)
     return moment

@@ -39,12 +39,14 @@ def run(worker_class: type[TaskWorker], options: Mapping[str, Any]) -> None:
                             format="%(asctime)s %(levelname)s %(name)s: %(message)s")
 
     def on_signal(number: int, frame: object) -> None:
-        if worker._is_finishing:
+        # A process that a task forks inherits this handler, and must still be able to terminate.
+        if worker._is_finishing or os.getpid() != pid:
             # A normal exit would end the session, and so redeliver tasks that are still running.
             os._exit(128 + number)
         worker.finish()
         log.info("stopping after the running tasks; send the signal again to exit immediately")
 
+    pid = os.getpid()
     previous = {number: signal.signal(number, on_signal) for number in _SIGNALS}
     try:
         with worker:

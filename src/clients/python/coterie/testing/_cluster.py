@@ -54,8 +54,11 @@ class LocalCluster:
             raise
 
     def _start(self, count: int, command: list[str]) -> None:
-        binds = [f"127.0.0.1:{reserve_port(self._cleanup)}" for _ in range(count)]
-        forming = ["--bootstrap", "single"] if count == 1 else ["--seeds", ",".join(binds)]
+        if count == 1:  # On a fixed port, the node would first look for an existing cluster.
+            binds, forming = ["127.0.0.1:0"], ["--bootstrap", "single"]
+        else:
+            binds = [f"127.0.0.1:{reserve_port(self._cleanup)}" for _ in range(count)]
+            forming = ["--seeds", ",".join(binds)]
         # A private runtime directory hides the nodes from other programs' local discovery.
         env = {**_environment_without_settings(), "XDG_RUNTIME_DIR": str(self.directory)}
         for name, bind in zip("abcde", binds):
@@ -74,8 +77,7 @@ class LocalCluster:
 
     @property
     def env(self) -> dict[str, str]:
-        """A complete environment for a child process, in which clients and the CLI use these nodes.
-        """
+        """A complete environment in which child processes and the CLI use these nodes."""
         return {**_environment_without_settings(), "COTERIE_API": ",".join(self.addresses),
                 "COTERIE_NODE": self.nodes[0].address}
 

@@ -1,0 +1,157 @@
+"""The Django cache and session engine."""
+
+import asyncio
+import multiprocessing
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import coterie
+from coterie import _shared
+from support import PATIENCE, until
+
+pytest.importorskip("django", reason="apt-get install python3-django")
+
+from django.contrib.sessions.backends.base import CreateError, UpdateError  # noqa: E402
+from django.core.exceptions import ImproperlyConfigured  # noqa: E402
+from django.test import override_settings  # noqa: E402
+
+from coterie.django.cache import CoterieCache  # noqa: E402
+from coterie.django.sessions import SessionStore  # noqa: E402
+
+pytestmark = pytest.mark.usefixtures("django_project", "client")
+
+
+@pytest.fixture
+def cache():
+    return CoterieCache(uuid.uuid4().hex, {})
+
+
+@pytest.fixture
+def session():
+    store = SessionStore()
+    store["user"] = "é"
+    store.save()
+    return store
+
+
+def test_values_keep_their_type(cache):
+    for value in [None, True, -7, "7", b"\x80", 2 ** 63, 1.5, {"a": (1,)}, ""]:
+        cache.set("key", value)
+        assert repr(cache.get("key", "missing")) == repr(value) and "key" in cache
+    assert [cache.delete("key"), cache.delete("key"), cache.get("key", "missing")] == [True, False, "missing"]
+
+
+@pytest.mark.filterwarnings("ignore:Cache key")
+def test_odd_keys_stay_distinct(cache):
+    keys = ["", " ", "a", "A", "a/", "a//b", "a/../b", "a?b", "a#b", "%61", "a+b", "a\n", "\0", "é", "\ud800", *("x" * n for n in (219, 220, 5000))]
+    data = {key: number for number, key in enumerate(keys)}
+    assert cache.set_many(data) == [] and cache.get_many(keys) == data
+    cache.delete_many(keys * 2)
+    assert cache.get_many(keys) == {}
+
+
+def test_timeouts(cache):
+    for timeout in (0, -1):
+        cache.set_many({"set": 1, "touch": 1, "add": 1}, 10 ** 12)
+        cache.set("set", 2, timeout)
+        assert cache.touch("touch", timeout) and not cache.add("add", 2, timeout) and cache.add("new", 2, timeout)
+        assert cache.get_many(["set", "touch", "add", "new"]) == {"add": 1}
+    assert cache.touch("add", None) and cache.touch("add", None) and cache.touch("add", 10 ** 12) and not cache.touch("new")
+    cache.touch("add", 0.3)
+    with pytest.raises(ValueError, match="not found"):
+        until(lambda: cache.incr("add") < 0)
+    assert "add" not in cache
+
+
+def test_an_oversized_value_does_not_leave_the_old_one(cache):
+    large, oversized = b"\xff" * 1_000_000, bytes(1 << 20)
+    cache.set_many({"a": 1, "b": 1})
+    cache.set("a", oversized)
+    assert cache.set_many({"b": oversized, **dict.fromkeys(range(9), large)}) == ["b"]
+    assert not cache.add("c", oversized)
+    assert cache.get_many(["a", "b", "c", 0, 8]) == {0: large, 8: large}
+
+
+def test_add_and_incr_are_atomic(cache):
+    with ThreadPoolExecutor(6) as pool:
+        assert sum(pool.map(lambda _: cache.add("count", 0), range(6))) == 1
+        assert sorted(pool.map(lambda _: cache.incr("count"), range(30))) == list(range(1, 31))
+    assert cache.decr("count", 31) == -1 and asyncio.run(cache.aincr("count", 2 ** 63 - 1)) == 2 ** 63 - 2
+    with pytest.raises(OverflowError):
+        cache.incr("count", 2)
+    cache.set("count", "1")
+    with pytest.raises(TypeError):
+        cache.incr("count")
+
+
+@pytest.mark.parametrize("count", [3, pytest.param(10_001, marks=pytest.mark.long)])
+def test_clear_removes_only_its_own_keys(client, session, count):
+    cache, neighbor = CoterieCache("", {}), CoterieCache("django/cache2", {})
+    neighbor.set("key", 1)
+    cache.set_many(dict.fromkeys(range(count), 1))
+    cache.clear()
+    assert list(client.values.keys("django/cache/")) == []
+    assert neighbor.get("key") == 1 and session.exists(session.session_key)
+
+
+def test_a_url_is_not_a_location():
+    with pytest.raises(ImproperlyConfigured, match="key prefix"):
+        CoterieCache("redis://localhost/0", {})
+
+
+@pytest.mark.filterwarnings("ignore:.*fork")
+def test_the_setting_configures_a_client_that_survives_fork(local, cache, monkeypatch):
+    monkeypatch.setattr(_shared, "_overrides", [])
+    with override_settings(COTERIE={"nodes": local.addresses}), coterie.django.cluster():
+        cache.set("count", 1)
+        child = multiprocessing.get_context("fork").Process(target=cache.incr, args=["count"], daemon=True)
+        child.start()
+        child.join(PATIENCE)
+        assert cache.incr("count") == 3
+
+
+def test_an_unreachable_cluster_is_an_error(cache, session, monkeypatch, tmp_path):
+    monkeypatch.setattr(_shared, "_overrides", [])
+    with override_settings(COTERIE={"nodes": tmp_path, "timeout": 0.05}):
+        for call in (lambda: cache.get("key"), lambda: cache.set("key", 1), session.load, session.save):
+            with pytest.raises(coterie.Unavailable):
+                call()
+    assert session.session_key
+
+
+def test_a_session_is_shared_and_its_cookie_is_hidden(client, session):
+    assert SessionStore(session.session_key)["user"] == "é"
+    keys = list(client.values.keys("django/sessions/"))
+    assert keys and not any(session.session_key in key for key in keys)
+    with pytest.raises(CreateError):
+        SessionStore(session.session_key).save(must_create=True)
+
+
+def test_an_unknown_cookie_gets_a_new_session():
+    cookie = "../\n é" * 100
+    session = SessionStore(cookie)
+    session.save()
+    assert session.exists(session.session_key) and not session.exists(cookie)
+
+
+def test_a_logout_during_save_is_not_undone(client, session, monkeypatch):
+    get = client.values.get
+
+    def get_and_log_out(key):
+        found = get(key)
+        SessionStore(session.session_key).flush()
+        return found
+
+    with monkeypatch.context() as patch, pytest.raises(UpdateError):
+        patch.setattr(client.values, "get", get_and_log_out)
+        session.save()
+    assert not session.exists(session.session_key)
+
+
+@pytest.mark.parametrize("age", [-1, 1])
+def test_sessions_expire(session, age):
+    session.set_expiry(age)
+    session.save()
+    until(lambda: SessionStore(session.session_key).load() == {})

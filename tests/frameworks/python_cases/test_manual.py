@@ -1,0 +1,34 @@
+"""Runs the Python files of docs/how-to/python-applications.md."""
+
+import pathlib
+import re
+
+import pytest
+
+from support import PATIENCE, read_until, until
+
+
+@pytest.fixture
+def project(tmp_path):
+    page = pathlib.Path("python-applications.md").read_text()
+    files = re.findall(r"```python\n# (\w+\.py)\n([^`]*)```", page)
+    assert len(files) == page.count("```python")
+    for name, source in files:
+        (tmp_path / name).write_text(source)
+    return tmp_path
+
+
+@pytest.mark.parametrize("command", [["-m", "pytest", "test_mail.py"], ["check_mail.py"]])
+def test_the_testing_examples(python, project, command):
+    process = python(*command, cwd=project)
+    output = process.communicate(timeout=2 * PATIENCE)[0]
+    assert process.returncode == 0, output
+
+
+def test_the_settings_and_the_schedule(django_project, client, python, project):
+    read_until(python("-m", "django", "coterie_worker", "reports", "--settings=settings", cwd=project), "ready for tasks")
+    client.jobs.run("default/reports.nightly")
+    reports = client.queue("reports")
+    entry = until(lambda: next(reports.entries(), None))
+    reports.retry_now(entry.id)
+    assert reports.wait(entry.id, PATIENCE).state == "completed"

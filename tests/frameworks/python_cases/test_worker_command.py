@@ -1,0 +1,78 @@
+"""The worker commands: signals, crashes and errors."""
+
+import signal
+
+import pytest
+
+from coterie.tasks import TaskResult, TaskWorker, _definition
+from shop.tasks import has_fresh_connection, read_line, terminate_child, work_until_stopped
+from support import PATIENCE, read_until, until
+
+
+@pytest.fixture
+def start_worker(python, queue):
+    return lambda *modules, **options: python("-m", "coterie.tasks", "shop.tasks", *modules, "--queue", queue, "--concurrency", "1", **options)
+
+
+def test_sigterm_finishes_the_running_task_and_starts_no_other(start_worker, queue):
+    forking = terminate_child.using(queue=queue).enqueue()
+    running, waiting = (read_line.using(queue=queue).enqueue() for _ in range(2))
+    worker = start_worker()
+    assert forking.get(PATIENCE) is None
+    read_until(worker, "reading")
+    worker.terminate()
+    read_until(worker, "stopping")
+    output = worker.communicate("first\nsecond\n", PATIENCE)[0]
+    assert worker.returncode == 0, output
+    assert running.get(PATIENCE) == "first"
+    status = waiting.status()
+    assert (status.state, status.attempt, status.losses) == ("ready", 1, 0)
+
+
+def test_a_postponed_task_without_retries_survives_a_forced_exit(start_worker, queue, monkeypatch):
+    result = read_line.using(queue=queue).enqueue()
+    monkeypatch.delitem(_definition.registry, read_line.name)
+    with TaskWorker(queue):
+        until(lambda: result.status().attempt > 1)
+    worker = start_worker()
+    read_until(worker, "reading")
+    worker.send_signal(signal.SIGINT)
+    read_until(worker, "stopping")
+    worker.send_signal(signal.SIGINT)
+    assert worker.wait(PATIENCE) == 130
+    print("again", file=start_worker().stdin, flush=True)
+    assert result.get(PATIENCE) == "again"
+
+
+@pytest.mark.long
+def test_a_task_that_obeys_stop_is_requeued(start_worker, queue):
+    result, worker = work_until_stopped.using(queue=queue).enqueue(), start_worker()
+    read_until(worker, "working")
+    worker.terminate()
+    assert worker.wait(PATIENCE) == 0
+    assert (result.status().state, result.status().attempt) == ("ready", 1)
+
+
+def test_a_script_can_enqueue_its_own_task(python, start_worker, queue, tmp_path):
+    (tmp_path / "script.py").write_text(f"from coterie.tasks import task\n@task(queue={queue!r})\ndef answer(): return 42\n"
+                                        "if __name__ == '__main__': print(answer.enqueue().id)")
+    start_worker("script", cwd=tmp_path)
+    assert TaskResult(read_until(python(tmp_path / "script.py"), queue).strip()).get(PATIENCE) == 42
+
+
+@pytest.mark.parametrize("args, status, text", [
+    (["shop/tasks.py"], 2, "cannot find the module"), (["shop"], 1, "no tasks are defined"), (["shop.tasks", "--concurrency=0"], 1, "invalid concurrency")])
+def test_usage_errors(python, args, status, text):
+    worker = python("-m", "coterie.tasks", *args)
+    output = worker.communicate(timeout=PATIENCE)[0]
+    assert worker.returncode == status and text in output and "Traceback" not in output, output
+
+
+def test_the_django_command_discovers_tasks_and_recycles_connections(django_project, python, queue):
+    worker = python("-m", "django", "coterie_worker", "--settings=shop.settings", "--queue", queue, "--concurrency=1")
+    read_until(worker, "ready for tasks")
+    for _ in range(2):
+        result = has_fresh_connection.using(queue=queue).enqueue()
+        assert result.get(PATIENCE) is True and result.status().worker.startswith("shop/")
+    worker.terminate()
+    assert worker.wait(PATIENCE) == 0
