@@ -180,6 +180,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
 
     def with_mocks() -> None:
         suite(user, "mocked", world, sessions=False)
+        suite(user, "http", world, sessions=False)
         suite(user, "protocol", world)
 
     def with_faults() -> None:
@@ -195,6 +196,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
             tasks += [pool.submit(task) for task in (with_mocks, with_faults, without_sessions)]
             services = pool.submit(suite, user, "services", world, one)
             examples(build, user, one.folder / "s")
+            suite(user, "batching", world)
             services.result()
             suite(user, "instances", world, one)
         for task in tasks:

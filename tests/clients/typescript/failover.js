@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { pipeline } from "node:stream";
 
-import { eventually, finish, gate, open, order, test, world } from "./harness.js";
+import { all, eventually, finish, gate, open, order, test, world } from "./harness.js";
 
 const { a, b, c } = world.three;
 const addresses = [a.data, b.data, c.data];
@@ -37,7 +37,7 @@ await test("only a client that follows its node becomes passive with it", async 
   assert(held.valid && !held.ending.aborted);
 });
 
-await test("balanced: a lock, a task and a counter survive node failures", async (use) => {
+await test("balanced: a lock, a task, a counter and adds survive node failures", async (use) => {
   const name = "balanced";
   const cluster = use(await open(await balancer(use)));
   const held = use(await cluster.lock(name));
@@ -48,14 +48,20 @@ await test("balanced: a lock, a task and a counter survive node failures", async
   await eventually(() => signals.length);
 
   const then = [{ op: "add", key: name }];
+  const [queue, adds] = [cluster.queue("adds"), []];
   const count = async () => {
-    for (let i = 0; i < 20; ++i) await cluster.values.transact({ then }, { guard: held });
+    for (let i = 0; i < 20; ++i) {
+      for (let j = 0; j < 3; ++j) adds.push(queue.add(`${adds.length}`));
+      await cluster.values.transact({ then }, { guard: held });
+    }
   };
   for (const [node, fault, repair] of [["a", "SIGSTOP", "SIGCONT"], ["b", "SIGKILL", "start"]]) {
     const counting = Promise.all([count(), count(), count(), order(fault, node)]);
     await counting.finally(() => order(repair, node));
   }
   assert.equal((await cluster.values.get(name)).text, "120");
+  const expected = (await Promise.all(adds)).map((id, i) => [id, `${i}`]);
+  assert.deepEqual((await all(queue.entries())).map(({ id, message }) => [id, message]), expected);
   mayEnd.open();
   await eventually(async () => (await cluster.queue(name).info()).totals.done === 1);
   assert.deepEqual([held.valid, signals.map((signal) => signal.aborted)], [true, [false]]);

@@ -244,7 +244,9 @@ await test("only generated keys are automatic, and an empty key is no key", asyn
   assert.equal(last().sequence, "2 1 0");
   await queue.addAll(["m"], { key: "own" });
   assert.deepEqual([last().key, last().sequence], ["own", "3 2 0"]);
-  node.routes["POST queues"] = (call) => call.refuse(410, "session_ended", "no");
+  node.routes["POST queues"] = (call) => call.handle === "h1"
+    ? call.refuse(410, "session_ended", "no")
+    : call.refuse(403, "not_allowed", "no");
   await assert.rejects(queue.add("m"), ({ key }) => key === `${last().key}/0`);
 });
 

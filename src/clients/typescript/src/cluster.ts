@@ -18,6 +18,7 @@ import type { ExpiryOptions, LoadingCacheOptions } from "./loading-cache.js";
 import { acquire, Election, Locks, type LockOptions } from "./locks.js";
 import { Channel } from "./messages.js";
 import { CALL, FEED, rejectUnknown, WAIT, warnUnknown } from "./options.js";
+import { QueueAdds } from "./queue-adds.js";
 import type { QueueInfo } from "./queue-types.js";
 import { Queue } from "./queues.js";
 import { Acquisition } from "./session-hold.js";
@@ -149,12 +150,14 @@ export class Cluster implements AsyncDisposable {
   readonly jobs: Jobs;
   readonly instance: Instance;
   readonly admin: Admin;
+  readonly #adds: QueueAdds;
   readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
   constructor(sessions: Sessions) {
     const { transport } = sessions;
+    this.#adds = new QueueAdds(sessions);
     this.#sessions = sessions;
     this.#transport = transport;
     this.values = new Values(sessions);
@@ -192,7 +195,7 @@ export class Cluster implements AsyncDisposable {
 
   /** Returns a handle for the named work queue, without contacting a node. */
   queue(name: string): Queue {
-    return new Queue(this.#sessions, name);
+    return new Queue(this.#sessions, this.#adds, name);
   }
 
   /** Returns a handle for the named journal, without contacting a node. */

@@ -4,8 +4,7 @@ import type { Journal, JournalEntry, JournalPage } from "./journals.js";
 import { lostWork } from "./session-worker.js";
 import type { Session } from "./session.js";
 import { Fatal, perform, type Trade } from "./shift.js";
-import type { CallOptions } from "./types.js";
-import { backoffMs, pause, Scope, Silence, within } from "./waiting.js";
+import { backoffMs, pause, Scope, Silence, within, type CallLimits } from "./waiting.js";
 import { fromJson, type Request } from "./wire.js";
 import type { Report, WorkLoop } from "./worker.js";
 
@@ -32,7 +31,7 @@ export class Cursor {
     this.#consumer = consumer;
   }
 
-  read(options: CallOptions): Promise<CursorState> {
+  read(options: CallLimits): Promise<CursorState> {
     return this.session.call(this.#request("GET"), options);
   }
 
@@ -40,7 +39,7 @@ export class Cursor {
   page(
     after: number,
     limit: number | undefined,
-    options: CallOptions,
+    options: CallLimits,
   ): Promise<JournalPage & { behind: number }> {
     const request = { path: "journals", name: this.journal.name, query: { after, limit } };
     return this.session.transport.read(request, options);
@@ -76,7 +75,7 @@ export class Cursor {
   }
 
   /** Moves the cursor to the end of the journal. Throws `held` if it stays in use. */
-  async reset({ signal, timeoutMs = Infinity }: CallOptions): Promise<void> {
+  async reset({ signal, timeoutMs = Infinity }: CallLimits): Promise<void> {
     const scope = new Scope();
     const message = `timed out while resetting the cursor of consumer ${this.#consumer}`;
     let onTimeout = new CoterieError("held", `${message}, which is in use`);

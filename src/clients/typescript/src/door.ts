@@ -1,20 +1,21 @@
 // The connections to one node, and one attempt at a request. It knows whether a request has left,
 // and nothing of other nodes.
+import { once } from "node:events";
 import { realpathSync, statSync } from "node:fs";
-import http from "node:http";
-import https from "node:https";
-import type { Socket } from "node:net";
+import net from "node:net";
 import { join, resolve } from "node:path";
-import type { TLSSocket } from "node:tls";
+import { Readable } from "node:stream";
+import tls from "node:tls";
 
-import { CoterieError, errorOf, hasCode, ignore, markCommitted, messageOf } from "./errors.js";
+import { Pool, type Connection, type Response } from "./connection.js";
+import { CoterieError, errorOf, hasCode, markCommitted, messageOf } from "./errors.js";
 import type { Problem } from "./errors.js";
 import { Stream, type Line } from "./stream.js";
-import { now, within, type Priority } from "./waiting.js";
-import { fromJson, MOST_BYTES, targetOf, type Request } from "./wire.js";
+import { nextTurn, now, watchdog, within, type Priority, type Signal } from "./waiting.js";
+import { encodeHeaders, encodeRequest, fromJson, type Request } from "./wire.js";
 
-/** Well below the two minutes after which a node closes an idle connection. */
-const IDLE_MS = 30_000;
+/** A retryable request assumes that a connection is open if it has responded this recently. */
+const RECENT_MS = 10;
 /** How long the client remembers that a node refuses the parameters in `newQuery`. */
 const OUTDATED_MS = 30_000;
 
@@ -24,10 +25,16 @@ export interface Credentials {
 }
 
 export interface Attempt extends Priority {
-  signal: AbortSignal;
+  signal: Signal;
   /** For the connection, and then for the answer. */
   connectMs: number;
   answerMs: number;
+  /** Whether the request can be retried after an ambiguous failure. */
+  isRetryable?: boolean | undefined;
+  /** The default for the request's parameter `timeoutMs`. */
+  timeoutMs?: number;
+  /** Headers in addition to those of the request. */
+  headers?: Request["headers"];
 }
 
 export interface Answer {
@@ -43,22 +50,25 @@ export function indexOf({ index }: Answer): number {
   throw new CoterieError("bad_answer", "the response has no Coterie-Index header");
 }
 
-type Take<T> = (response: http.IncomingMessage, sentAt: number) => T | Promise<T>;
+type Send<T> = (connection: Connection, bytes: Buffer) => Promise<T>;
 
 export class Door {
   readonly address: string;
   readonly #url: URL | undefined;
-  readonly #agent: http.Agent;
-  readonly #headers: Record<string, string> = {};
+  readonly #ca: string | undefined;
+  readonly #pool = new Pool();
+  /** The encoded headers that every request carries. */
+  readonly #headers: string;
   #outdatedUntil = 0;
 
   constructor(address: string, { token, ca }: Credentials = {}) {
     this.#url = urlOf(address);
     this.address = this.#url?.origin ?? resolve(address);
-    const pool = { keepAlive: true, maxFreeSockets: 32, timeout: IDLE_MS, noDelay: true };
-    const secure = this.#url?.protocol === "https:";
-    this.#agent = secure ? new https.Agent({ ...pool, ca }) : new http.Agent(pool);
-    if (this.#url && token) this.#headers.Authorization = `Bearer ${token}`;
+    this.#ca = ca;
+    this.#headers = encodeHeaders({
+      Host: this.#url?.host ?? "localhost",
+      ...(this.#url && token && { Authorization: `Bearer ${token}` }),
+    });
   }
 
   get isTcp(): boolean {
@@ -66,87 +76,118 @@ export class Door {
   }
 
   call(request: Request, attempt: Attempt): Promise<Answer> {
-    return this.#negotiate(request, attempt, async (response) => ({
-      etag: response.headers.etag,
-      index: Number(response.headers["coterie-index"]) || undefined,
-      body: await bodyOf(response),
-    }));
+    return this.#send(request, attempt, async (connection, bytes) => {
+      const response = await connection.call(bytes);
+      if (response.status >= 300) throw refusalOf(response, request);
+      const { headers, body } = response;
+      const index = Number(headers.get("coterie-index")) || undefined;
+      return { etag: headers.get("etag"), index, body };
+    });
   }
 
   /** The attempt's signal counts until the answer begins. */
   open<L extends Line>(request: Request, attempt: Attempt): Promise<Stream<L>> {
-    return this.#negotiate(request, attempt, (body, at) => new Stream<L>(body, at, this.address));
+    return this.#send(request, attempt, async (connection, bytes) => {
+      const sentAt = now();
+      const response = await connection.stream(bytes, !attempt.background);
+      if (response instanceof Readable) return new Stream<L>(response, sentAt, this.address);
+      throw refusalOf(response, request);
+    });
   }
 
   close(): void {
-    this.#agent.destroy();
+    this.#pool.close();
   }
 
   /** Closes the pooled connections, so that a load balancer can choose another node. */
   dropIdle(): void {
-    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
+    this.#pool.closeIdle();
+  }
+
+  #send<T>(request: Request, attempt: Attempt, send: Send<T>): Promise<T> {
+    const { newQuery } = request;
+    const isNew = newQuery && Object.values(newQuery).some((value) => value !== undefined);
+    if (isNew && now() >= this.#outdatedUntil) return this.#negotiate(request, attempt, send);
+    return this.#exchange(request, attempt, send);
   }
 
   /** Sends the request with its `newQuery`, and again without it to a node before 0.4.0. */
-  async #negotiate<T>(request: Request, attempt: Attempt, take: Take<T>): Promise<T> {
-    const { newQuery = {}, query } = request;
-    const isNew = Object.values(newQuery).some((value) => value !== undefined);
-    if (!isNew || now() < this.#outdatedUntil) return this.#exchange(request, attempt, take);
+  async #negotiate<T>(request: Request, attempt: Attempt, send: Send<T>): Promise<T> {
+    const { newQuery, query } = request;
     try {
-      return await this.#exchange({ ...request, query: { ...query, ...newQuery } }, attempt, take);
+      return await this.#exchange({ ...request, query: { ...query, ...newQuery } }, attempt, send);
     } catch (error) {
       if (!hasCode(error, "bad_argument")) throw error;
     }
-    const result = await this.#exchange(request, attempt, take);
+    const result = await this.#exchange(request, attempt, send);
     this.#outdatedUntil = now() + OUTDATED_MS;
     return result;
   }
 
-  async #exchange<T>(request: Request, attempt: Attempt, take: Take<T>): Promise<T> {
+  async #exchange<T>(request: Request, attempt: Attempt, send: Send<T>): Promise<T> {
     const { signal } = attempt;
-    const body = Buffer.from(request.body ?? "");
-    const outgoing = (this.#agent instanceof https.Agent ? https : http).request({
-      ...(this.#url
-        ? { hostname: this.#url.hostname.replace(/^\[|\]$/g, ""), port: this.#url.port }
-        : { socketPath: socketAt(this.address) }),
-      agent: this.#agent,
-      method: request.method,
-      path: targetOf(request),
-      headers: { ...this.#headers, ...request.headers, "Content-Length": body.length },
-    });
-    if (attempt.background) outgoing.once("socket", (socket) => socket.unref());
-    const head = new Promise<http.IncomingMessage>((arrived, failed) => {
-      outgoing.on("response", arrived).on("error", failed);
-    });
-
+    const headers = this.#headers + encodeHeaders(attempt.headers);
+    const bytes = encodeRequest(request, headers, attempt.timeoutMs);
     // Nothing is written before the connection stands, so a failure until then has done nothing.
-    try {
-      await within(Promise.race([connected(outgoing), head]), attempt.connectMs, signal, attempt);
-    } catch (cause) {
-      const distrusted = Boolean((outgoing.socket as TLSSocket | null)?.authorizationError);
-      outgoing.destroy();
-      if (outgoing.reusedSocket && !signal.aborted) return this.#exchange(request, attempt, take);
-      const code = distrusted ? "bad_certificate" : "unavailable";
-      const message = `cannot reach ${this.address}: ${messageOf(cause)}`;
-      throw new CoterieError(code, message, { repeat: "safe", cause });
+    const idle = this.#pool.take();
+    const isRecent = idle && attempt.isRetryable && now() - idle.idleSince < RECENT_MS;
+    const isUsable = isRecent || (idle && await isOpen(idle));
+    const connection = isUsable ? idle : await this.#connect(attempt);
+    if (signal.aborted) {
+      connection.close();
+      throw unreachable(this.address, signal.reason);
     }
-
-    const sentAt = now();
-    const answer = head.then(async (response) => {
-      response.on("error", ignore);
-      if ((response.statusCode ?? 0) >= 300) throw await refusalOf(response, request);
-      return take(response, sentAt);
-    });
+    // After its response, the connection may already carry another caller's request.
+    const { completed } = connection;
+    const unwatch = watchdog(attempt.answerMs, signal, (error) => {
+      if (connection.completed === completed) connection.close(error);
+    }, attempt);
     try {
-      outgoing.end(body);
-      return await within(answer, attempt.answerMs, signal, attempt);
+      return await send(connection, bytes);
     } catch (cause) {
       if (cause instanceof CoterieError && cause !== signal.reason) throw cause;
-      outgoing.destroy();
       const message = `no response from ${this.address}: ${messageOf(cause)}`;
       throw new CoterieError("indeterminate", message, { repeat: "same_key", cause });
+    } finally {
+      unwatch();
     }
   }
+
+  async #connect(attempt: Attempt): Promise<Connection> {
+    const socket = this.#openSocket();
+    const connection = this.#pool.add(socket);
+    const isSecure = socket instanceof tls.TLSSocket;
+    try {
+      const connected = once(socket, isSecure ? "secureConnect" : "connect");
+      await within(connected, attempt.connectMs, attempt.signal, attempt);
+      return connection;
+    } catch (cause) {
+      connection.close();
+      const distrusted = isSecure && Boolean(socket.authorizationError);
+      throw unreachable(this.address, cause, distrusted ? "bad_certificate" : "unavailable");
+    }
+  }
+
+  #openSocket(): net.Socket {
+    if (!this.#url) return net.connect(socketAt(this.address));
+    const { protocol, hostname, port } = this.#url;
+    const host = hostname.replace(/^\[|\]$/g, "");
+    if (protocol === "http:") return net.connect(Number(port || 80), host);
+    const servername = net.isIP(host) ? undefined : host;
+    return tls.connect({ host, port: Number(port || 443), servername, ca: this.#ca });
+  }
+}
+
+function unreachable(address: string, cause: unknown, code = "unavailable"): CoterieError {
+  const message = `cannot reach ${address}: ${messageOf(cause)}`;
+  return new CoterieError(code, message, { repeat: "safe", cause });
+}
+
+/** The event loop polls between two turns, and sees whether the node has closed the connection. */
+async function isOpen(connection: Connection): Promise<boolean> {
+  await nextTurn();
+  await nextTurn();
+  return connection.isOpen;
 }
 
 /** Gives `undefined` for a path. The message does not quote the address: it may have a secret. */
@@ -167,36 +208,8 @@ function socketAt(path: string): string {
   try {
     return realpathSync.native(statSync(path).isDirectory() ? join(path, "api.sock") : path);
   } catch (cause) {
-    const message = `cannot reach ${path}: ${messageOf(cause)}`;
-    throw new CoterieError("unavailable", message, { repeat: "safe", cause });
+    throw unreachable(path, cause);
   }
-}
-
-function connected(outgoing: http.ClientRequest): Promise<void> {
-  return new Promise((ready, failed) => {
-    outgoing.once("socket", (socket: Socket) => {
-      if (!outgoing.reusedSocket) {
-        socket.once("encrypted" in socket ? "secureConnect" : "connect", ready);
-        return;
-      }
-      // The event loop polls between two immediates, and sees whether the node has closed it.
-      setImmediate(() => setImmediate(() => {
-        if (socket.writable && !socket.readableEnded) ready();
-        else failed(new Error("the connection was closed"));
-      }));
-    });
-  });
-}
-
-async function bodyOf(response: http.IncomingMessage): Promise<Buffer> {
-  const parts: Buffer[] = [];
-  let size = 0;
-  for await (const part of response as AsyncIterable<Buffer>) {
-    size += part.length;
-    if (size > MOST_BYTES) throw new CoterieError("bad_answer", "the response exceeds 64 MiB");
-    parts.push(part);
-  }
-  return Buffer.concat(parts);
 }
 
 /** Returns whether a node before 0.4.0 has refused a route, method or field that it lacks. */
@@ -206,18 +219,16 @@ function isUnsupported({ code, message }: CoterieError): boolean {
     (code === "bad_argument" && /^'\w+' is not known here/.test(message));
 }
 
-async function refusalOf(response: http.IncomingMessage, { feature }: Request): Promise<Error> {
-  const body = await bodyOf(response);
-  const { statusCode: status = 0, headers } = response;
-  if (headers["content-type"]?.startsWith("application/problem+json")) {
-    const seconds = headers["retry-after"];
+function refusalOf({ status, headers, body }: Response, { feature }: Request): Error {
+  if (headers.get("content-type")?.startsWith("application/problem+json")) {
+    const seconds = headers.get("retry-after");
     const retryAfterMs = seconds === undefined ? undefined : 1_000 * (Number(seconds) || 1);
     const error = errorOf(fromJson(body) as Problem, retryAfterMs);
     if (feature && isUnsupported(error)) {
       const message = `the node does not support ${feature}: upgrade all nodes to 0.4.0`;
       return new CoterieError("bad_argument", message, { status, cause: error });
     }
-    if (headers["coterie-index"] !== undefined) markCommitted(error);
+    if (headers.has("coterie-index")) markCommitted(error);
     return error;
   }
   // A proxy's own failure does not say whether the node got the request.

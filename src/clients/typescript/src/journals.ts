@@ -11,6 +11,7 @@ import type { Sessions } from "./sessions.js";
 import type { Trade } from "./shift.js";
 import type { Transport } from "./transport.js";
 import type { CallOptions, FeedOptions, GuardedOptions } from "./types.js";
+import type { CallLimits } from "./waiting.js";
 import { guardQuery, headerOf, toJson, type Request } from "./wire.js";
 import { streamConnector, Worker, type WorkContext, type WorkerOptions } from "./worker.js";
 
@@ -277,15 +278,15 @@ export class Journal {
   /** Calls `action` with the instance's cursor, or without one if the node's cursor applies. */
   #withCursor<T>(
     consumer: string,
-    options: CallOptions,
-    action: (cursor: Cursor | undefined, remaining: CallOptions) => Promise<T>,
+    options: CallLimits,
+    action: (cursor: Cursor | undefined, remaining: CallLimits) => Promise<T>,
   ): Promise<T> {
     if (!this.#sessions.identity.fields.named) return action(undefined, options);
     return this.#sessions.use(options, (session, remaining) =>
       action(session && new Cursor(session, this, consumer), remaining));
   }
 
-  #readAtNode<T>(path: string, query: Request["query"], options: CallOptions): Promise<T> {
+  #readAtNode<T>(path: string, query: Request["query"], options: CallLimits): Promise<T> {
     const request = { method: "GET", path, name: this.name, query } as const;
     return this.#transport.json(request, { ...options, door: this.#transport.first });
   }
@@ -294,7 +295,7 @@ export class Journal {
     method: Request["method"],
     path: string,
     consumer: string,
-    options: CallOptions,
+    options: CallLimits,
   ): Promise<void> {
     const request = { method, path, name: this.name, query: { consumer } };
     await this.#transport.send(request, { ...options, door: this.#transport.first });

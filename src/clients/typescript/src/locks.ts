@@ -8,7 +8,7 @@ import type { Sessions } from "./sessions.js";
 import { StreamHold, type HoldLine } from "./stream-hold.js";
 import type { Transport } from "./transport.js";
 import type { CallOptions, FeedOptions, ReadOptions } from "./types.js";
-import { now } from "./waiting.js";
+import { now, type CallLimits } from "./waiting.js";
 import type { Request } from "./wire.js";
 
 export interface WaitOptions extends CallOptions {
@@ -69,11 +69,14 @@ export type Leader =
   | { name: string; node: string; label: string; fence: string; since: string; candidates: number }
   | { name: string; node: null; label?: undefined; fence?: undefined };
 
+/** @internal */
+export type WaitLimits = CallLimits & Pick<WaitOptions, "waitMs">;
+
 /** @internal A request that has ended holds nothing, so waiting goes on at another node. */
 export function acquire(
   transport: Transport,
   request: Request & { name: string },
-  { signal, timeoutMs, waitMs = Infinity }: WaitOptions,
+  { signal, timeoutMs, waitMs = Infinity }: WaitLimits,
 ): Promise<Hold> {
   const until = now() + waitMs;
   return transport.persist({ kind: "free", signal, timeoutMs }, async (turn) => {

@@ -30,7 +30,7 @@ export function validTraceparent(value = ""): string | undefined {
 
 export function encodeEntry({ message, ...fields }: NewQueueEntry<Data>): EncodedEntry {
   fields.traceparent = validTraceparent(fields.traceparent);
-  if (!types.isUint8Array(message)) return { ...fields, message };
+  if (!types.isUint8Array(message)) return { message, ...fields };
   const bytes = Buffer.from(message);
   if (isUtf8(bytes)) return { ...fields, message: bytes.toString() };
   return { ...fields, message: bytes.toString("hex"), binary: true };

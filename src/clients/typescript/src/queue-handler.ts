@@ -36,14 +36,16 @@ export function adaptHandler(
     if (messageOf(error) !== lastMessage) report(error);
     lastMessage = messageOf(error);
   };
-  return async ({ entry }, { signal }, outcome) => {
+  return async ({ entry }, stop, outcome) => {
     let progress: Progress | undefined;
     let isRunning = true;
     try {
       // The return value is ignored. An arrow function often returns one by accident, and it may be
       // large or confidential.
       await handler(decodeEntry(entry), {
-        signal,
+        get signal() {
+          return stop.signal;
+        },
         progress(text) {
           if (isRunning) (progress ??= new Progress(transport, entry, reportOnce)).set(text);
         },

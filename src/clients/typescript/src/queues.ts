@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 
 import { CoterieError, namingKey, unless } from "./errors.js";
 import { CALL, checkInteger, numberOf, rejectUnknown, warnUnknown, WORKER } from "./options.js";
+import { addRequest, type QueueAdds } from "./queue-adds.js";
 import {
   decodeEntry, decodeStatus, encodeEntry, encodeFilter, entryOf, validTraceparent,
   type EncodedStatus,
@@ -19,7 +20,7 @@ import type { Trade } from "./shift.js";
 import type { Transport } from "./transport.js";
 import type { CallOptions, Data } from "./types.js";
 import { now } from "./waiting.js";
-import { fromJson, headerOf, toJson, type Request } from "./wire.js";
+import { fromJson, toJson, type Request } from "./wire.js";
 import { reporterOf, Worker } from "./worker.js";
 
 const ENTRY_FIELDS = [
@@ -36,12 +37,14 @@ const POLL_MARGIN_MS = 2_000;
 /** A durable work queue. Each entry is delivered at least once, to one worker at a time. */
 export class Queue {
   readonly name: string;
+  readonly #adds: QueueAdds;
   readonly #sessions: Sessions;
   readonly #transport: Transport;
 
   /** @internal */
-  constructor(sessions: Sessions, name: string) {
+  constructor(sessions: Sessions, adds: QueueAdds, name: string) {
     this.name = name;
+    this.#adds = adds;
     this.#sessions = sessions;
     this.#transport = sessions.transport;
   }
@@ -49,17 +52,17 @@ export class Queue {
   /**
    * Adds an entry and returns its id once it is durable. Throws a `CoterieError` with the code
    * `limit` if the queue is full.
+   *
+   * With a session, concurrent calls share requests and add their entries in call order, unless the
+   * queue is full. Each call still succeeds or fails by itself.
    */
   async add(entry: Data | NewQueueEntry<Data>, options: AddOptions = {}): Promise<number> {
     warnUnknown("queue.add", options, [...CALL, ...ENTRY_FIELDS]);
     const own = entryOf(entry);
-    const fields = ENTRY_FIELDS.map((field) => [field, own[field] ?? options[field]] as const);
-    const { traceparent, ...merged } = entryOf({ ...own, ...Object.fromEntries(fields) });
-    const key = randomUUID();
-    const added = this.#add([merged], key, true, traceparent, options);
-    const [id] = await namingKey(merged.key ?? `${key}/0`, added);
-    if (id === undefined) throw new CoterieError("bad_answer", "the response has no entry id");
-    return id;
+    const given = ENTRY_FIELDS.filter((field) => own[field] !== undefined || field in options);
+    const fields = given.map((field) => [field, own[field] ?? options[field]] as const);
+    const merged = fields.length > 0 ? entryOf({ ...own, ...Object.fromEntries(fields) }) : own;
+    return this.#adds.add(this.name, encodeEntry(merged), options);
   }
 
   /**
@@ -72,8 +75,10 @@ export class Queue {
   ): Promise<number[]> {
     warnUnknown("queue.addAll", options, [...CALL, "key", "traceparent"]);
     const key = options.key || randomUUID();
-    const added = this.#add(all.map(entryOf), key, !options.key, options.traceparent, options);
-    return namingKey(key, added);
+    const entries = all.map(entryOf).map(encodeEntry);
+    const traceparent = validTraceparent(options.traceparent);
+    const request = addRequest(this.name, entries, { key, isGenerated: !options.key, traceparent });
+    return (await namingKey(key, this.#sessions.json<{ ids: number[] }>(request, options))).ids;
   }
 
   /**
@@ -275,31 +280,6 @@ export class Queue {
   async drop(options: CallOptions = {}): Promise<void> {
     warnUnknown("queue.drop", options, CALL);
     await this.#sessions.write({ method: "DELETE", path: "queues", name: this.name }, options);
-  }
-
-  async #add(
-    all: NewQueueEntry<Data>[],
-    key: string,
-    isGenerated: boolean,
-    traceparent: string | undefined,
-    options: CallOptions,
-  ): Promise<number[]> {
-    const entries = all.map(encodeEntry);
-    // Nodes before 0.4.0 ignore the header, but refuse these fields.
-    const trace = validTraceparent(traceparent);
-    const newField = (["binary", "handlerTimeoutMs", "traceparent"] as const)
-      .find((field) => entries.some((entry) => entry[field] !== undefined));
-    const { ids } = await this.#sessions.json<{ ids: number[] }>({
-      method: "POST",
-      path: "queues",
-      name: this.name,
-      query: { batch: true },
-      headers: { "Idempotency-Key": headerOf(key), ...(trace && { Traceparent: trace }) },
-      feature: newField && `'${newField}' on a queue entry`,
-      hasAutomaticKey: isGenerated && entries.every((entry) => !entry.key),
-      body: toJson({ entries }),
-    }, options);
-    return ids;
   }
 
   async #control(feature: string, controls: object, options: CallOptions): Promise<void> {

@@ -3,12 +3,11 @@ import { indexOf } from "./door.js";
 import { hasCode, ignore } from "./errors.js";
 import type { Delivery, Session } from "./session.js";
 import type { Data } from "./types.js";
-import { pause } from "./waiting.js";
-import { hexOf, toJson, type Request } from "./wire.js";
+import { nextTurn, pause } from "./waiting.js";
+import { hexOf, MAX_BATCH_BYTES, toJson, type Request } from "./wire.js";
 
 const MAX_BATCH = 128;
-/** A node accepts a body of 4 MiB, but proxies often accept only 1 MiB. */
-const MAX_BATCH_BYTES = 1_000_000;
+const MAX_BATCHES_IN_FLIGHT = 4;
 const REFUSED_PAUSE_MS = 1_000;
 
 export type WorkKind = "queues" | "runners";
@@ -37,7 +36,8 @@ export class Registration {
   /** The last confirmed change. `concurrency` is undefined after one with an unknown outcome. */
   #confirmed: { concurrency?: number; index: number } = { concurrency: 0, index: 0 };
   #updates: Promise<unknown> = Promise.resolve();
-  #reports: Promise<unknown> = Promise.resolve();
+  /** The latest batches of results. A new batch waits for the oldest of them. */
+  readonly #reports: Promise<unknown>[] = [];
   #batch: { results: string[]; bytes: number; sent: Promise<unknown> } | undefined;
   readonly #onUnused: () => void;
   /** For each pending update, the function to call when passive nodes refuse a change. */
@@ -82,19 +82,20 @@ export class Registration {
     this.#session.started.delete(ticket);
   }
 
-  /** A batch collects results until the previous batch has been committed. */
+  /** A batch collects results for one turn of the event loop, and until it can be sent. */
   #addToBatch(result: string): Promise<unknown> {
     const bytes = Buffer.byteLength(result);
     if (!this.#batch || this.#batch.results.length >= MAX_BATCH ||
       this.#batch.bytes + bytes > MAX_BATCH_BYTES) {
       const results: string[] = [];
-      const sent = this.#reports.then(() => {
+      const oldest = this.#reports.length < MAX_BATCHES_IN_FLIGHT ? null : this.#reports.shift();
+      const sent = Promise.all([oldest, nextTurn()]).then(() => {
         if (this.#batch?.results === results) this.#batch = undefined;
         const [name, body] = [this.#name, `{"results":[${results.join()}]}`];
         return this.#session.settle({ method: "POST", path: "session/entries", name, body });
       });
       this.#batch = { results, bytes: 0, sent };
-      this.#reports = sent.catch(ignore);
+      this.#reports.push(sent.catch(ignore));
     }
     this.#batch.results.push(result);
     this.#batch.bytes += bytes;

@@ -1,6 +1,6 @@
 // Numbers the writes of one session, and keeps them within the session's window.
 import { CoterieError } from "./errors.js";
-import { within } from "./waiting.js";
+import { within, type Signal } from "./waiting.js";
 
 export class Sequence {
   readonly #window: number;
@@ -20,7 +20,7 @@ export class Sequence {
   }
 
   /** Waits for the next number. Throws `timeout` or the signal's reason. */
-  async take(timeoutMs: number, signal: AbortSignal): Promise<number> {
+  async take(timeoutMs: number, signal: Signal): Promise<number> {
     if (this.#hasRoom) return this.#next();
     let admit!: (number: number) => void;
     const admitted = new Promise<number>((resolve) => this.#waiting.add((admit = resolve)));

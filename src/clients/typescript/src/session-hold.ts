@@ -3,15 +3,19 @@ import { indexOf } from "./door.js";
 import { CoterieError, hasCode, ignore, messageOf, unless } from "./errors.js";
 import { Hold } from "./hold.js";
 import type { Participant } from "./lifecycle.js";
-import type { LockOptions } from "./locks.js";
+import type { LockOptions, WaitLimits } from "./locks.js";
 import { GRACE_MS, type Session } from "./session.js";
 import type { Sessions } from "./sessions.js";
-import type { CallOptions } from "./types.js";
-import { now, pause, Scope, Silence, within } from "./waiting.js";
+import { later, now, pause, Scope, Silence, within, type CallLimits } from "./waiting.js";
 import { fromJson } from "./wire.js";
 
 /** How long a node may take to return an unused cached grant. */
 const RECALL_MS = 2_000;
+/**
+ * A lock that is released within this time needs no poll. This only delays the notice of a break or
+ * a passivation: the lock's validity depends on renewals.
+ */
+const POLL_DELAY_MS = 50;
 
 /** One lock request. It is never carried over to another session. */
 class Claim {
@@ -38,12 +42,12 @@ class Claim {
     return this.isInState ? state.locks.get(this.#number) : this.#response.fence;
   }
 
-  async send(lock: LockOptions, tries: boolean, call: CallOptions): Promise<void> {
+  async send(lock: LockOptions, tries: boolean, call: CallLimits): Promise<void> {
     const { shared, permits, label, delayMs } = lock;
     const query = { shared, permits, label, delayMs, try: tries || undefined };
     const request = { method: "POST", path: "session/locks", name: this.name, query } as const;
     const onNumber = (number: number): void => { this.#number = number; };
-    const answer = await this.session.write(request, { ...call, onNumber }).catch((e: unknown) => {
+    const answer = await this.session.write(request, { onNumber, ...call }).catch((e: unknown) => {
       if (!hasCode(e, "indeterminate")) this.#number = undefined;
       throw e;
     });
@@ -78,15 +82,17 @@ class SessionHold extends Hold {
     const participant: Participant = {
       drain: (why) => {
         this.announceEnd(why);
-        return pause(GRACE_MS, this.#finished.signal);
+        return pause(GRACE_MS, this.#finished);
       },
       surrender: (why) => this.#surrender(why),
     };
-    const unwatch = claim.session.watch();
+    let unwatch = ignore;
+    const timer = later(POLL_DELAY_MS, () => (unwatch = claim.session.watch()));
     const unsubscribe = claim.session.changed.subscribe(() => { this.#update(); });
     transport.holds.add(abandon);
     lifecycle.participants.add(participant);
-    this.#finished.signal.addEventListener("abort", () => {
+    this.#finished.addEventListener("abort", () => {
+      clearTimeout(timer);
       unwatch();
       unsubscribe();
       transport.holds.delete(abandon);
@@ -125,7 +131,7 @@ class SessionHold extends Hold {
   /** Signals the loss, and gives the holder time to stop and release the lock. */
   async #giveNotice(why: string, cause?: Error): Promise<void> {
     this.markLost(why, cause);
-    await pause(GRACE_MS, this.#finished.signal).catch(ignore);
+    await pause(GRACE_MS, this.#finished).catch(ignore);
     await this.releasing?.catch(ignore);
   }
 
@@ -157,7 +163,7 @@ export class Acquisition {
   }
 
   /** Returns the hold. Calls `fallback` with the remaining time if there is no session. */
-  async run(fallback: (options: LockOptions) => Promise<Hold>): Promise<Hold> {
+  async run(fallback: (limits: WaitLimits) => Promise<Hold>): Promise<Hold> {
     if (Number.isNaN(this.#until)) throw new CoterieError("bad_argument", "waitMs is not a number");
     for (;;) {
       const hold = await this.#sessions.use(this.#options, async (session, call) => {
@@ -179,7 +185,7 @@ export class Acquisition {
   }
 
   /** Returns null if the request was accepted but vanished before the caller had the lock. */
-  async #request(session: Session, tries: boolean, call: CallOptions): Promise<Hold | null> {
+  async #request(session: Session, tries: boolean, call: CallLimits): Promise<Hold | null> {
     const claim = new Claim(session, this.#name);
     try {
       await claim.send(this.#options, tries, call);

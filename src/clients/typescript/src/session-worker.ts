@@ -6,8 +6,7 @@ import type { Outcome, Receiver, Registration, WorkKind } from "./registration.j
 import type { Delivery, Session } from "./session.js";
 import type { Sessions } from "./sessions.js";
 import { perform, type Trade } from "./shift.js";
-import type { CallOptions } from "./types.js";
-import { Condition, now, Scope, Silence, within } from "./waiting.js";
+import { Condition, now, Scope, Silence, within, type CallLimits } from "./waiting.js";
 import { streamConnector, type Connector, type Report, type WorkLoop } from "./worker.js";
 
 /** How long a passivation waits for the handlers that it has asked to stop. */
@@ -69,7 +68,7 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
    * Registers the worker. If all nodes are passive, it returns and keeps trying in the background.
    * After a failure, the registration is undone.
    */
-  async register({ signal, timeoutMs = Infinity }: CallOptions): Promise<this> {
+  async register({ signal, timeoutMs = Infinity }: CallLimits): Promise<this> {
     this.#registration.receivers.add(this);
     const registered = new Promise((resolve, reject) => {
       this.#registration.update(resolve).then(resolve, (error: unknown) => {
@@ -180,7 +179,7 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     const session = this.#session;
     const isCancelled = (): boolean => session.state.stop.has(delivery.ticket);
     const isRefused = (): boolean => this.#isOver || !session.state.active ||
-      stop.signal.aborted || isCancelled();
+      stop.aborted || isCancelled();
     // After an activation, work waits until the listeners have run and the caches are cleared.
     ++this.#deferred;
     await this.#changed.until(() =>
@@ -207,7 +206,7 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     task.isReported = true;
     const tookMs = Math.round(now() - task.startedAt);
     try {
-      await this.#registration.report(task.delivery, { ...outcome, tookMs });
+      await this.#registration.report(task.delivery, { tookMs, ...outcome });
     } catch (error) {
       if (!hasCode(error, "session_ended", "indeterminate")) this.#report(error);
     }

@@ -5,8 +5,8 @@ import type { Answer, Door } from "./door.js";
 import { CoterieError, hasCode, ignore, isCommitted, messageOf } from "./errors.js";
 import { Sequence } from "./sequence.js";
 import type { Course, Transport } from "./transport.js";
-import type { CallOptions } from "./types.js";
 import { Condition, later, now, pause, Scope, within } from "./waiting.js";
+import type { CallLimits, Signal } from "./waiting.js";
 import { fromJson, toJson, type Request } from "./wire.js";
 
 /** How long the application has to stop before the client frees what it has lost. */
@@ -39,11 +39,13 @@ interface State {
   nodeActive: boolean;
 }
 
-export interface WriteOptions extends CallOptions {
+export interface WriteOptions extends CallLimits {
   /** Called with the write's sequence number before the first attempt. */
   onNumber?: (number: number) => void;
   /** Returns true for a refusal that is not retried, unless an earlier attempt was ambiguous. */
   givesUp?: (error: CoterieError) => boolean;
+  /** Returns true if a caller has missed the outcome, and may retry with an automatic key. */
+  isAbandoned?: () => boolean;
 }
 
 export class Session {
@@ -89,8 +91,8 @@ export class Session {
   }
 
   /** Aborts with `session_ended` when the session lapses or is closed. */
-  get ended(): AbortSignal {
-    return this.#ended.signal;
+  get ended(): Signal {
+    return this.#ended;
   }
 
   get isWriting(): boolean {
@@ -151,15 +153,15 @@ export class Session {
     let number: number | undefined;
     let doubt: CoterieError | undefined;
     try {
-      const own = (number = await this.#sequence.take(limitMs, scope.signal));
+      const own = (number = await this.#sequence.take(limitMs, scope));
       options.onNumber?.(own);
       const timeoutMs = Math.max(deadline - now(), 1);
-      const course = { kind: "keyed", signal: scope.signal, timeoutMs, tidies: true } as const;
+      const course = { kind: "keyed", signal: scope, timeoutMs, tidies: true } as const;
       const answer = await this.transport.persist(course, async (turn) => {
         if (!this.isValid()) throw this.ended.reason;
         const sequence = this.#sequence.header(own) + (request.hasAutomaticKey ? " automatic" : "");
         try {
-          return await this.transport.attempt(this.#signed(request, sequence), turn);
+          return await this.transport.attempt(request, turn, this.#headers(sequence));
         } catch (error) {
           if (!(error instanceof CoterieError)) throw error;
           if (isCommitted(error)) doubt = undefined;
@@ -180,7 +182,8 @@ export class Session {
       throw doubt ?? error;
     } finally {
       scope.leave();
-      if (number !== undefined) this.#sequence.resolve(number, doubt !== undefined);
+      const isAbandoned = doubt !== undefined || options.isAbandoned?.() === true;
+      if (number !== undefined) this.#sequence.resolve(number, isAbandoned);
       if (!this.isWriting) this.changed.notify();
     }
   }
@@ -203,8 +206,8 @@ export class Session {
     const scope = new Scope(course.signal, this.ended);
     try {
       const { body } = await this.transport.persist(
-        { ...course, kind: "free", signal: scope.signal, tidies: true },
-        (turn) => this.transport.attempt(this.#signed(request), turn),
+        { ...course, kind: "free", signal: scope, tidies: true },
+        (turn) => this.transport.attempt(request, turn, this.#headers()),
       );
       return fromJson(body) as T;
     } catch (error) {
@@ -231,11 +234,10 @@ export class Session {
     return renewal.nodeActive;
   }
 
-  #signed(request: Request, sequence?: string): Request {
-    const headers: Request["headers"] = { ...request.headers };
-    headers["Coterie-Session"] = this.#grant.handle;
+  #headers(sequence?: string): Request["headers"] {
+    const headers: Request["headers"] = { "Coterie-Session": this.#grant.handle };
     if (sequence) headers["Coterie-Sequence"] = sequence;
-    return { ...request, headers };
+    return headers;
   }
 
   #accept({ index, locks, stop, active, nodeActive }: State): void {
@@ -298,7 +300,7 @@ export class Session {
     const body = toJson({ started: [...this.started] });
     const request = { method: "POST", path: "session/close", body, isIdempotent: true } as const;
     const timeoutMs = Math.min(this.transport.timeoutMs, this.#grant.ttlMs, CLOSE_MS);
-    const signed = this.#signed(request, this.#sequence.header(0));
+    const signed = { ...request, headers: this.#headers(this.#sequence.header(0)) };
     await this.transport.send(signed, { timeoutMs, tidies: true });
   }
 }

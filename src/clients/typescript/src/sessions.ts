@@ -9,8 +9,7 @@ import { Lifecycle } from "./lifecycle.js";
 import { Pausing } from "./pausing.js";
 import { GRACE_MS, Session, type Grant } from "./session.js";
 import type { Transport } from "./transport.js";
-import type { CallOptions } from "./types.js";
-import { now, pause, Scope, Silence, within } from "./waiting.js";
+import { now, pause, Scope, Silence, within, type CallLimits, type Signal } from "./waiting.js";
 import { fromJson, toJson, type Request } from "./wire.js";
 
 /** How long the client remembers that the cluster does not support sessions. */
@@ -21,6 +20,11 @@ interface Opening {
   scope: Scope;
   callers: number;
   result: Promise<Session | undefined>;
+}
+
+interface UseOptions extends CallLimits {
+  /** Called before the call waits for a temporary limit, such as a full queue, to pass. */
+  onLimit?: () => void;
 }
 
 /** The sessions of all clients in this process that have not been closed. */
@@ -50,13 +54,23 @@ export class Sessions {
     transport.onClose = () => this.#close();
   }
 
+  /** The valid session, if one is open. */
+  get current(): Session | undefined {
+    return this.#current?.isValid() ? this.#current : undefined;
+  }
+
+  /** Whether sessions are turned off or known to be unsupported. */
+  get fallsBack(): boolean {
+    return !this.identity.usesSessions || now() < this.#fallsBackUntil;
+  }
+
   /** Returns a valid session, or `undefined` if sessions are turned off or unsupported. */
-  async get(options: CallOptions & { background?: boolean }): Promise<Session | undefined> {
+  async get(options: CallLimits & { background?: boolean }): Promise<Session | undefined> {
     const timeoutMs = this.transport.timeoutOf(options);
     options.signal?.throwIfAborted();
     this.transport.closed.throwIfAborted();
-    if (this.#current?.isValid()) return this.#current;
-    if (!this.identity.usesSessions || now() < this.#fallsBackUntil) return undefined;
+    const { current } = this;
+    if (current || this.fallsBack) return current;
     if (!this.#opening) {
       const scope = new Scope(this.transport.closed);
       this.#opening = { scope, callers: 0, result: this.#open(scope.signal) };
@@ -85,24 +99,26 @@ export class Sessions {
    * effect because the session ended or the cluster was at a temporary limit.
    */
   async use<T>(
-    options: CallOptions,
-    action: (session: Session | undefined, remaining: CallOptions) => Promise<T>,
+    options: UseOptions,
+    action: (session: Session | undefined, remaining: CallLimits) => Promise<T>,
   ): Promise<T> {
     const deadline = now() + this.transport.timeoutOf(options);
     const scope = new Scope(options.signal, this.transport.closed);
-    const left = (signal: AbortSignal | undefined): CallOptions =>
+    const left = (signal: Signal | undefined): CallLimits =>
       ({ signal, timeoutMs: Math.max(deadline - now(), 1) });
     try {
       for (;;) {
-        const session = await this.get(left(options.signal));
+        scope.throwIfAborted();
+        const session = this.current ?? await this.get(left(options.signal));
         try {
-          return await action(session, left(session ? scope.signal : options.signal));
+          return await action(session, left(session ? scope : options.signal));
         } catch (error) {
           options.signal?.throwIfAborted();
           const limitMs = isCommitted(error) ? error.retryAfterMs : undefined;
           const pauseMs = hasCode(error, "session_ended") ? 20 : limitMs;
           if (pauseMs === undefined || now() + pauseMs >= deadline) throw error;
-          await pause(pauseMs, scope.signal);
+          if (limitMs !== undefined) options.onLimit?.();
+          await pause(pauseMs, scope);
         }
       }
     } finally {
@@ -113,8 +129,8 @@ export class Sessions {
   /** Like `use`, but throws instead of falling back. The error message names `feature`. */
   require<T>(
     feature: string,
-    options: CallOptions,
-    action: (session: Session, remaining: CallOptions) => Promise<T>,
+    options: CallLimits,
+    action: (session: Session, remaining: CallLimits) => Promise<T>,
   ): Promise<T> {
     return this.use(options, (session, remaining) => {
       if (session) return action(session, remaining);
@@ -125,7 +141,7 @@ export class Sessions {
   }
 
   /** Executes a write exactly once if sessions are available, and at most once otherwise. */
-  async write(request: Request, options: CallOptions): Promise<Answer> {
+  async write(request: Request, options: UseOptions): Promise<Answer> {
     const hasKey = request.headers?.["Idempotency-Key"] !== undefined;
     let doubt: CoterieError | undefined;
     try {
@@ -146,7 +162,7 @@ export class Sessions {
     }
   }
 
-  async json<T>(request: Request, options: CallOptions): Promise<T> {
+  async json<T>(request: Request, options: CallLimits): Promise<T> {
     return fromJson((await this.write(request, options)).body) as T;
   }
 

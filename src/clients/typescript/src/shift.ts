@@ -33,7 +33,7 @@ export interface Trade<W> {
   /** While so many are under way no line is read. Only for work without validity. */
   most?: number;
   /** Calls the handler, and notes in `result` what the node is told beside the outcome. */
-  perform(work: W, stop: AbortController, result: Omit<Result, "what">): Promise<void>;
+  perform(work: W, stop: Scope, result: Omit<Result, "what">): Promise<void>;
   /** What it throws ends the worker. */
   onGap?(gap: { first: number; last: number }): unknown;
 }
@@ -57,11 +57,11 @@ export async function perform<W>(
   const result: Omit<Result, "what"> = {};
   try {
     await trade.perform(work, stop, result);
-    return { ...result, what: "done" };
+    return { what: "done", ...result };
   } catch (error) {
     result.message = messageOf(error).slice(0, 1_000);
     if (error instanceof Reject) return { ...result, what: "failed" };
-    if (stop.signal.aborted) return { ...result, what: "back" };
+    if (stop.aborted) return { ...result, what: "back" };
     if (error instanceof Retry) return { ...result, what: "again", pauseMs: error.pauseMs };
     report(error);
     return { ...result, what: "again" };
@@ -171,7 +171,7 @@ export class Shift<W> {
     const piece: Piece = { stop, isTimed: line.validMs !== undefined };
     this.#pieces.set(line.ticket, piece);
     this.#validity.check();
-    const begins = !this.#hasEnough && !stop.signal.aborted;
+    const begins = !this.#hasEnough && !stop.aborted;
     const result: Result = begins
       ? await perform(this.#trade, line, stop, this.#report)
       : { what: "back" };

@@ -1,9 +1,9 @@
 // The lines of one streamed answer. They are read when they are asked for, so a slow reader slows
 // the node down and costs no memory here.
-import type { IncomingMessage } from "node:http";
+import type { Readable } from "node:stream";
 
 import { CoterieError, errorOf, ignore, messageOf, type Problem } from "./errors.js";
-import { within } from "./waiting.js";
+import { within, type Signal } from "./waiting.js";
 import { fromJson, MOST_BYTES } from "./wire.js";
 
 /** A node says something at least every 10 s. */
@@ -17,12 +17,12 @@ export interface Line {
 export class Stream<L extends Line> {
   /** When the request was sent. */
   readonly sentAt: number;
-  readonly #response: IncomingMessage;
+  readonly #response: Readable;
   readonly #chunks: AsyncIterator<Buffer, undefined>;
   readonly #address: string;
   #rest: Buffer = Buffer.alloc(0);
 
-  constructor(response: IncomingMessage, sentAt: number, address: string) {
+  constructor(response: Readable, sentAt: number, address: string) {
     this.sentAt = sentAt;
     this.#response = response;
     this.#chunks = response[Symbol.asyncIterator]() as AsyncIterator<Buffer, undefined>;
@@ -33,7 +33,7 @@ export class Stream<L extends Line> {
    * Gives `undefined` for an `end` without error. After that or any failure the stream is not read
    * again. It stays open until `close()`, for closing frees what it holds.
    */
-  async next(signal?: AbortSignal): Promise<L | undefined> {
+  async next(signal?: Signal): Promise<L | undefined> {
     signal?.throwIfAborted();
     const line = fromJson(await this.#nextLine(signal)) as L & { error?: Problem | null };
     if (line.type !== "end") return line;
@@ -47,7 +47,7 @@ export class Stream<L extends Line> {
     this.#response.destroy();
   }
 
-  async #nextLine(signal?: AbortSignal): Promise<Buffer> {
+  async #nextLine(signal?: Signal): Promise<Buffer> {
     const parts: Buffer[] = [];
     for (let size = 0; size <= MOST_BYTES; ) {
       const end = this.#rest.indexOf("\n");
@@ -63,7 +63,7 @@ export class Stream<L extends Line> {
     throw new CoterieError("bad_answer", `${this.#address} sent a line of more than 64 MiB`);
   }
 
-  async #nextChunk(signal?: AbortSignal): Promise<Buffer> {
+  async #nextChunk(signal?: Signal): Promise<Buffer> {
     try {
       const { value } = await within(this.#chunks.next(), SILENCE_MS, signal);
       if (value === undefined) throw new Error("the connection closed unexpectedly");

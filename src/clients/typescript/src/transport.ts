@@ -2,8 +2,9 @@
 import type { Answer, Attempt, Door } from "./door.js";
 import { CoterieError, hasCode, ignore, isCommitted } from "./errors.js";
 import { SILENCE_MS, type Line, type Stream } from "./stream.js";
-import type { CallOptions, ReadOptions, Status } from "./types.js";
-import { backoffMs, now, pause, Scope, type Priority } from "./waiting.js";
+import type { ReadOptions, Status } from "./types.js";
+import { backoffMs, now, pause, Scope } from "./waiting.js";
+import type { CallLimits, Priority, Signal } from "./waiting.js";
 import { fromJson, type Request } from "./wire.js";
 
 /** The first attempt waits so long for a node, each further one twice as long. */
@@ -15,7 +16,7 @@ const BYTES_PER_MS = 1_000;
 /** How often a client that has left its first node checks whether that node is healthy again. */
 const PROBE_INTERVAL_MS = 5_000;
 
-export interface Course extends CallOptions, Priority {
+export interface Course extends CallLimits, Priority {
   /** After a cut: `free` has left nothing behind, `keyed` is safe to retry, `once` is not. */
   kind: "free" | "keyed" | "once";
   /** No other node will do. */
@@ -38,7 +39,8 @@ export interface Turn extends Attempt {
   renew(): void;
 }
 
-type Limits = Pick<Turn, "leftMs" | "connectMs" | "nodeMs" | "answerMs">;
+type ReadLimits = CallLimits & Omit<ReadOptions, "signal">;
+type Limits = Pick<Turn, "connectMs" | "nodeMs" | "answerMs">;
 
 export interface Opened<L extends Line> {
   door: Door;
@@ -83,13 +85,13 @@ export class Transport {
   }
 
   /** No worker begins any more. */
-  get closing(): AbortSignal {
-    return this.#closing.signal;
+  get closing(): Signal {
+    return this.#closing;
   }
 
   /** Calls and feeds end. */
-  get closed(): AbortSignal {
-    return this.#closed.signal;
+  get closed(): Signal {
+    return this.#closed;
   }
 
   /** Calls that follow begin at the next node. */
@@ -104,7 +106,7 @@ export class Transport {
   }
 
   /** Returns a call's time limit. Throws `bad_argument` unless it is positive. */
-  timeoutOf({ timeoutMs = this.timeoutMs }: CallOptions): number {
+  timeoutOf({ timeoutMs = this.timeoutMs }: CallLimits): number {
     if (timeoutMs > 0) return timeoutMs;
     throw new CoterieError("bad_argument", `timeoutMs must be above 0, but is ${timeoutMs}`);
   }
@@ -113,8 +115,9 @@ export class Transport {
   async persist<T>(course: Course, attempt: (turn: Turn) => Promise<T>): Promise<T> {
     const timeoutMs = course.lasting ? Infinity : this.timeoutOf(course);
     this.#probeFirst();
-    const scope = new Scope(course.signal, course.tidies ? undefined : this.closed);
-    const { signal } = scope;
+    const signal = new Scope(course.signal, course.tidies ? undefined : this.closed);
+    const { background } = course;
+    const isRetryable = course.kind !== "once";
     let deadline = now() + timeoutMs;
     const renew = (): void => { deadline = now() + timeoutMs; };
     const refusing = new Set<Door>();
@@ -123,9 +126,12 @@ export class Transport {
     try {
       for (let failures = 0; ; ++failures) {
         signal.throwIfAborted();
-        const limits = this.#limits(course, failures, Math.max(deadline - now(), 1));
+        const leftMs = Math.max(deadline - now(), 1);
+        const { connectMs, nodeMs, answerMs } = this.#limits(course, failures, leftMs);
         try {
-          return await attempt({ ...limits, door, signal, renew, background: course.background });
+          return await attempt({
+            door, signal, renew, background, isRetryable, leftMs, connectMs, nodeMs, answerMs,
+          });
         } catch (error) {
           if (!(error instanceof CoterieError) || isCommitted(error)) throw error;
           if (error.repeat === "same_key" && course.kind !== "free") doubt = error;
@@ -136,8 +142,7 @@ export class Transport {
           if (isOfNode && !course.lasting) refusing.add(door);
           if (course.singleAttempt || (error.repeat !== "no" && error.code !== "limit")) {
             this.avoid(door);
-            // The connection that carried the error returns to the pool after this tick.
-            setImmediate(door.dropIdle.bind(door));
+            door.dropIdle();
           }
           const pauseMs = Math.max(backoffMs(failures), error.retryAfterMs ?? 0);
           const goesOn = isOfNode ? refusing.size < this.doors.length : mayRepeat(error, course);
@@ -153,7 +158,7 @@ export class Transport {
       if (!hasCode(error, "indeterminate")) throw error;
       throw new CoterieError("unavailable", error.message, { repeat: "safe", cause: error.cause });
     } finally {
-      scope.leave();
+      signal.leave();
     }
   }
 
@@ -166,26 +171,27 @@ export class Transport {
   }
 
   /** Sends a request once, and allows extra time for its body and its `waitMs`. */
-  attempt(request: Request, turn: Turn): Promise<Answer> {
+  attempt(request: Request, turn: Turn, headers?: Request["headers"]): Promise<Answer> {
     const extraMs = Math.floor((request.body?.length ?? 0) / BYTES_PER_MS) + (request.waitMs ?? 0);
     // The node gives up before the client does, and so can say whether anything was done.
-    const query = { timeoutMs: Math.min(turn.nodeMs + extraMs, turn.leftMs, 10_000) };
+    const timeoutMs = Math.min(turn.nodeMs + extraMs, turn.leftMs, 10_000);
     const answerMs = Math.min(turn.answerMs + extraMs, turn.leftMs + MARGIN_MS);
-    const timed = { ...request, query: { ...query, ...request.query } };
-    return turn.door.call(timed, { ...turn, answerMs });
+    const { signal, background, isRetryable, connectMs } = turn;
+    const attempt = { signal, background, isRetryable, connectMs, answerMs, timeoutMs, headers };
+    return turn.door.call(request, attempt);
   }
 
   async json<T>(request: Request, options: Omit<Course, "kind" | "lasting">): Promise<T> {
     return fromJson((await this.send(request, options)).body) as T;
   }
 
-  read<T>(request: Omit<Request, "method">, options: ReadOptions): Promise<T> {
+  read<T>(request: Omit<Request, "method">, options: ReadLimits): Promise<T> {
     const query = { ...request.query, stale: options.stale, maxAgeMs: options.maxAgeMs };
     return this.json({ ...request, method: "GET", query }, options);
   }
 
   /** The items of all pages of a list. */
-  async *list<T>(request: Omit<Request, "method">, options: ReadOptions): AsyncGenerator<T, void> {
+  async *list<T>(request: Omit<Request, "method">, options: ReadLimits): AsyncGenerator<T, void> {
     interface Page { items: T[]; next: string | number | null }
     for (let after: Page["next"] | undefined; after !== null; ) {
       const query: Request["query"] = { ...request.query, after };
@@ -227,10 +233,10 @@ export class Transport {
       : Math.min(FIRST_PATIENCE_MS, ttlMs / 4) * 2 ** Math.floor(failures / 3));
     const connectMs = Math.min(patienceMs, leftMs);
     if (ttlMs !== undefined && course.kind !== "once") {
-      return { leftMs, connectMs, nodeMs: 0.9 * patienceMs, answerMs: patienceMs };
+      return { connectMs, nodeMs: 0.9 * patienceMs, answerMs: patienceMs };
     }
     const nodeMs = course.kind === "once" ? leftMs : connectMs;
-    return { leftMs, connectMs, nodeMs, answerMs: nodeMs + MARGIN_MS };
+    return { connectMs, nodeMs, answerMs: nodeMs + MARGIN_MS };
   }
 
   /** Returns to the first node once it is healthy, so that clients do not pile up on one node. */
@@ -254,7 +260,7 @@ export class Pacing {
   #failures = 0;
   #last = now();
 
-  async wait(signal: AbortSignal): Promise<void> {
+  async wait(signal: Signal): Promise<void> {
     this.#failures = now() - this.#last > 10_000 ? 0 : this.#failures + 1;
     await pause(backoffMs(this.#failures), signal);
     this.#last = now();

@@ -11,24 +11,83 @@ export function later(ms: number, action: () => void): NodeJS.Timeout {
   return setTimeout(action, Math.min(Math.max(Math.ceil(ms), 0), LONGEST_TIMER_MS));
 }
 
-/** An `AbortController` that follows other signals until `leave()`. */
-export class Scope extends AbortController {
-  readonly #parents: AbortSignal[];
+/** Resolves after the event loop has handled the I/O that is ready now. */
+export function nextTurn(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve));
+}
+
+/** The part of `AbortSignal` that the client uses internally. */
+export interface Signal {
+  readonly aborted: boolean;
+  readonly reason: unknown;
+  throwIfAborted(): void;
+  addEventListener(type: "abort", listener: () => void): void;
+  removeEventListener(type: "abort", listener: () => void): void;
+}
+
+/** `CallOptions` whose signal may be a `Scope`. */
+export interface CallLimits {
+  signal?: Signal | undefined;
+  timeoutMs?: number | undefined;
+}
+
+/** The default reason is shared, because capturing a stack trace is slow. */
+const ABORTED = Object.assign(new Error("the operation was aborted"), { name: "AbortError" });
+
+/**
+ * An abort controller that follows other signals until `leave()`. It is its own `Signal`, because
+ * creating an `AbortSignal` for each step of a call is slow.
+ */
+export class Scope implements Signal {
+  aborted = false;
+  reason: unknown;
+  readonly #parents: (Signal | undefined)[];
+  #listeners: Set<() => void> | undefined;
+  #controller: AbortController | undefined;
   readonly #follow = (): void => {
-    const parent = this.#parents.find((one) => one.aborted);
-    if (parent) this.abort(parent.reason);
+    for (const parent of this.#parents) if (parent?.aborted) this.abort(parent.reason);
   };
 
-  constructor(...parents: (AbortSignal | undefined)[]) {
-    super();
-    setMaxListeners(0, this.signal);
-    this.#parents = parents.filter((one) => one !== undefined);
-    for (const parent of this.#parents) parent.addEventListener("abort", this.#follow);
+  constructor(...parents: (Signal | undefined)[]) {
+    this.#parents = parents;
+    for (const parent of parents) parent?.addEventListener("abort", this.#follow);
     this.#follow();
   }
 
+  /** The equivalent `AbortSignal`, which is created on first use. */
+  get signal(): AbortSignal {
+    if (!this.#controller) {
+      this.#controller = new AbortController();
+      setMaxListeners(0, this.#controller.signal);
+      if (this.aborted) this.#controller.abort(this.reason);
+    }
+    return this.#controller.signal;
+  }
+
+  abort(reason: unknown = ABORTED): void {
+    if (this.aborted) return;
+    this.aborted = true;
+    this.reason = reason;
+    this.#controller?.abort(reason);
+    for (const listener of [...this.#listeners ?? []]) {
+      if (this.#listeners?.delete(listener)) listener();
+    }
+  }
+
+  throwIfAborted(): void {
+    if (this.aborted) throw this.reason;
+  }
+
+  addEventListener(_: "abort", listener: () => void): void {
+    (this.#listeners ??= new Set()).add(listener);
+  }
+
+  removeEventListener(_: "abort", listener: () => void): void {
+    this.#listeners?.delete(listener);
+  }
+
   leave(): void {
-    for (const parent of this.#parents) parent.removeEventListener("abort", this.#follow);
+    for (const parent of this.#parents) parent?.removeEventListener("abort", this.#follow);
   }
 }
 
@@ -43,37 +102,50 @@ export interface Priority {
   background?: boolean | undefined;
 }
 
+/**
+ * Calls `onFailure` once, with the signal's reason or with `Silence` after `ms`, unless the
+ * returned function is called first.
+ */
+export function watchdog(
+  ms: number,
+  signal: Signal | undefined,
+  onFailure: (error: Error) => void,
+  priority?: Priority,
+): () => void {
+  let expiry: NodeJS.Immediate | undefined;
+  const stop = (): void => {
+    clearTimeout(timer);
+    clearImmediate(expiry);
+    signal?.removeEventListener("abort", fail);
+  };
+  const fail = (): void => {
+    stop();
+    onFailure(signal?.aborted ? signal.reason as Error : new Silence(ms));
+  };
+  // After a blocked event loop timers come first: what has arrived meanwhile gets its turn.
+  const expire = (): void => { expiry = setImmediate(fail); };
+  const timer = ms === Infinity ? setInterval(() => {}, LONGEST_TIMER_MS) : later(ms, expire);
+  if (priority?.background) timer.unref();
+  signal?.addEventListener("abort", fail);
+  if (signal?.aborted) fail();
+  return stop;
+}
+
 /** The promise's outcome, unless the signal or `Silence` comes first. The promise goes on. */
 export function within<T>(
   promise: Promise<T>,
   ms: number,
-  signal?: AbortSignal,
-  { background }: Priority = {},
+  signal?: Signal,
+  priority?: Priority,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    const leave = (): void => {
-      clearTimeout(timer);
-      signal?.removeEventListener("abort", abort);
-    };
-    const fail = (error: Error): void => {
-      leave();
-      reject(error);
-    };
-    const abort = (): void => { fail(signal?.reason as Error); };
-    // After a blocked event loop timers come first: what has arrived meanwhile gets its turn.
-    const expire = (): unknown => setImmediate(() => { fail(new Silence(ms)); });
-    const timer = ms === Infinity ? setInterval(() => {}, LONGEST_TIMER_MS) : later(ms, expire);
-    if (background) timer.unref();
-    signal?.addEventListener("abort", abort);
-    if (signal?.aborted) abort();
-    promise.then((value) => {
-      leave();
-      resolve(value);
-    }, fail);
+    const stop = watchdog(ms, signal, reject, priority);
+    promise.then(stop, stop);
+    promise.then(resolve, reject);
   });
 }
 
-export async function pause(ms: number, signal: AbortSignal, priority?: Priority): Promise<void> {
+export async function pause(ms: number, signal: Signal, priority?: Priority): Promise<void> {
   try {
     await within(new Promise(() => {}), ms, signal, priority);
   } catch {
@@ -101,7 +173,7 @@ export class Condition {
   }
 
   /** Returns true once `isMet` does, or false after `ms`. Throws the signal's reason. */
-  async until(isMet: () => boolean, ms = Infinity, signal?: AbortSignal): Promise<boolean> {
+  async until(isMet: () => boolean, ms = Infinity, signal?: Signal): Promise<boolean> {
     if (isMet()) return true;
     let unsubscribe!: () => void;
     const met = new Promise<boolean>((resolve) => {

@@ -3,7 +3,7 @@ import { CoterieError, ignore, messageOf } from "./errors.js";
 import { Fatal, Shift, type Trade, type WorkLine } from "./shift.js";
 import { isFinal, Pacing, type Transport } from "./transport.js";
 import type { CallOptions } from "./types.js";
-import { later, Scope } from "./waiting.js";
+import { later, Scope, type CallLimits } from "./waiting.js";
 
 export interface WorkContext {
   /**
@@ -43,7 +43,7 @@ export interface WorkLoop {
 
 /** @internal Registers a worker. `lasting` is set when the worker reconnects. */
 export type Connector =
-  (course: CallOptions & { lasting?: boolean }, report: Report) => Promise<WorkLoop>;
+  (course: CallLimits & { lasting?: boolean }, report: Report) => Promise<WorkLoop>;
 
 /** @internal Returns a connector for work that is bound to a request. */
 export function streamConnector<W>(transport: Transport, trade: Trade<W>): Connector {

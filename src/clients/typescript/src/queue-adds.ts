@@ -1,0 +1,231 @@
+// Sends queue adds, and combines concurrent calls of `add` into batches.
+import { randomUUID } from "node:crypto";
+
+import type { Answer } from "./door.js";
+import { CoterieError, hasCode, namingKey } from "./errors.js";
+import type { EncodedEntry } from "./queue-codec.js";
+import type { Session } from "./session.js";
+import type { Sessions } from "./sessions.js";
+import type { CallOptions } from "./types.js";
+import { nextTurn, now, Scope, Silence, watchdog } from "./waiting.js";
+import { fromJson, headerOf, MAX_BATCH_BYTES, toJson, type Request } from "./wire.js";
+
+const MAX_BATCH = 1_000;
+/** Nodes before 0.4.0 refuse these fields. */
+const NEW_FIELDS = ["binary", "handlerTimeoutMs", "traceparent"] as const;
+
+/** Returns an atomic add. The node gives the key `KEY/POSITION` to each entry that has none. */
+export function addRequest(
+  name: string,
+  entries: EncodedEntry[],
+  options: { key: string; isGenerated: boolean; traceparent?: string | undefined },
+  body = toJson({ entries }),
+): Request {
+  const { key, isGenerated, traceparent } = options;
+  const newField = NEW_FIELDS.find((field) => entries.some((entry) => entry[field] !== undefined));
+  return {
+    method: "POST",
+    path: "queues",
+    name,
+    query: { batch: true },
+    headers: { "Idempotency-Key": headerOf(key), ...(traceparent && { Traceparent: traceparent }) },
+    feature: newField && `'${newField}' on a queue entry`,
+    hasAutomaticKey: isGenerated && entries.every((entry) => !entry.key),
+    body,
+  };
+}
+
+function idsOf({ body }: Answer, count: number): [number, ...number[]] {
+  const { ids } = fromJson(body) as { ids?: [number, ...number[]] };
+  if (ids?.length === count) return ids;
+  throw new CoterieError("bad_answer", "the response does not have one id for each entry");
+}
+
+/** One call of `add` that has no outcome yet. */
+interface Call {
+  entry: EncodedEntry;
+  json: string;
+  deadline: number;
+  signal: AbortSignal | undefined;
+  /** The entry's idempotency key, while a batch may have added the entry. */
+  uncertainKey: string | undefined;
+  /** Stops watching the deadline and the signal. */
+  unwatch(): void;
+  resolve(id: number): void;
+  reject(error: unknown): void;
+}
+
+function indeterminate(key: string, cause: unknown): CoterieError {
+  const message = "the add was not confirmed, so the entry may have been added";
+  return new CoterieError("indeterminate", message, { repeat: "same_key", key, cause });
+}
+
+/**
+ * The pending adds to one queue. One request is in flight at a time, which keeps the entries in
+ * call order. A failed batch fails no call: it is split until each error belongs to one entry.
+ */
+class Batcher {
+  readonly #sessions: Sessions;
+  readonly #name: string;
+  /** The calls that wait or are in the current batch, in call order. */
+  readonly #calls = new Set<Call>();
+  /** The batch in flight, with the calls that still wait for it. */
+  #current: { calls: Set<Call>; scope: Scope } | undefined;
+  #maxSize = MAX_BATCH;
+
+  constructor(sessions: Sessions, name: string) {
+    this.#sessions = sessions;
+    this.#name = name;
+  }
+
+  add(entry: EncodedEntry, options: CallOptions): Promise<number> {
+    return new Promise((resolve, reject) => {
+      const { signal } = options;
+      const timeoutMs = this.#sessions.transport.timeoutOf(options);
+      const deadline = now() + timeoutMs;
+      const json = toJson(entry);
+      signal?.throwIfAborted();
+      const unwatch = watchdog(timeoutMs, signal, (error) => { this.#abandon(call, error); });
+      const call: Call =
+        { entry, json, deadline, signal, uncertainKey: undefined, unwatch, resolve, reject };
+      this.#calls.add(call);
+    });
+  }
+
+  /** Sends requests until no call is pending, and then calls `onIdle`. */
+  async run(onIdle: () => void): Promise<void> {
+    for (;;) {
+      await nextTurn();
+      const batch = this.#nextBatch();
+      const [first] = batch;
+      if (!first) break;
+      const session = this.#sessions.current;
+      if (session && batch.length > 1) {
+        await this.#sendBatch(session, batch);
+      } else if (this.#sessions.fallsBack) {
+        for (const call of this.#calls) void this.#sendAlone(call);
+      } else {
+        // An entry that waits for room in the queue must not block entries that fit.
+        await new Promise<void>((proceed) => void this.#sendAlone(first, proceed).then(proceed));
+      }
+    }
+    onIdle();
+  }
+
+  #nextBatch(): Call[] {
+    const batch: Call[] = [];
+    let bytes = 0;
+    for (const call of this.#calls) {
+      bytes += Buffer.byteLength(call.json);
+      // The cluster forgets generated keys early only if the request has no other keys.
+      if (batch[0] && (bytes > MAX_BATCH_BYTES || !call.entry.key !== !batch[0].entry.key)) break;
+      if (batch.push(call) >= this.#maxSize) break;
+    }
+    return batch;
+  }
+
+  /** Sends an ordinary write, which opens a session and retries until the call's deadline. */
+  async #sendAlone(call: Call, onLimit?: () => void): Promise<void> {
+    this.#remove(call);
+    const { entry: { traceparent, ...entry }, signal, uncertainKey } = call;
+    const key = randomUUID();
+    try {
+      const request = addRequest(this.#name, [entry], { key, isGenerated: true, traceparent });
+      const timeoutMs = Math.max(call.deadline - now(), 1);
+      const written = this.#sessions.write(request, { signal, timeoutMs, onLimit });
+      call.resolve(idsOf(await namingKey(entry.key ?? `${key}/0`, written), 1)[0]);
+      this.#grow();
+    } catch (error) {
+      call.reject(uncertainKey && !signal?.aborted ? indeterminate(uncertainKey, error) : error);
+    }
+  }
+
+  async #sendBatch(session: Session, batch: Call[]): Promise<void> {
+    const key = randomUUID();
+    const earlierKeys = batch.map((call) => call.uncertainKey);
+    batch.forEach((call, i) => (call.uncertainKey = call.entry.key ?? `${key}/${i}`));
+    let answer: Answer | undefined;
+    try {
+      answer = await this.#write(session, batch, key);
+      idsOf(answer, batch.length).forEach((id, i) => batch[i]?.resolve(id));
+      this.#grow();
+    } catch (error) {
+      // Halving finds an invalid entry. If the cluster is unavailable, one call waits for it.
+      const isRefused = error instanceof CoterieError && (error.status ?? 500) < 500;
+      this.#maxSize = isRefused ? Math.ceil(batch.length / 2) : 1;
+      batch.forEach((call, i) => {
+        if (answer) {
+          call.reject(error);
+        } else if (hasCode(error, "indeterminate")) {
+          call.entry.key = call.uncertainKey;
+          call.json = toJson(call.entry);
+        } else {
+          call.uncertainKey = earlierKeys[i];
+        }
+      });
+    }
+    if (answer) for (const call of batch) this.#remove(call);
+  }
+
+  /** Retries an ambiguous batch for as long as a caller waits, and a refused one only once. */
+  async #write(session: Session, batch: Call[], key: string): Promise<Answer> {
+    const entries = batch.map((call) => call.entry);
+    const body = `{"entries":[${batch.map((call) => call.json).join()}]}`;
+    const request = addRequest(this.#name, entries, { key, isGenerated: true }, body);
+    const calls = new Set(batch);
+    const scope = new Scope(session.transport.closed);
+    this.#current = { calls, scope };
+    let refusals = 0;
+    try {
+      return await session.write(request, {
+        signal: scope,
+        timeoutMs: Infinity,
+        givesUp: () => ++refusals > 1,
+        isAbandoned: () => calls.size < batch.length,
+      });
+    } finally {
+      this.#current = undefined;
+      scope.leave();
+    }
+  }
+
+  /** Fails a call that has timed out or was cancelled. Its batch continues for the others. */
+  #abandon(call: Call, error: Error): void {
+    this.#remove(call);
+    const current = this.#current;
+    if (current?.calls.delete(call) && current.calls.size === 0) current.scope.abort();
+    const message = "the add timed out while it waited for earlier adds to this queue";
+    if (!(error instanceof Silence)) call.reject(error);
+    else if (call.uncertainKey) call.reject(indeterminate(call.uncertainKey, error));
+    else call.reject(new CoterieError("timeout", message, { repeat: "safe" }));
+  }
+
+  #remove(call: Call): void {
+    call.unwatch();
+    this.#calls.delete(call);
+  }
+
+  #grow(): void {
+    this.#maxSize = Math.min(2 * this.#maxSize, MAX_BATCH);
+  }
+}
+
+/** The pending adds of one client, which all its handles for a queue share. */
+export class QueueAdds {
+  readonly #sessions: Sessions;
+  readonly #batchers = new Map<string, Batcher>();
+
+  constructor(sessions: Sessions) {
+    this.#sessions = sessions;
+  }
+
+  /** Adds one entry, and returns its id. */
+  add(name: string, entry: EncodedEntry, options: CallOptions): Promise<number> {
+    let batcher = this.#batchers.get(name);
+    if (!batcher) {
+      this.#batchers.set(name, (batcher = new Batcher(this.#sessions, name)));
+      void batcher.run(() => this.#batchers.delete(name));
+    }
+    return batcher.add(entry, options);
+  }
+}

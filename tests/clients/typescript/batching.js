@@ -1,0 +1,136 @@
+// Concurrent adds and results, against a real node and a scripted one.
+import assert from "node:assert/strict";
+
+import { all, eventually, finish, gate, open, test, world } from "./harness.js";
+import { mockNode } from "./session-mock.js";
+
+const ADD = "POST queues";
+/** The scripted node uses each message as its entry's id. */
+const accept = (call) => call.reply({ ids: call.body.entries.map((e) => parseInt(e.message)) }, 10);
+const range = (length) => Array.from({ length }, (_, i) => i);
+const outcomes = (calls) => Promise.all(calls.map((call) => call.catch((error) => error.code)));
+
+/** Returns a queue whose client has a session, and has made one write in it. */
+async function mockQueue(use, route) {
+  const node = await mockNode(use, { [ADD]: route, "PUT values": (call) => call.reply({}, 10) });
+  const cluster = await node.connect();
+  await cluster.values.put("k", "");
+  // Under load, the client may repeat any attempt.
+  const requests = () => [...new Map(node.seen(ADD).map((call) => [call.key, call])).values()];
+  const resume = () => {
+    node.routes[ADD] = accept;
+    node.seen(ADD).at(-1).cut();
+  };
+  return { node, cluster, requests, resume, queue: cluster.queue("q") };
+}
+
+await test("concurrent adds keep their order, ids, keys, traces and errors", async (use) => {
+  const cluster = use(await open(world.one.s.data));
+  const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
+  const special = {
+    5: { traceparent }, 9: { type: "x".repeat(300) }, 12: { delayMs: NaN }, 14: { unknown: 1 },
+    20: { key: "same" }, 21: { key: "same" }, 25: { message: "x".repeat(2 << 20) },
+  };
+  const ids = await outcomes(
+    range(40).map((i) => cluster.queue("batched").add({ message: `${i}`, ...special[i] })));
+  const invalid = [9, 12, 14, 25];
+  assert.deepEqual(range(40).filter((i) => typeof ids[i] === "string"), invalid);
+  assert.equal(ids[21], ids[20]);
+  const entries = await all(cluster.queue("batched").entries());
+  assert.deepEqual(
+    entries.map((entry) => [entry.id, entry.message, entry.traceparent]),
+    range(40).filter((i) => i !== 21 && !invalid.includes(i))
+      .map((i) => [ids[i], `${i}`, special[i]?.traceparent]));
+});
+
+await test("an add that waits for room does not block the adds that fit", async (use) => {
+  const queue = use(await open(world.one.s.data)).queue("nearly_full");
+  await queue.configure({ mostBytes: 100_000 });
+  const adds = ["a", "x".repeat(200_000), "b", "c"].map((message) => queue.add(message));
+  await adds[3];
+  assert.deepEqual((await all(queue.entries())).map(({ message }) => message), ["a", "b", "c"]);
+  await queue.configure({});
+  assert((await adds[1]) > (await adds[3]));
+});
+
+await test("batches are bounded, and do not mix own and generated keys", async (use) => {
+  const { queue, requests } = await mockQueue(use, accept);
+  const ids = await Promise.all(range(1_005).map((i) =>
+    i < 1_002 ? queue.add(`${i}`) : queue.add(i + "é".repeat(200_000), { key: `k${i}` })));
+  assert.deepEqual(ids, range(1_005));
+  assert.deepEqual(requests().map(({ body, sequence }) => [body.entries.length, sequence]),
+    [[1_000, "2 1 0 automatic"], [2, "3 2 0 automatic"], [2, "4 3 0"], [1, "5 4 0"]]);
+});
+
+await test("a caller can leave a batch, whose keys are then kept", async (use) => {
+  const { node, queue, requests, resume } = await mockQueue(use);
+  const stop = new AbortController();
+  const [cancelled, patient] = [queue.add("1", { signal: stop.signal }), queue.add("2")];
+  // The batch leaves in the next turn of the event loop, before any timeout can take effect.
+  const late = await queue.add("3", { timeoutMs: 1 }).catch((error) => error);
+  const { key } = await node.pending(ADD);
+  assert.deepEqual([late.code, late.key], ["indeterminate", `${key}/2`]);
+  await assert.rejects(queue.add("4", { timeoutMs: 1 }), { code: "timeout", repeat: "safe" });
+  const unsent = queue.add("5", { signal: stop.signal });
+  stop.abort(new Error("enough"));
+  await Promise.all([cancelled, unsent].map((call) => assert.rejects(call, /enough/)));
+  resume();
+  assert.deepEqual([await patient, await queue.add("6")], [2, 6]);
+  assert.deepEqual(requests().map(({ body, sequence }) => [body.entries.length, sequence]),
+    [[3, "2 1 0 automatic"], [1, "3 2 2 automatic"]]);
+});
+
+await test("a batch without callers does not block later adds", async (use) => {
+  const { queue } = await mockQueue(use, (call) => call.body.entries.length > 1 || accept(call));
+  await outcomes(["1", "2"].map((message) => queue.add(message, { timeoutMs: 1 })));
+  assert.equal(await queue.add("3"), 3);
+});
+
+await test("a batch continues in the next session with the same keys", async (use) => {
+  const { queue, requests } = await mockQueue(use, (call) => {
+    if (call.handle === "h1") call.refuse(410, "session_ended", "no");
+    else if (call.body.entries[0].message === "3") call.refuse(403, "not_allowed", "no");
+    else accept(call);
+  });
+  assert.deepEqual(await outcomes(range(4).map((i) => queue.add(`${i}`))),
+    [0, 1, 2, "indeterminate"]);
+  const [first, ...retries] = requests();
+  assert.deepEqual(retries.flatMap(({ body }) => body.entries.map(({ key }) => key)),
+    range(4).map((i) => `${first.key}/${i}`));
+  assert(retries.every(({ sequence }) => !sequence.includes("automatic")));
+});
+
+await test("adds outlast a lost quorum, and a short response fails its batch", async (use) => {
+  const { node, queue } = await mockQueue(use, (call, count) =>
+    count <= 3 ? call.refuse(503, "no_quorum", "safe") : accept(call));
+  assert.deepEqual(await outcomes(range(4).map((i) => queue.add(`${i}`))), range(4));
+  node.routes[ADD] = (call) => call.reply({ ids: [1] }, 10);
+  assert.deepEqual(await outcomes([queue.add("1"), queue.add("2")]), ["bad_answer", "bad_answer"]);
+});
+
+await test("closing the client fails sent and unsent adds differently", async (use) => {
+  const { node, cluster, queue } = await mockQueue(use);
+  const sent = [queue.add("1"), queue.add("2")];
+  await node.pending(ADD);
+  const codes = outcomes([...sent, queue.add("3"), queue.add("4")]);
+  await cluster.close();
+  assert.deepEqual(await codes, ["indeterminate", "indeterminate", "closed", "closed"]);
+});
+
+await test("a result does not wait for the previous result's commit", async (use) => {
+  const RESULTS = "POST session/entries";
+  const commit = (call) => call.reply({}, 10);
+  const node = await mockNode(use, { "PUT session/queues": commit });
+  const mayEnd = gate();
+  await (await node.connect()).queue("q").work(({ id }) => id && mayEnd, { concurrency: 2 });
+  const work = range(2).map((id) => ({ ticket: `t${id}`, entry: { id, queue: "q" } }));
+  await node.publish(10, { work });
+  await node.pending(RESULTS);
+  mayEnd.open();
+  await eventually(() => node.seen(RESULTS).some(({ body }) => body.results[0].ticket === "t1"));
+  node.routes[RESULTS] = commit;
+  for (const call of node.seen(RESULTS)) call.cut();
+  await node.publish(11);
+});
+
+await finish();
