@@ -1,0 +1,161 @@
+#!/usr/bin/env python3
+"""Installs and runs the tarball and the clients' packages as an unprivileged user, each in a clean root without a compiler or a network.
+
+Each program in package_users prints "hello". installed.py tests the Debian packages.
+
+usage: COTERIE=build/tools/coterie/coterie packages.py [DIRECTORY]
+With DIRECTORY, it tests the packages there instead of running tools/package.
+"""
+
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tarfile
+import tempfile
+import zipfile
+
+from installed import BUILD, SOURCE, clean_root, must, run
+from nodes import COTERIE, check, finish, same, skip
+
+PROGRAMS = pathlib.Path(__file__).resolve().with_name("package_users")
+VERSION = must(COTERIE, "--version").split()[1]
+CLI = f"coterie-{VERSION}-linux-{os.uname().machine}"
+WHEEL = f"coterie-{VERSION}-py3-none-any.whl"
+NPM = f"coterie-{VERSION}.tgz"
+JARS = {f"coterie-{name}-{VERSION}": main_class for name, main_class in (
+    ("client", "coterie/Coterie"), ("spring", "coterie/spring/CoterieCacheManager"), ("testing", "coterie/testing/LocalCluster"))}
+PNPM = "pnpm@10.34.10"
+ENVIRONMENT = {"PATH": "/home/user/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/home/user", "LC_ALL": "C.UTF-8"}
+
+
+class machine(clean_root):
+    """A clean root with these Debian packages. The tarball is in a path with a space, and a symbolic link leads to its CLI."""
+
+    def __init__(self, path, packages, *debian_packages):
+        super().__init__(path, ["libstdc++6", "tzdata", *debian_packages])
+        self.home = path / "home/user"
+        shutil.copytree(packages, path / "packages")
+        shutil.copytree(PROGRAMS, self.home, dirs_exist_ok=True)
+        must("chown", "-R", "daemon:", self.home)
+        (path / "tmp").chmod(0o1777)
+        compilers = [p for p in (path / "usr").rglob("*") if p.name in ("cc1", "cc1plus", "clang", "javac", "tsc") and p.is_file()]
+        same(f"the root for {path.name} has no compiler", compilers, [])
+        self.prints("the tarball's CLI starts there", f"tar -xf /packages/{CLI}.tar.gz; mv {CLI} 'moved here'; mkdir bin; "
+                    "ln -s ~/'moved here/bin/coterie' bin; coterie --version | cut -d ' ' -f 2", VERSION)
+
+    def prints(self, what, script, expected="hello"):
+        """Checks the output of a script. Its PID namespace ends any process that it leaves behind."""
+        command = ["unshare", "--pid", "--kill-child", "--mount-proc", *self.command("bash", "-ec", f"cd; {script}; exit", user="daemon")]
+        done = subprocess.run(command, env=ENVIRONMENT, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600, check=False)
+        check(what, (done.returncode, done.stdout.strip()) == (0, expected), done.stdout[-1000:] + done.stderr[-2000:])
+
+
+def check_usage_errors(folder):
+    for words in (["--only", "rpm"], ["--only", "deb,"], ["--only"], ["--built", "missing"], ["--fast"], ["one", "two"]):
+        status, out = run(SOURCE / "tools/package", *words, cwd=folder)
+        check(f"tools/package {' '.join(words)} is a usage error", status == 2 and out.startswith("package: "), out)
+
+
+def check_checksums(packages):
+    names = {p.name for p in packages.iterdir()} - {"SHA256SUMS"}
+    jars = {name + suffix for name in JARS for suffix in (".jar", "-sources.jar", "-javadoc.jar", ".pom")}
+    same("every package has the CLI's version", {n for n in names if not n.endswith(".deb")}, {f"{CLI}.tar.gz", WHEEL, NPM, *jars})
+    verified = run("sha256sum", "--check", "SHA256SUMS", cwd=packages, env=ENVIRONMENT)[1].splitlines()
+    same("SHA256SUMS verifies every file", set(verified), {f"{name}: OK" for name in names})
+
+
+def check_contains(archive, *expected):
+    is_zip = archive.suffix in (".whl", ".jar")
+    with zipfile.ZipFile(archive) if is_zip else tarfile.open(archive) as opened:
+        names = opened.namelist() if is_zip else opened.getnames()
+    same(f"{archive.name} is complete", [file for file in ("/LICENSE", *expected) if not any(name.endswith(file) for name in names)], [])
+
+
+def check_tarball(folder, packages):
+    root = machine(folder / "cli", packages)
+    root.prints("it runs a node that keeps its data", "bash cli.sh")
+    root.prints("it needs only the system's C and C++ runtimes",
+                "ldd 'moved here/bin/coterie' | grep '=>' | grep -vE 'moved here|lib(c|m|pthread|gcc_s|stdc..)[.]so' || true", "")
+    owners = {must("dpkg-query", "-S", f"*-linux-*/{library.name}").split(":")[0] for library in (root.home / "moved here/lib/coterie").iterdir()}
+    licences = [f"licenses/{name}" for name in (*owners, "libasio-dev", "common-licenses/Apache-2.0")]
+    check_contains(packages / f"{CLI}.tar.gz", "man1/coterie.1", "completions/coterie", *licences)
+
+
+def make_repository(path):
+    """Creates a bare git repository with the clients of the working tree."""
+    must("git", "init", "--quiet", "--bare", path)
+    git = ["git", "-C", SOURCE, f"--git-dir={path}", "--work-tree=.", "-c", "user.name=test", "-c", "user.email=test@localhost"]
+    must(*git, "add", "LICENSE", "src/clients")
+    must(*git, "commit", "--quiet", "--no-gpg-sign", "--message=clients")
+
+
+def check_python(folder, packages):
+    source = SOURCE / "src/clients/python"
+    check_contains(packages / WHEEL, "coterie/py.typed", *(str(p.relative_to(source)) for p in source.glob("coterie/**/*.py")))
+    root = machine(folder / "python", packages, "python3-venv", "python3-setuptools", "python3-wheel", "git")
+    use = "python -c 'import greetings; greetings.main()'"
+    root.prints("the wheel runs a task", f"python3 -m venv a; . a/bin/activate; pip install --no-index /packages/{WHEEL} >&2; {use}")
+    make_repository(root.home / "origin")
+    must("chown", "-R", "daemon:", root.home / "origin")
+    # Without a network, pip must use the system's setuptools.
+    root.prints("pip installs from a git URL", "python3 -m venv --system-site-packages b; . b/bin/activate; pip install --no-index "
+                f"--no-build-isolation 'git+file:///home/user/origin#subdirectory=src/clients/python' >&2; {use}")
+
+
+def check_npm(folder, packages):
+    exports = json.loads((SOURCE / "src/clients/typescript/package.json").read_text())["exports"]
+    check_contains(packages / NPM, *re.findall(r'"\.(/dist/[^"]+)"', json.dumps(exports)))
+    root = machine(folder / "npm", packages, "nodejs", "npm")
+    # npm may have upgraded itself, in which case dpkg does not know all of its files.
+    npm = pathlib.Path(shutil.which("npm")).resolve()
+    shutil.copytree(npm.parents[1], root.path / "opt/npm")
+    root.prints("the npm package runs a worker", f"node /opt/npm/bin/{npm.name} install --offline /packages/{NPM} >&2; node greetings.mjs")
+    # npm cannot install from a repository's subdirectory, but pnpm can. It downloads TypeScript, so it runs outside the root.
+    make_repository(folder / "origin")
+    commit = must("git", f"--git-dir={folder}/origin", "rev-parse", "HEAD").strip()
+    url = f"git+file://{folder}/origin#{commit}&path:src/clients/typescript"
+    project = root.home / "from-git"
+    project.mkdir()
+    (project / "package.json").write_text("{}")
+    must("npx", "--yes", PNPM, "add", f"--store-dir={folder}/store", f"--allow-build=coterie@{url}", url, cwd=project, seconds=900)
+    root.prints("pnpm installs from a git URL", "rm -r node_modules; cp -r from-git/node_modules .; node greetings.mjs")
+
+
+def check_java(folder, packages):
+    for name, main_class in JARS.items():
+        for suffix, extension in (("", "class"), ("-sources", "java"), ("-javadoc", "html")):
+            check_contains(packages / f"{name}{suffix}.jar", f"{main_class}.{extension}")
+    java = pathlib.Path("/usr/bin/java").resolve()
+    root = machine(folder / "java", packages, must("dpkg-query", "-S", java).split(":")[0], "libspring-context-java")
+    jars = [*(f"/packages/{name}.jar" for name in JARS), "/usr/share/java/spring3-core.jar", "/usr/share/java/spring3-context.jar"]
+    must("javac", "--release", "17", "-cp", ":".join(f"{root.path}{jar}" for jar in jars), root.home / "Greetings.java")
+    root.prints("the jars run a Spring cache", f"{java} -cp .:{':'.join(jars)} Greetings")
+
+
+def main():
+    if os.geteuid() != 0 or not shutil.which("dpkg-query") or run("unshare", "--mount", "--net", "--pid", "--fork", "true")[0] != 0:
+        print("a clean root needs Debian, root and namespaces")
+        sys.exit(77)
+    os.umask(0o022)
+    with tempfile.TemporaryDirectory(prefix="coterie-packages-") as name:
+        folder = pathlib.Path(name)
+        packages = pathlib.Path(sys.argv[1]) if sys.argv[1:] else folder / "packages"
+        if not sys.argv[1:]:
+            must(SOURCE / "tools/package", "--built", BUILD, packages, seconds=1800)
+        check_usage_errors(folder)
+        check_checksums(packages)
+        check_tarball(folder, packages)
+        for check_client, runtime in ((check_python, "python3-venv"), (check_npm, "nodejs"), (check_java, "libspring-context-java")):
+            if run("dpkg-query", "-W", "-f=${db:Status-Status}", runtime) == (0, "installed"):
+                check_client(folder, packages)
+            else:
+                skip(check_client.__name__, f"it needs the Debian package {runtime}")
+    finish()
+
+
+if __name__ == "__main__":
+    main()
