@@ -13,7 +13,7 @@ import sys
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 DRIVERS = HERE.relative_to(ROOT)
-JAVA_WARM_UP = 10_000
+JAVA_WARM_UP, NODE_WARM_UP = 10_000, 5000
 
 
 @dataclasses.dataclass
@@ -58,7 +58,7 @@ def node(tree: pathlib.Path, scale: float) -> Driver:
     output(client / "node_modules/.bin/tsc", cwd=client)
     installed = json.loads(output("npm", "ls", "--json", cwd=folder))["dependencies"]
     versions = [f"Node.js {output('node', '--version')[1:]}", *(f"{name} {package['version']}" for name, package in installed.items())]
-    return Driver(["node", str(folder / "driver.mjs")], versions)
+    return Driver(["node", str(folder / "driver.mjs")], versions, environment={"WARM_UP": str(max(100, int(NODE_WARM_UP * scale)))})
 
 
 def java(tree: pathlib.Path, scale: float) -> Driver:

@@ -168,7 +168,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--systems", nargs="+", choices=(systems := [name for name in SYSTEMS if name != "baseline"]), default=systems)
     parser.add_argument("--baseline", type=pathlib.Path, metavar="DIR", help="also measure the clients in DIR/src/clients, against the same nodes")
     parser.add_argument("--rounds", type=int, default=3, help="report the medians of this many rounds (default: 3)")
-    parser.add_argument("--scale", type=float, default=1, help="multiply the operation counts and the JVM's warm-up by this factor")
+    parser.add_argument("--scale", type=float, default=1, help="multiply the operation counts and the JIT warm-up by this factor")
     parser.add_argument("--concurrency", type=int, help="run every case with this many concurrent calls")
     parser.add_argument("--redis-server", default="redis-server", metavar="PROGRAM", help="run this Redis server (default: from PATH)")
     parser.add_argument("--node-option", action="append", default=[], metavar="OPTION", help="pass an option to the nodes, e.g. --node-option=--no-busy-wait")
