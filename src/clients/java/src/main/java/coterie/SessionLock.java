@@ -118,6 +118,11 @@ final class SessionLock implements Session.Participant, Client.Part {
   }
 
   @Override
+  public boolean isWaiting() {
+    return index != null && lease == null;
+  }
+
+  @Override
   public void onState() {
     var state = session.state();
     if (index == null || state.index() < index) {
@@ -191,6 +196,9 @@ final class SessionLock implements Session.Participant, Client.Part {
         grant(fence);
       } else {
         onState();
+      }
+      if (isWaiting()) {
+        session.join(this);
       }
     }
   }

@@ -17,6 +17,12 @@ import java.util.function.Function;
  * docs/reference/session-protocol.md. Only isValid() and sign() may be called outside the loop.
  */
 public final class Session {
+  /**
+   * The delay before a poll that no participant is waiting for. Every acquire and release ends the
+   * open poll, so polling at once would double the requests of short critical sections.
+   */
+  private static final long POLL_DELAY = TimeUnit.MILLISECONDS.toNanos(20);
+
   private final Transport transport;
   private final Sessions owner;
   private final String handle;
@@ -45,6 +51,11 @@ public final class Session {
 
   /** A user of the session's notifications. The session polls while it has participants. */
   public interface Participant {
+    /** Returns whether polls must not be delayed. Join again when this becomes true. */
+    default boolean isWaiting() {
+      return true;
+    }
+
     default void onState() { }
 
     /** Receives each poll response, after its state has been processed. */
@@ -92,9 +103,11 @@ public final class Session {
   public void join(Participant participant) {
     if (ended != null) {
       transport.loop().post(() -> participant.onEnded(ended.error()));
-    } else if (participants.add(participant) && !poll.running) {
-      poll.running = true;
-      poll.startIn(0);
+      return;
+    }
+    participants.add(participant);
+    if (!poll.running || poll.delayed && participant.isWaiting()) {
+      poll.schedule();
     }
   }
 
@@ -234,13 +247,21 @@ public final class Session {
   private final class Poll extends Retrier {
     private List<?> known = List.of();
     private boolean running;
+    private boolean delayed;
 
     Poll(Transport transport) {
       super(transport);
     }
 
+    void schedule() {
+      running = true;
+      delayed = participants.stream().noneMatch(Participant::isWaiting);
+      startIn(delayed ? POLL_DELAY : 0);
+    }
+
     @Override
     void attempt() {
+      delayed = false;
       running = checkValidity() && !participants.isEmpty();
       if (running) {
         long wait = Math.min(TimeUnit.SECONDS.toNanos(1), ttl / 8);
@@ -257,7 +278,7 @@ public final class Session {
       if (checkValidity()) {
         var node = attempts().node();
         known = body.list("tickets");
-        startIn(0);
+        schedule();
         apply(body, node);
         List.copyOf(participants).forEach(participant -> participant.onPoll(body));
       }
