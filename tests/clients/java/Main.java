@@ -21,6 +21,7 @@ public final class Main {
     groups.put("management", Management::run);
     groups.put("instances", Instances::run);
     groups.put("doors", Doors::run);
+    groups.put("batches", Batches::run);
     groups.put("failures", Failures::run);
     // Java keeps a socket of its own from the first channel on.
     try (var first = Kit.at("a")) {

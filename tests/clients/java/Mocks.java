@@ -11,6 +11,7 @@ import static coterie.Kit.same;
 import static coterie.Kit.test;
 
 import coterie.internal.Json;
+import coterie.internal.ParserFuzz;
 import coterie.internal.Request;
 import java.io.IOException;
 import java.time.Duration;
@@ -41,6 +42,7 @@ final class Mocks {
         fails(IllegalArgumentException.class, () -> Json.parse(Request.utf8(bad)));
       }
     });
+    test("responses parse the same however they are split or damaged", ParserFuzz::run);
     repeating();
     reconnecting();
     holding();

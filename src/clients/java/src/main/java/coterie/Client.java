@@ -12,6 +12,7 @@ import java.util.Set;
 final class Client {
   private final Transport transport;
   private final Duration drain;
+  private final Producer producer;
   private final Set<Part> parts = new HashSet<>();
   private final ExitHook exitHook = new ExitHook(this);
   private final Set<CursorTurn.Cursor> claimedCursors = new HashSet<>();
@@ -36,6 +37,7 @@ final class Client {
   Client(Transport transport, Duration drain) {
     this.transport = transport;
     this.drain = drain;
+    producer = new Producer(transport);
     exitHook.setInstalled(transport.options().enabled());
   }
 
@@ -45,6 +47,10 @@ final class Client {
 
   Duration drain() {
     return drain;
+  }
+
+  Producer producer() {
+    return producer;
   }
 
   /** Returns the current session's dispatcher. Only the loop may call this. */

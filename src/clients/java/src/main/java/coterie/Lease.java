@@ -66,7 +66,9 @@ final class Lease {
   synchronized boolean giveBack() {
     boolean was = isValid();
     over = true;
-    loop.post(timer::cancel);
+    if (counts) {
+      loop.post(timer::cancel);
+    }
     return was;
   }
 }

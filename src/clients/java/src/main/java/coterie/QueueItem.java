@@ -90,6 +90,15 @@ public final class QueueItem {
     return copy;
   }
 
+  /** Returns the number of characters in the entry's string fields. */
+  long length() {
+    long total = 0;
+    for (var value : members.values()) {
+      total += value instanceof String text ? text.length() : 0;
+    }
+    return total;
+  }
+
   private QueueItem with(String name, Object value) {
     members.put(name, value);
     return this;

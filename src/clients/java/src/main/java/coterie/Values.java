@@ -38,8 +38,7 @@ public final class Values {
   public Optional<Value> get(String key) {
     var request = reading(Request.get("values", key));
     return Optional.ofNullable(transport.callUnless("not_found", request))
-        .map(answer -> new Value(key,
-            Long.parseLong(answer.headers().get("etag").replaceAll("\\D", "")), answer.body()));
+        .map(answer -> new Value(key, answer.revision(), answer.body()));
   }
 
   /** Sets the key to a string, encoded as UTF-8, and returns its new revision. */

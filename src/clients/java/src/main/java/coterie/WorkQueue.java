@@ -12,7 +12,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.UUID;
 import java.util.stream.Stream;
 
 /**
@@ -108,7 +107,7 @@ public final class WorkQueue {
 
   /**
    * Adds an entry and returns its id once it is durable. The client's automatic retries do not
-   * create duplicates.
+   * create duplicates. Concurrent calls may share a request, but succeed or fail independently.
    *
    * @throws CoterieException with the code {@code limit} if the queue is full
    */
@@ -122,7 +121,7 @@ public final class WorkQueue {
    * @throws CoterieException with the code {@code limit} if the queue is full
    */
   public long add(QueueItem item) {
-    return addAll(List.of(item)).get(0);
+    return client.producer().add(name, item);
   }
 
   /**
@@ -132,20 +131,7 @@ public final class WorkQueue {
    *     size limits
    */
   public List<Long> addAll(List<QueueItem> items) {
-    var entries = items.stream().map(QueueItem::members).toList();
-    var request = new Request("POST", "queues", name).option("batch", true)
-        .key(UUID.randomUUID().toString()).exactlyOnce()
-        .automaticKey(entries.stream().noneMatch(entry -> entry.containsKey("key")));
-    // Nodes before 0.4.0 ignore the header, but refuse the field.
-    var traces = entries.stream().map(entry -> entry.get("traceparent")).distinct().toList();
-    if (traces.size() == 1 && traces.get(0) instanceof String shared) {
-      request.header("Traceparent", shared);
-      entries.forEach(entry -> entry.remove("traceparent"));
-    }
-    Stream.of("binary", "handler_timeout_ms", "traceparent")
-        .filter(field -> entries.stream().anyMatch(entry -> entry.containsKey(field))).findFirst()
-        .ifPresent(field -> request.requiring("'" + field + "' on a queue entry"));
-    return transport.json(request.json(Map.of("entries", entries))).numbers("ids");
+    return client.producer().addAll(name, items);
   }
 
   /**

@@ -57,7 +57,8 @@ final class Call implements Exchange.Receiver {
     if (isUnsure && !request.onlyReads() && unsure == null) {
       unsure = failure.error();
     }
-    if (attempts.moveOn(failure) && request.isWanted() && (!isUnsure || request.isRepeatable())) {
+    if (attempts.moveOn(failure) && request.isWanted() && (!isUnsure || request.isRepeatable())
+        && !request.shouldSplitAfter(failure)) {
       long next = System.nanoTime() + attempts.pause(failure);
       if (deadline - next > 0) {
         transport.loop().timer(this::attempt).setAt(next);

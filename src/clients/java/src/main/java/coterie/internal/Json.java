@@ -16,10 +16,12 @@ public final class Json {
   /** An explicit null for write(), which refuses Java's null as a likely mistake. */
   public static final Object NULL = new Object();
 
-  private final Map<String, Object> members = new LinkedHashMap<>();
+  private final Map<String, ?> members;
 
-  private Json(Map<?, ?> from) {
-    from.forEach((name, value) -> members.put((String) name, value));
+  /** Wraps a map whose keys are strings, as those of JsonReader are. */
+  @SuppressWarnings("unchecked")
+  private Json(Map<?, ?> members) {
+    this.members = (Map<String, ?>) members;
   }
 
   /** Throws IllegalArgumentException unless these bytes are one object. */
@@ -31,7 +33,7 @@ public final class Json {
   }
 
   public static Json of(Map<String, ?> members) {
-    return new Json(members);
+    return new Json(new LinkedHashMap<>(members));
   }
 
   public boolean has(String name) {

@@ -26,25 +26,25 @@ final class JsonReader {
 
   private Object value(int level) {
     require(level < MOST_LEVELS);
-    if (takes("{")) {
+    if (takes('{')) {
       var object = new LinkedHashMap<String, Object>();
-      while (!takes("}")) {
-        require((object.isEmpty() || takes(",")) && takes("\""));
+      while (!takes('}')) {
+        require((object.isEmpty() || takes(',')) && takes('"'));
         var name = string();
-        require(takes(":"));
+        require(takes(':'));
         object.put(name, value(level + 1));
       }
       return Collections.unmodifiableMap(object);
     }
-    if (takes("[")) {
+    if (takes('[')) {
       var list = new ArrayList<Object>();
-      while (!takes("]")) {
-        require(list.isEmpty() || takes(","));
+      while (!takes(']')) {
+        require(list.isEmpty() || takes(','));
         list.add(value(level + 1));
       }
       return Collections.unmodifiableList(list);
     }
-    if (takes("\"")) {
+    if (takes('"')) {
       return string();
     }
     if (takes("true")) {
@@ -71,6 +71,13 @@ final class JsonReader {
   }
 
   private String string() {
+    int end = text.indexOf('"', at);
+    require(end >= 0);
+    var literal = text.substring(at, end);
+    if (literal.indexOf('\\') < 0) {
+      at = end + 1;
+      return literal;
+    }
     var out = new StringBuilder();
     for (char c = next(); c != '"'; c = next()) {
       out.append(c == '\\' ? escaped() : c);
@@ -95,8 +102,14 @@ final class JsonReader {
     return text.charAt(at++);
   }
 
-  private boolean takes(String word) {
+  private boolean takes(char symbol) {
     skipSpace();
+    boolean isThere = at < text.length() && text.charAt(at) == symbol;
+    at += isThere ? 1 : 0;
+    return isThere;
+  }
+
+  private boolean takes(String word) {
     boolean isThere = text.startsWith(word, at);
     at += isThere ? word.length() : 0;
     return isThere;

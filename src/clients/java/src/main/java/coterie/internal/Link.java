@@ -65,7 +65,8 @@ final class Link {
   void send(ByteBuffer bytes) {
     out = bytes;
     sentAll = false;
-    pump();
+    // The response cannot have arrived yet, but a TLS handshake needs reads to make progress.
+    transfer(tls != null);
   }
 
   /** Not later than the first byte left. */
@@ -91,16 +92,20 @@ final class Link {
 
   /** Writes and reads what is possible without waiting. */
   void pump() {
+    transfer(true);
+  }
+
+  private void transfer(boolean mayRead) {
     try {
       if (broken) {
         return;
       }
-      if (!channel.finishConnect()) {
+      if (!channel.isConnected() && !channel.finishConnect()) {
         key.interestOps(SelectionKey.OP_CONNECT);
         return;
       }
       int rounds = 0;
-      while (!broken && step()) {
+      while (!broken && step(mayRead)) {
         if (++rounds == READS_AT_A_TIME) {
           loop.post(this::pump);
           break;
@@ -119,10 +124,10 @@ final class Link {
   }
 
   /** True when there may be more to do. */
-  private boolean step() throws IOException {
+  private boolean step(boolean mayRead) throws IOException {
     long steps = tls == null ? 0 : tls.steps();
     write();
-    if (paused) {
+    if (paused || !mayRead && !writeFailed) {
       return false;
     }
     var bytes = loop.buffer();
@@ -133,7 +138,11 @@ final class Link {
     if (count > 0) {
       user.onBytes(bytes.flip());
     }
-    return count > 0 || tls != null && tls.steps() != steps;
+    if (tls != null) {
+      return count > 0 || tls.steps() != steps;
+    }
+    // A short read has emptied the socket, and the selector reports whatever follows.
+    return count == bytes.capacity() || writeFailed;
   }
 
   // A node that refuses a long body closes early, and its answer is still to be read.

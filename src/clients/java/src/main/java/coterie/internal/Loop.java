@@ -13,6 +13,9 @@ import java.util.concurrent.TimeUnit;
 
 /** The one thread that serves all sockets and timers. Only post and close are for other threads. */
 public final class Loop {
+  /** How many generations of tasks run before the sockets and timers get their next turn. */
+  private static final int TASK_ROUNDS = 4;
+
   private final Selector selector;
   private final Thread thread = new Thread(null, this::run, "coterie-io", 0, false);
   private final Threads threads;
@@ -20,12 +23,14 @@ public final class Loop {
   private final TreeSet<Timer> timers = new TreeSet<>();
   private final ByteBuffer buffer = ByteBuffer.allocate(64 << 10);
   private long lastTimer;
+  private volatile boolean sleeping;
   private volatile boolean ended;
 
   /** Runs its task once for each time that it is set. */
   public final class Timer implements Comparable<Timer> {
     private final Runnable task;
     private long due;
+    /** Orders timers that are due at the same time. It is 0 for a new or cancelled timer. */
     private long number;
 
     private Timer(Runnable task) {
@@ -45,7 +50,10 @@ public final class Loop {
     }
 
     public void cancel() {
-      timers.remove(this);
+      if (number != 0) {
+        timers.remove(this);
+        number = 0;
+      }
     }
 
     @Override
@@ -69,7 +77,9 @@ public final class Loop {
   public void post(Runnable task) {
     if (!ended) {
       tasks.add(task);
-      selector.wakeup();
+      if (sleeping) {
+        selector.wakeup();
+      }
     }
   }
 
@@ -101,9 +111,7 @@ public final class Loop {
           guarded(((Link) key.attachment())::pump);
         }
         selector.selectedKeys().clear();
-        for (int left = tasks.size(); left > 0; left--) {
-          guarded(tasks.remove());
-        }
+        runTasks();
         long now = System.nanoTime();
         while (!timers.isEmpty() && timers.first().due - now <= 0) {
           guarded(timers.pollFirst().task);
@@ -119,9 +127,19 @@ public final class Loop {
     }
   }
 
+  private void runTasks() {
+    for (int round = 0; round < TASK_ROUNDS; round++) {
+      for (int left = tasks.size(); left > 0; left--) {
+        guarded(tasks.remove());
+      }
+    }
+  }
+
   private void select() throws IOException {
     // Whoever interrupts all threads of a plugin would make this spin.
     Thread.interrupted();
+    // The flag is set first, so either post() sees it or the check below sees the task.
+    sleeping = true;
     if (!tasks.isEmpty()) {
       selector.selectNow();
     } else if (timers.isEmpty()) {
@@ -129,6 +147,7 @@ public final class Loop {
     } else {
       selector.select(Math.max(1, (timers.first().due - System.nanoTime()) / 1_000_000 + 1));
     }
+    sleeping = false;
   }
 
   private void guarded(Runnable task) {

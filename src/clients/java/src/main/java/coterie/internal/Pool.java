@@ -10,7 +10,8 @@ import java.util.concurrent.TimeUnit;
 
 /** Connections between requests. They are still read, so one that its node closes is dropped. */
 final class Pool {
-  private static final int MOST_FOR_A_NODE = 16;
+  /** Each concurrent call needs a connection, and a servlet container has about 200 threads. */
+  private static final int MOST_FOR_A_NODE = 256;
   /** Far below the node's two minutes, so that no request meets its close. */
   private static final long LONGEST_IDLE = TimeUnit.SECONDS.toNanos(30);
 

@@ -2,8 +2,6 @@ package coterie.internal;
 
 import coterie.Guard;
 import java.nio.ByteBuffer;
-import java.nio.CharBuffer;
-import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.HexFormat;
@@ -22,6 +20,7 @@ public final class Request {
   private boolean repeatable;
   private boolean exactlyOnce;
   private boolean automaticKey;
+  private boolean divisible;
   private boolean identified;
   private String instance;
   private String sessionFeature;
@@ -53,14 +52,14 @@ public final class Request {
 
   /** Unlike getBytes, this does not make a question mark of half a character. */
   public static byte[] utf8(String text) {
-    try {
-      var encoded = StandardCharsets.UTF_8.newEncoder().encode(CharBuffer.wrap(text));
-      var bytes = new byte[encoded.remaining()];
-      encoded.get(bytes);
-      return bytes;
-    } catch (CharacterCodingException e) {
-      throw new IllegalArgumentException("cannot encode a string with an unpaired surrogate", e);
+    for (int i = 0; i < text.length(); i++) {
+      char c = text.charAt(i);
+      if (Character.isSurrogate(c)
+          && (++i == text.length() || !Character.isSurrogatePair(c, text.charAt(i)))) {
+        throw new IllegalArgumentException("cannot encode a string with an unpaired surrogate");
+      }
     }
+    return text.getBytes(StandardCharsets.UTF_8);
   }
 
   /** Null leaves it out. */
@@ -86,8 +85,7 @@ public final class Request {
   }
 
   public Request header(String name, String value) {
-    if (value.isEmpty() || !value.equals(value.strip())
-        || value.chars().anyMatch(Character::isISOControl)) {
+    if (value.isEmpty() || !value.equals(value.strip()) || hasControlCharacter(value)) {
       throw new IllegalArgumentException("invalid " + name
           + ": use a non-empty string without control characters or leading or trailing spaces");
     }
@@ -167,6 +165,12 @@ public final class Request {
     return this;
   }
 
+  /** Sets whether a temporary limit fails the request at once, because its parts may still fit. */
+  public Request divisible(boolean isDivisible) {
+    divisible = isDivisible;
+    return this;
+  }
+
   /** Sends the client's id to nodes that accept it. */
   public Request identified() {
     identified = true;
@@ -206,6 +210,10 @@ public final class Request {
 
   boolean isExactlyOnce() {
     return exactlyOnce;
+  }
+
+  boolean shouldSplitAfter(Failure failure) {
+    return divisible && failure.is("limit");
   }
 
   boolean isIdentified() {
@@ -249,7 +257,7 @@ public final class Request {
   }
 
   ByteBuffer encode(Address to, String token) {
-    var head = new StringBuilder(method).append(" /v1/").append(route);
+    var head = new StringBuilder(512).append(method).append(" /v1/").append(route);
     char between = '?';
     for (var option : query.entrySet()) {
       head.append(between).append(option.getKey()).append('=').append(option.getValue());
@@ -264,6 +272,15 @@ public final class Request {
     }
     var bytes = head.append("\r\n").toString().getBytes(StandardCharsets.UTF_8);
     return ByteBuffer.allocate(bytes.length + body.length).put(bytes).put(body).flip();
+  }
+
+  private static boolean hasControlCharacter(String text) {
+    for (int i = 0; i < text.length(); i++) {
+      if (Character.isISOControl(text.charAt(i))) {
+        return true;
+      }
+    }
+    return false;
   }
 
   @Override

@@ -7,8 +7,22 @@ import java.util.Map;
 public record Response(int status, Map<String, String> headers, byte[] body) {
   /** Returns the log index at which a session's write was committed, or 0. */
   public long index() {
-    var text = headers.getOrDefault("coterie-index", "");
-    return text.matches("\\d{1,19}") ? Long.parseUnsignedLong(text) : 0;
+    try {
+      return Long.parseUnsignedLong(headers.getOrDefault("coterie-index", "0"));
+    } catch (NumberFormatException e) {
+      return 0;
+    }
+  }
+
+  /** Returns the revision in the ETag header, which a proxy may have made weak or extended. */
+  public long revision() {
+    var digits = new StringBuilder();
+    for (char c : headers.get("etag").toCharArray()) {
+      if (Character.isDigit(c)) {
+        digits.append(c);
+      }
+    }
+    return Long.parseLong(digits.toString());
   }
 
   public Json json() {

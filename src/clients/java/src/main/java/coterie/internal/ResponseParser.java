@@ -39,14 +39,7 @@ final class ResponseParser {
       if (stage == Stage.BODY || stage == Stage.CHUNK || stage == Stage.UNTIL_CLOSE) {
         takeBody(bytes);
       } else {
-        char c = (char) (bytes.get() & 0xff);
-        require(++framing <= MOST_HEAD, "the headers exceed 64 KiB");
-        if (c == '\n') {
-          takeLine(text.toString().strip());
-          text.setLength(0);
-        } else {
-          text.append(c);
-        }
+        takeText(bytes);
       }
     }
     return stage == Stage.DONE;
@@ -68,6 +61,22 @@ final class ResponseParser {
     return new Response(status, headers, body.toByteArray());
   }
 
+  /** Consumes one line of the head or the chunk framing, or as much of it as has arrived. */
+  private void takeText(ByteBuffer bytes) throws IOException {
+    int begin = bytes.position();
+    int end = endOfLine(bytes.array(), begin, bytes.limit());
+    bytes.position(Math.min(end + 1, bytes.limit()));
+    framing += bytes.position() - begin;
+    require(framing <= MOST_HEAD, "the headers exceed 64 KiB");
+    var part = new String(bytes.array(), begin, end - begin, StandardCharsets.ISO_8859_1);
+    if (end == bytes.limit()) {
+      text.append(part);
+    } else {
+      takeLine((text.isEmpty() ? part : text + part).strip());
+      text.setLength(0);
+    }
+  }
+
   private void takeLine(String line) throws IOException {
     if (stage == Stage.STATUS) {
       require(line.startsWith("HTTP/1.") && line.length() >= 12, "it is not HTTP");
@@ -77,9 +86,10 @@ final class ResponseParser {
     } else if (stage == Stage.HEADERS && line.isEmpty()) {
       beginBody();
     } else if (stage == Stage.HEADERS) {
-      var parts = line.split(":", 2);
-      require(parts.length == 2, "a header has no colon");
-      headers.put(parts[0].toLowerCase(Locale.ROOT), parts[1].strip());
+      int colon = line.indexOf(':');
+      require(colon >= 0, "a header has no colon");
+      headers.put(line.substring(0, colon).toLowerCase(Locale.ROOT),
+          line.substring(colon + 1).strip());
     } else if (stage == Stage.SIZE) {
       left = Long.parseLong(line.split(";", 2)[0].strip(), 16);
       require(left >= 0, "a chunk size is negative");
@@ -117,10 +127,7 @@ final class ResponseParser {
   private void takeBody(ByteBuffer bytes) throws IOException {
     int begin = bytes.position();
     int limit = begin + (int) Math.min(left, bytes.remaining());
-    int end = isStream ? begin : limit;
-    while (end < limit && bytes.get(end) != '\n') {
-      end++;
-    }
+    int end = isStream ? endOfLine(bytes.array(), begin, limit) : limit;
     require(body.size() + end - begin <= MOST_BYTES, "it is longer than 64 MiB");
     body.write(bytes.array(), begin, end - begin);
     bytes.position(Math.min(end + 1, limit));
@@ -135,6 +142,14 @@ final class ResponseParser {
         lines.accept(line);
       }
     }
+  }
+
+  private static int endOfLine(byte[] bytes, int begin, int limit) {
+    int end = begin;
+    while (end < limit && bytes[end] != '\n') {
+      end++;
+    }
+    return end;
   }
 
   private static void require(boolean good, String otherwise) throws IOException {

@@ -17,7 +17,7 @@ final class SessionCall {
   SessionCall(Transport transport, Request request) {
     this.transport = transport;
     this.request = request;
-    deadline = transport.deadline();
+    deadline = System.nanoTime() + request.nanosInAll(transport.timeout());
     result = transport.promise(() -> unsure != null ? unsure
         : fallback == null ? Failure.closed() : fallback.verdict(Failure.closed()));
   }

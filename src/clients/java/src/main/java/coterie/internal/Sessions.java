@@ -78,6 +78,10 @@ public final class Sessions {
     return monitor.isPaused();
   }
 
+  public boolean isOpen() {
+    return current != null;
+  }
+
   public boolean hasPendingWrites() {
     return current != null && !current.window().isEmpty();
   }

@@ -7,7 +7,7 @@ import java.util.function.BiConsumer;
 /** A numbered write of a session, which takes effect once however often it is sent. */
 public final class Write extends Retrier {
   /** A shorter attempt would only turn a definite error into an unknown outcome. */
-  private static final long SHORTEST_ATTEMPT = TimeUnit.MILLISECONDS.toNanos(100);
+  public static final long SHORTEST_ATTEMPT = TimeUnit.MILLISECONDS.toNanos(100);
 
   private final Session session;
   private final Request request;
@@ -48,7 +48,11 @@ public final class Write extends Retrier {
   void start(long number) {
     sequence = number;
     reachedNode = false;
-    startIn(last == null ? 0 : attempts().pause(last));
+    if (last == null) {
+      transport.loop().post(this::attempt);
+    } else {
+      startIn(attempts().pause(last));
+    }
   }
 
   /** Finishes with this failure, or as indeterminate if an attempt may have been applied. */
@@ -63,7 +67,7 @@ public final class Write extends Retrier {
 
   @Override
   void attempt() {
-    if (session.checkValidity()) {
+    if (!finished && session.checkValidity()) {
       long timeout = attempts().timeout(request);
       if (deadline != null) {
         timeout = Math.min(timeout, deadline - System.nanoTime());
@@ -90,6 +94,8 @@ public final class Write extends Retrier {
     ambiguous = failure.kind() == Failure.Kind.UNSURE || ambiguous && !failure.committed();
     if (failure.is("session_ended")) {
       session.lapse(failure.error());
+    } else if (request.shouldSplitAfter(failure)) {
+      fail(failure);
     } else if (failure.committed() && failure.is("limit") && failure.kind() == Failure.Kind.SAFE) {
       // The refusal is this number's outcome, so waiting out the limit requires another number.
       session.window().remove(this, false);

@@ -1,0 +1,271 @@
+package coterie;
+
+import static coterie.Kit.LONG;
+import static coterie.Kit.beside;
+import static coterie.Kit.done;
+import static coterie.Kit.eventually;
+import static coterie.Kit.holds;
+import static coterie.Kit.order;
+import static coterie.Kit.same;
+import static coterie.Kit.test;
+
+import coterie.internal.Address;
+import coterie.internal.SessionOptions;
+import coterie.internal.Transport;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+
+/** Concurrent adds share requests, and each caller keeps its own outcome. */
+final class Batches {
+  private static final String TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+
+  interface Script {
+    void run(SessionMock mock, Callers callers) throws Exception;
+  }
+
+  /** A client whose I/O thread the test blocks, so that calls arrive together and in order. */
+  static final class Callers implements AutoCloseable {
+    private final Transport transport;
+    private final Client client;
+    private final WorkQueue queue;
+    private final List<Future<Object>> calls = new ArrayList<>();
+
+    Callers(Path node, String name, Duration timeout) {
+      transport = new Transport(null, null, timeout,
+          new SessionOptions(true, "", "", false, LONG, false, Map.of()));
+      transport.use(List.of(Address.parse(node.toString())));
+      client = new Client(transport, LONG);
+      queue = new WorkQueue(client, name);
+      transport.onLoop(opened -> transport.sessions().open(System.nanoTime() + LONG.toNanos(),
+          (session, failure) -> opened.complete(session)));
+    }
+
+    void add(String... messages) throws Exception {
+      add(Stream.of(messages).map(QueueItem::new).toList());
+    }
+
+    void add(List<QueueItem> items) throws Exception {
+      var resume = new Semaphore(0);
+      transport.loop().post(resume::acquireUninterruptibly);
+      try {
+        eventually(resume::hasQueuedThreads);
+        for (var item : items) {
+          var call = new FutureTask<>(() -> outcomeOf(item));
+          var thread = new Thread(call);
+          calls.add(call);
+          thread.start();
+          eventually(() -> {
+            thread.join(1);
+            return LockSupport.getBlocker(thread) != null;
+          });
+        }
+      } finally {
+        resume.release();
+      }
+    }
+
+    /** Waits for all calls, and returns the id or error code of each. */
+    List<Object> outcomes() throws Exception {
+      var outcomes = new ArrayList<>();
+      for (var call : calls) {
+        outcomes.add(done(call));
+      }
+      return outcomes;
+    }
+
+    @Override
+    public void close() {
+      client.close();
+    }
+
+    private Object outcomeOf(QueueItem item) {
+      try {
+        return queue.add(item);
+      } catch (CoterieException e) {
+        return e.code();
+      } catch (IllegalArgumentException e) {
+        return "unencodable";
+      }
+    }
+  }
+
+  private Batches() { }
+
+  static void run() throws Exception {
+    grouping();
+    failures();
+    realNodes();
+    test("concurrent adds are stored once and in order when their node is killed", Batches::killed);
+    order("start a");
+    Failures.awaitA();
+  }
+
+  private static void scripted(String what, Script script) {
+    test(what, () -> {
+      try (var mock = new SessionMock(); var callers = new Callers(mock.node.path, "q", LONG)) {
+        script.run(mock, callers);
+      }
+    });
+  }
+
+  private static List<String> field(SessionMock.Call call, String name) {
+    return call.first().json().objects("entries", entry -> entry.text(name));
+  }
+
+  /** Expects requests with these concatenated messages in any order, and returns them in this. */
+  private static List<SessionMock.Call> expect(SessionMock mock, String... contents)
+      throws InterruptedException {
+    var calls = new HashMap<String, SessionMock.Call>();
+    while (calls.size() < contents.length) {
+      var call = mock.expect("POST", "queues");
+      same(calls.put(String.join("", field(call, "message")), call), null);
+    }
+    same(calls.keySet().stream().sorted().toList(), Stream.of(contents).sorted().toList());
+    return Stream.of(contents).map(calls::get).toList();
+  }
+
+  private static void grouping() {
+    scripted("a batch keeps ids and trace contexts, and overtakes a stalled add", (mock, c) -> {
+      c.add(List.of(new QueueItem("a"), new QueueItem("b").traceparent(TRACE), new QueueItem("c")));
+      var calls = expect(mock, "a", "bc");
+      same(field(calls.get(1), "traceparent"), List.of(TRACE, ""));
+      same(calls.get(1).first().header("Traceparent"), "");
+      calls.get(1).commit(2, "{'ids':[5,6]}");
+      calls.get(0).commit(3, "{'ids':[7]}");
+      same(c.outcomes(), List.of(7L, 5L, 6L));
+    });
+    scripted("the callers' own keys are not batched with automatic ones", (mock, c) -> {
+      c.add(Stream.of("a", "b", "c")
+          .flatMap(text -> Stream.of(new QueueItem(text), new QueueItem("k").key(text))).toList());
+      var calls = expect(mock, "a", "bc", "k", "kk");
+      same(calls.stream().map(call -> call.sequence().endsWith("automatic")).toList(),
+          List.of(true, true, false, false));
+      same(field(calls.get(3), "key"), List.of("b", "c"));
+    });
+    scripted("batches are bounded, and closing leaves their callers indeterminate", (mock, c) -> {
+      int count = Producer.MAX_BATCH_ENTRIES + 3;
+      var large = "x".repeat(Producer.MAX_BATCHED_LENGTH + 1);
+      var items = new ArrayList<>(Collections.nCopies(count, new QueueItem("m")));
+      items.add(2, new QueueItem(large));
+      c.add(items);
+      expect(mock, "m", large, "m".repeat(Producer.MAX_BATCH_ENTRIES), "mm");
+      c.close();
+      same(c.outcomes(), Collections.nCopies(items.size(), "indeterminate"));
+    });
+  }
+
+  private static void failures() {
+    scripted("an indeterminate batch is retried entry by entry with the same keys", (mock, c) -> {
+      c.add(Stream.of("a", "b", "c").map(text -> new QueueItem(text).traceparent(TRACE)).toList());
+      var calls = expect(mock, "a", "bc");
+      calls.get(0).commit(2, "{'ids':[1]}");
+      var batch = calls.get(1);
+      batch.expectRetryAfter(Mock.Asked::cut);
+      batch.reply(a -> a.refuse(400, "bad_argument", "no", ""));
+      var retries = expect(mock, "b", "c");
+      for (int i = 0; i < retries.size(); i++) {
+        var retry = retries.get(i);
+        same(field(retry, "key"), List.of(batch.first().header("Idempotency-Key") + "/" + i));
+        same(retry.first().header("Traceparent"), TRACE);
+        holds(retry.sequence().endsWith(" 2"));
+      }
+      retries.get(0).commit(3, "{'ids':[2]}");
+      retries.get(1).reply(a -> a.refuse(400, "bad_argument", "no", ""));
+      same(c.outcomes(), List.of(1L, 2L, "indeterminate"));
+    });
+    scripted("a batch whose success has no ids is not sent again", (mock, c) -> {
+      c.add("a", "b", "c");
+      expect(mock, "a", "bc").forEach(call -> call.commit(2, ""));
+      same(c.outcomes(), Collections.nCopies(3, "bad_answer"));
+    });
+    test("a batch that reaches no node fails definitely at its deadline", () -> {
+      try (var mock = new SessionMock();
+          var c = new Callers(mock.node.path, "q", Duration.ofMillis(300))) {
+        mock.close();
+        c.transport.use(List.of(Address.parse(Kit.FOLDER.resolve("nobody").toString())));
+        c.add("a", "b", "c");
+        holds(List.of("unreachable", "timeout").containsAll(c.outcomes()));
+      }
+    });
+  }
+
+  private static Map<Object, String> stored(WorkQueue queue) {
+    return queue.entries().map(EntryStatus::entry)
+        .collect(Collectors.toMap(WorkQueue.Entry::id, WorkQueue.Entry::message));
+  }
+
+  private static void realNodes() {
+    var node = Kit.FOLDER.resolve("a");
+    Map.of("bad_argument", new QueueItem("x").priority(99), "unencodable", new QueueItem("\ud800"))
+        .forEach((code, bad) -> test("an invalid entry fails only its own caller: " + code, () -> {
+          try (var c = new Callers(node, "batch." + code, LONG)) {
+            c.add(List.of(new QueueItem("a"), new QueueItem("b"), bad, new QueueItem("c")));
+            var ids = c.outcomes();
+            same(ids.get(2), code);
+            same(stored(c.queue), Map.of(ids.get(0), "a", ids.get(1), "b", ids.get(3), "c"));
+          }
+        }));
+    test("a nearly full queue accepts the part of a batch that fits", () -> {
+      try (var c = new Callers(node, "batch.full", LONG)) {
+        c.queue.configure(new QueueOptions().maxEntries(3));
+        c.add("a", "b", "c", "d", "e");
+        eventually(() -> c.calls.stream().filter(Future::isDone).count() == 3);
+        same(stored(c.queue).size(), 3);
+        c.queue.configure(new QueueOptions().maxEntries(5));
+        var ids = c.outcomes();
+        same(ids.stream().map(stored(c.queue)::get).toList(), List.of("a", "b", "c", "d", "e"));
+      }
+    });
+    test("a node derives the keys that the retries of a batch use", () -> {
+      try (var c = new Callers(node, "batch.keys", LONG)) {
+        c.add("a", "b", "c");
+        var ids = c.outcomes();
+        var first = c.queue.entry((Long) ids.get(1)).get().entry().key().get();
+        same(first.substring(36), "/0");
+        same(c.queue.entry((Long) ids.get(2)).get().entry().key().get(), first.replace("/0", "/1"));
+      }
+    });
+  }
+
+  private static void killed() throws Exception {
+    try (var client = Kit.at("abc")) {
+      var queue = client.queue("batch.killed");
+      var added = new ConcurrentHashMap<Object, String>();
+      var killed = new AtomicBoolean();
+      var producers = IntStream.range(0, 16).mapToObj(thread -> beside(() -> {
+        long last = 0;
+        for (int left = 5; left > 0; left -= killed.get() ? 1 : 0) {
+          var message = thread + " after " + last;
+          long id = queue.add(message);
+          holds(id > last && added.put(id, message) == null);
+          last = id;
+        }
+        return last;
+      })).toList();
+      try {
+        eventually(() -> added.size() > 100);
+      } finally {
+        order("kill a");
+        killed.set(true);
+      }
+      for (var producer : producers) {
+        done(producer);
+      }
+      same(stored(queue), added);
+    }
+  }
+}

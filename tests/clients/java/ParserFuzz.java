@@ -1,0 +1,66 @@
+package coterie.internal;
+
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+
+/** Seeded fuzz tests of the client's HTTP parser, JSON parser and UTF-8 validation. */
+public final class ParserFuzz {
+  private static final int ROUNDS = 2000;
+  private static final String ALPHABET = "a1 \"\\\r\n:{}[],u\u00e4\ud83d\ude00";
+
+  private ParserFuzz() { }
+
+  public static void run() {
+    var random = new Random(1);
+    for (int round = 0; round < ROUNDS; round++) {
+      var text = new StringBuilder();
+      random.ints(random.nextInt(12), 0, ALPHABET.length())
+          .forEach(i -> text.append(ALPHABET.charAt(i)));
+      var value = Map.of(text.toString(), List.of(text.toString(), random.nextLong(), true));
+      byte[] body;
+      try {
+        body = Request.utf8(Json.write(value));
+      } catch (IllegalArgumentException e) {
+        same(StandardCharsets.UTF_8.newEncoder().canEncode(text), false);
+        continue;
+      }
+      var wire = frame(body, random.nextBoolean());
+      same(parse(wire, 1 + random.nextInt(wire.length)), List.of(200, 7L, value));
+      wire[random.nextInt(wire.length)] = (byte) ALPHABET.charAt(random.nextInt(ALPHABET.length()));
+      same(parse(wire, 1 + random.nextInt(9)), parse(wire, wire.length));
+    }
+  }
+
+  private static byte[] frame(byte[] body, boolean chunked) {
+    var rest = chunked ? "Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n"
+        : "Content-Length: %s\r\n\r\n%s";
+    return Request.utf8("HTTP/1.1 200 OK\r\nCoterie-Index: 7\r\n"
+        + rest.formatted(body.length, new String(body, StandardCharsets.UTF_8)));
+  }
+
+  /** Feeds the bytes in pieces of this size, and returns the response's parts or its defect. */
+  private static Object parse(byte[] wire, int piece) {
+    var parser = new ResponseParser(null);
+    try {
+      for (int at = 0; at < wire.length; at += piece) {
+        if (parser.take(ByteBuffer.wrap(wire, at, Math.min(piece, wire.length - at)))) {
+          var response = parser.response();
+          return List.of(response.status(), response.index(), Json.parse(response.body()).asMap());
+        }
+      }
+      return "incomplete";
+    } catch (IOException | IllegalArgumentException e) {
+      return e.getMessage();
+    }
+  }
+
+  private static void same(Object actual, Object expected) {
+    if (!actual.equals(expected)) {
+      throw new AssertionError(actual + " instead of " + expected);
+    }
+  }
+}
