@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+"""Tests the Java client's Spring cache manager, its JUnit extension and the examples of its how-to page.
+
+usage: COTERIE=path/to/coterie java.py [--long]
+--long builds and checks all jars, runs the cases against them, and adds the slow cases.
+"""
+
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import zipfile
+from xml.etree import ElementTree
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(ROOT / "tests/integration"))
+
+from nodes import COTERIE, check, finish, same  # noqa: E402
+
+SOURCE = ROOT / "src/clients/java"
+MODULES = {"client": SOURCE, "spring": SOURCE / "spring", "testing": SOURCE / "testing"}
+VERSION = re.findall(r"Bundle-Version: (\S+)", (SOURCE / "MANIFEST.MF").read_text())[0]
+CASES = ROOT / "tests/frameworks/java_cases"
+PAGE = ROOT / "docs/how-to/java-applications.md"
+LIBRARIES = [pathlib.Path(f"/usr/share/java/{name}.jar") for name in (
+    "spring3-core", "spring3-beans", "spring3-aop", "spring3-context", "spring3-expression", "commons-logging",
+    "junit-jupiter-api", "junit-jupiter-engine", "junit-platform-launcher")]
+QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
+LONG = "--long" in sys.argv[1:]
+
+
+def run(*words: object, **environment: str) -> tuple[bool, str]:
+    done = subprocess.run(list(map(str, words)), env=os.environ | environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, errors="replace", timeout=900)
+    return done.returncode == 0, done.stdout
+
+
+def require(what: str, good: bool, output: str) -> None:
+    if not check(what, good, output):
+        finish()
+
+
+def skip_without_tools() -> None:
+    missing = [tool for tool in ("java", "javac", "checkstyle", "flake8") if not shutil.which(tool)] + [jar.name for jar in LIBRARIES if not jar.exists()]
+    if missing or not run("javac", "--release", "17", "-version")[0]:
+        print("not installed: " + ", ".join(missing or ["javac 17"]))
+        sys.exit(77)
+
+
+def build_jars(folder: pathlib.Path) -> list[pathlib.Path]:
+    good, output = run(SOURCE / "build.sh", "--all", folder)
+    require("build.sh builds all jars", good, output)
+    same("it prints its files and no warnings", sorted(output.splitlines()), sorted(map(str, folder.iterdir())))
+    for name, example in (("client", "Coterie"), ("spring", "spring/CoterieCache"), ("testing", "testing/LocalCluster")):
+        base = f"coterie-{name}-{VERSION}"
+        same(f"{base}.pom is the module's POM", (folder / f"{base}.pom").read_text(), (MODULES[name] / "pom.xml").read_text())
+        for suffix, extension in (("", "class"), ("-sources", "java"), ("-javadoc", "html")):
+            with zipfile.ZipFile(folder / f"{base}{suffix}.jar") as jar:
+                check(f"{base}{suffix}.jar has its contents and the license", {f"coterie/{example}.{extension}", "META-INF/LICENSE"} <= set(jar.namelist()))
+    return [folder / f"coterie-{name}-{VERSION}.jar" for name in MODULES]
+
+
+def compile_cases(folder: pathlib.Path) -> str:
+    """Returns the class path. Without --long, one compilation includes the modules' sources, which is several times faster."""
+    for code in re.findall(r"```java\n(.*?)```", PAGE.read_text(), re.S):
+        (folder / (re.findall(r"class (\w+)", code)[0] + ".java")).write_text(code)
+    jars = build_jars(folder / "all jars") if LONG else []
+    sources = [] if LONG else [file for module in MODULES.values() for file in (module / "src").rglob("*.java")]
+    path = os.pathsep.join(map(str, [folder / "classes", *jars, *LIBRARIES]))
+    require("the cases and examples compile", *run(
+        "javac", *("-J" + option for option in QUICK), "-encoding", "UTF-8", "-proc:none", "-Xlint:all,-try,-path,-classfile", "-Werror",
+        "-cp", path, "-d", folder / "classes", *sources, *folder.glob("*.java"), *CASES.glob("*.java")))
+    return path
+
+
+def run_cases(folder: pathlib.Path, path: str) -> None:
+    # The fixture must ignore these settings, and must work with a temporary directory that is too long for a socket.
+    settings = {f"COTERIE_{name}": str(folder / "ignored") for name in ("API", "NODE", "CA", "CONFIG")}
+    settings |= {"COTERIE_APP": "ignored", "COTERIE_INSTANCE": "ignored", "COTERIE_TOKEN": "ignored", "COTERIE_SESSIONS": ""}
+    temporary = folder / ("long" * 30)
+    temporary.mkdir()
+    classes = sorted(file.stem for directory in (CASES, folder) for file in directory.glob("*Test.java"))
+    good, output = run("java", *QUICK, f"-Djava.io.tmpdir={temporary}", f"-Dlong={LONG}",
+                       "-cp", path, "Runner", *classes, COTERIE_BIN=os.path.abspath(COTERIE), TMPDIR=str(temporary), **settings)
+    for status, name, details in re.findall(r"^(SUCCESSFUL|FAILED|ABORTED)\t(.*?)\t(.*)", output, re.M):
+        check(name, status == "SUCCESSFUL", details)
+    check("every class runs, and the JVM exits", good and all(f"\t{name}" in output for name in classes), output[-3000:])
+
+
+def main() -> None:
+    skip_without_tools()
+    for name, module in MODULES.items():
+        pom = ElementTree.parse(module / "pom.xml")
+        same(f"the POM of {name} has the jar's coordinates", (pom.findtext("{*}artifactId"), pom.findtext("{*}version")), (f"coterie-{name}", VERSION))
+    check("flake8 accepts this runner", *run("flake8", "--isolated", "--max-line-length=160", __file__))
+    check("Checkstyle accepts the modules and cases", *run(
+        "checkstyle", "-c", SOURCE / "checkstyle.xml", SOURCE / "spring/src", SOURCE / "testing/src", CASES, JAVA_ARGS=" ".join(QUICK)))
+    with tempfile.TemporaryDirectory(prefix="coterie-java-") as name:
+        folder = pathlib.Path(name)
+        run_cases(folder, compile_cases(folder))
+    finish()
+
+
+if __name__ == "__main__":
+    main()
