@@ -1,0 +1,101 @@
+#!/usr/bin/env python3
+"""Tests the npm package: its module formats, the Keyv and Express stores, the test fixture and the how-to page.
+
+usage: COTERIE=path/to/coterie [NODE=another/node] typescript.py [--long]
+NODE runs the cases. --long uses the result of `npm pack`, and adds the slow cases, the how-to page and the type declarations.
+"""
+
+import os
+import pathlib
+import re
+import shutil
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.dont_write_bytecode = True
+sys.path[:0] = [str(ROOT / "tests"), str(ROOT / "tests/integration")]
+
+from clients.typescript import NODE, NPM, SOURCE, quicken_tools, run, skip as skip_all  # noqa: E402
+from nodes import COTERIE, check, finish, skip  # noqa: E402
+
+CASES = ROOT / "tests/frameworks/typescript_cases"
+PAGE = ROOT / "docs/how-to/nodejs-applications.md"
+GENERATED = shutil.ignore_patterns("node_modules", "dist", "*.tgz")
+LONG = "--long" in sys.argv[1:]
+
+
+def require(what: str, good: bool, output: str) -> None:
+    if not check(what, good, output):
+        finish()
+
+
+def node_version() -> tuple[int, ...]:
+    return tuple(map(int, re.findall(r"\d+", run(ROOT, "node", "--version")[1])[:2]))
+
+
+def copy_with_dependencies(source: pathlib.Path, folder: pathlib.Path) -> None:
+    shutil.copytree(source, folder, ignore=GENERATED)
+    good, output = run(folder, "npm", "ci", "--prefer-offline", "--ignore-scripts", "--include=dev", "--fetch-retries=0", *NPM)
+    if not good and re.search(r"\b(ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ENETUNREACH|ETIMEDOUT|ENOTCACHED)\b", output):
+        skip_all("npm cannot fetch TypeScript, Express and Keyv")
+    require(f"npm installs the dependencies of {source.name}", good, output)
+
+
+def install(build: pathlib.Path, app: pathlib.Path) -> None:
+    copy_with_dependencies(SOURCE, build)
+    copy_with_dependencies(CASES, app)
+    package = app / "node_modules/coterie"
+    if LONG:
+        require("npm builds the package", *run(build, "npm", "pack", "--ignore-scripts=false", *NPM))
+        shutil.unpack_archive(next(build.glob("*.tgz")), build)
+        (build / "package").rename(package)
+    else:  # tests/clients/typescript.py type-checks, lints and packs the same sources.
+        require("the package compiles",
+                *run(build, "node_modules/.bin/tsc", "--noCheck", "--noResolve", "--declaration", "false", "--outDir", package / "dist"))
+        shutil.copy(build / "package.json", package)
+    for name, code in re.findall(r"\bas\s`([\w.]+)`:\n\n```js\n(.*?)^```", PAGE.read_text(), re.M | re.S):
+        (app / name).write_text(code)
+
+
+def check_types(build: pathlib.Path, app: pathlib.Path) -> None:
+    (app / "node_modules/@types").symlink_to(build / "node_modules/@types")
+    shutil.copy(app / "types.ts", app / "required.cts")
+    tsc = [build / "node_modules/.bin/tsc", "--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--lib", "es2022", "--types", "node"]
+    check("the types work with import and require", *run(app, *tsc, "--module", "node16", "types.ts", "required.cts"))
+    for module in ("commonjs", "preserve"):
+        check(f"the types work with --module {module}", *run(app, *tsc, "--module", module, "--esModuleInterop", "types.ts"))
+
+
+def run_cases(app: pathlib.Path, name: str) -> None:
+    good, output = run(app, NODE, "--test-reporter=tap", name, COTERIE_BIN=os.path.abspath(COTERIE), LONG="1" if LONG else "")
+    results = re.findall(r"^(ok|not ok) \d+ - (.*?)(?: # SKIP (.*))?\n((?: .*\n)*)", output, re.M)
+    for verdict, title, skip_reason, details in results:
+        if skip_reason:
+            skip(f"{name}: {title}", skip_reason)
+        else:
+            check(f"{name}: {title}", verdict == "ok", details)
+    check(f"{name} runs its cases and exits", good and bool(results), output[-1000:])
+
+
+def main() -> None:
+    if not all(map(shutil.which, ("node", "npm", NODE))) or node_version() < (18, 18):
+        skip_all("Node.js 18.18 or npm is missing")
+    with tempfile.TemporaryDirectory(prefix="coterie-test-") as name:
+        top = pathlib.Path(name).resolve()
+        build, app = top / "build", top / "app"
+        quicken_tools(top / "bin")
+        install(build, app)
+        check("ESLint accepts the cases and examples",
+              *run(app, build / "node_modules/.bin/eslint", "--max-warnings", "0", "--config", build / "eslint.config.mjs", "."))
+        for cases in ("package.js", "fixture.js", "keyv.js", "express.js"):
+            run_cases(app, cases)
+        if LONG:
+            run_cases(app, "examples.js")
+            run_cases(app, "mail.test.mjs")
+            check_types(build, app)
+    finish()
+
+
+if __name__ == "__main__":
+    main()

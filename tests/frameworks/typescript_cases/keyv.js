@@ -1,0 +1,128 @@
+// coterie/keyv, used through Keyv 4, 5 and 6.
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+
+import { KeyvCoterie } from "coterie/keyv";
+import { LocalCluster, localCluster } from "coterie/testing";
+import Keyv5 from "keyv";
+import Keyv4 from "keyv4";
+import Keyv6 from "keyv6";
+
+import { collect, eventually, LONG } from "./support.js";
+
+const local = await LocalCluster.start();
+const cluster = await local.connect({ sessionTtlMs: 120_000 });
+after(() => local.close());
+
+const keysAt = (prefix) => collect(cluster.values.keys(prefix));
+
+for (const [version, Keyv] of [[5, Keyv5], [6, Keyv6]]) {
+  const prefix = `v${version}/`;
+  const open = (namespace) =>
+    new Keyv({ store: new KeyvCoterie({ cluster, prefix }), namespace, throwOnErrors: true });
+
+  test(`Keyv ${version} sets, gets, iterates and deletes`, async () => {
+    const keyv = open("basic");
+    const value = { text: "é\n\ud800", bytes: Buffer.from([0, 255]) };
+    assert.equal(await keyv.set("a", value), true);
+    assert.deepEqual(await open("basic").get("a"), value);
+    const entries = [{ key: "b", value: 1 }, { key: "b", value: 2 }];
+    assert.deepEqual(await keyv.setMany(entries), [true, true]);
+    assert.deepEqual(await keyv.getMany(["b", "c"]), [2, undefined]);
+    assert.deepEqual(await keyv.hasMany(["b", "c"]), [true, false]);
+    assert.deepEqual(await collect(keyv.iterator()), [["a", value], ["b", 2]]);
+    assert.deepEqual([await keyv.delete("a"), await keyv.delete("a")], [true, false]);
+    await keyv.deleteMany(["b", "c"]);
+    assert.deepEqual(await keysAt(`${prefix}basic/`), []);
+  });
+
+  test(`Keyv ${version} lets the cluster expire keys`, async () => {
+    const keyv = open("ttl");
+    for (const ttl of [0, 1e15, 50.5]) await keyv.set(String(ttl), "value", ttl);
+    await eventually(async () => (await keysAt(`${prefix}ttl/`)).length === 2);
+    assert.deepEqual(await keyv.hasMany(["0", String(1e15), "50.5"]), [true, true, false]);
+  });
+
+  test(`Keyv ${version} clears only its own namespace`, async () => {
+    const all = [undefined, "a", "a/b", "a:b", "a::b", "ab", "a".repeat(300)].map(open);
+    for (const [index, keyv] of all.entries()) await keyv.set("key", index);
+    for (const [index, keyv] of all.entries()) {
+      assert.equal(await keyv.get("key"), index);
+      await keyv.clear();
+      assert.equal(await keyv.get("key"), undefined);
+    }
+  });
+}
+
+test("Keyv 4 sets, gets and iterates", async () => {
+  const keyv = new Keyv4({ store: new KeyvCoterie({ cluster, prefix: "v4/" }) });
+  await keyv.set("a", 1);
+  assert.deepEqual(await keyv.get(["a", "b"]), [1, undefined]);
+  assert.deepEqual(await collect(keyv.iterator()), [["a", 1]]);
+});
+
+test("random keys stay distinct and are returned unchanged", async () => {
+  const parts = ["#", "/", "..", "\n", "\0", "\x85", " ", '"', "%", "é", "\ud800", "\udc00"];
+  let seed = 1;
+  const random = (limit) => (seed = seed * 48_271 % 2_147_483_647) % limit;
+  const keys = ["", "k".repeat(62), "k".repeat(63), "é".repeat(32), "k".repeat(10_000), ...parts];
+  while (keys.length < 120) {
+    keys.push(Array.from({ length: 2 + random(3) }, () => parts[random(parts.length)]).join(""));
+  }
+  const expected = new Map(keys.map((key, index) => [key, `line\n${index}`]));
+  const store = new KeyvCoterie({ cluster, prefix: "p".repeat(128) });
+  store.namespace = "n".repeat(64);
+  await store.setMany([...expected].map(([key, value]) => ({ key, value })));
+  assert.deepEqual(await store.getMany([...expected.keys()]), [...expected.values()]);
+  assert.deepEqual(new Map(await collect(store.iterator())), expected);
+});
+
+test("a value may have 1 MiB, and a negative TTL removes it", async () => {
+  const store = new KeyvCoterie({ cluster });
+  const largest = "x".repeat(1 << 20);
+  await store.set("key", largest);
+  await assert.rejects(store.set("key", `${largest}x`), { code: "limit" });
+  await assert.rejects(store.set("key", {}), { code: "bad_argument" });
+  assert.equal(await store.get("key"), largest);
+  await store.set("key", "value", -1);
+  assert.equal(await store.has("key"), false);
+});
+
+for (const [count, options] of [[1_500, {}], [10_500, LONG]]) {
+  test(`clear removes ${count} keys`, options, async () => {
+    const puts =
+      Array.from({ length: count }, (_, i) => ({ op: "put", key: `c//${i}`, value: "" }));
+    while (puts.length > 0) await cluster.values.transact({ then: puts.splice(0, 1_000) });
+    await new KeyvCoterie({ cluster, prefix: "c/" }).clear();
+    assert.deepEqual(await keysAt("c/"), []);
+  });
+}
+
+test("invalid options are rejected", () => {
+  for (const options of [
+    { prefix: "" }, { prefix: "p".repeat(129) }, { addresses: local.addresses },
+    { cluster: Promise.resolve(cluster) }, { cluster: local.addresses[0] },
+    { cluster: local.addresses },
+  ]) assert.throws(() => new KeyvCoterie(options), { code: "bad_argument" });
+});
+
+test("disconnect closes the store's own client, but not a shared one", async () => {
+  for (const source of [cluster, { addresses: local.addresses, application: "own" }]) {
+    const store = new KeyvCoterie({ cluster: source });
+    await Promise.all([store.set("a", "1"), store.set("b", "2")]);
+    assert.equal((await cluster.instances("own")).length, source === cluster ? 0 : 1);
+    await store.disconnect();
+    await assert.rejects(store.get("a"), { code: "closed" });
+    await eventually(async () => (await cluster.instances("own")).length === 0);
+  }
+});
+
+test("a store recovers if the cluster is down at its first use", async (t) => {
+  const { addresses, nodes: [node] } = await localCluster(t);
+  await node.kill();
+  const store = new KeyvCoterie({ cluster: { addresses, timeoutMs: 500 } });
+  await assert.rejects(store.get("key"), { code: "unavailable" });
+  await node.restart();
+  await eventually(() => store.set("key", "value").catch(() => false));
+  await store.disconnect();
+});
