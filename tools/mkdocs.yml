@@ -44,6 +44,10 @@ nav:
       - Upgrade: how-to/upgrade.md
       - Backup and disaster recovery: how-to/backup-and-disaster-recovery.md
       - Troubleshooting: how-to/troubleshooting.md
+      - Python applications: how-to/python-applications.md
+      - Node.js applications: how-to/nodejs-applications.md
+      - Java applications: how-to/java-applications.md
+      - Moving from Redis and Celery: how-to/moving-from-redis-and-celery.md
       - Run queue workers: how-to/queue-workers.md
       - Handle a queue incident: how-to/queue-incidents.md
       - Use the CLI in scripts: how-to/scripting.md
