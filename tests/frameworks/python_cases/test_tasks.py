@@ -5,6 +5,7 @@ import dataclasses
 import random
 import sys
 import threading
+import uuid
 from datetime import datetime, timedelta, timezone
 
 import pytest
@@ -49,6 +50,8 @@ def test_invalid_calls_and_definitions(queue):
     for error, args in [(TypeError, []), (TypeError, [object()]), (ValueError, [float("nan")]), (coterie.Limit, ["x" * (1 << 20)])]:
         with pytest.raises(error):
             single.enqueue(*args)
+    with pytest.raises(TypeError, match="task test_tasks.echo: .*UUID.* to strings"):
+        echo.enqueue(uuid.uuid4())
     for options in [{"retries": -1}, {"backoff": -1}, {"retry_on": [OSError]}, {"zone": "UTC"}, {"cron": "* * * * *", "every": 1}, {"name": echo.name}]:
         with pytest.raises(coterie.BadArgument):
             task(**options)(lambda: None)
@@ -169,6 +172,55 @@ def test_an_interval_fires_repeatedly(client, queue):
     with TaskWorker(queue):
         until(lambda: len(calls) >= 2)
     client.jobs.remove(f"{queue}/frequent")
+
+
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_only_the_newest_missed_time_is_caught_up(client, queue, is_paused):
+    calls, job = [], f"{queue}/missed.{queue}"
+    task(queue=queue, name=f"missed.{queue}", every=86400)(lambda: calls.append(None))
+    client.jobs.put(job, runner=queue, every=86400, on_failure=job)
+    with client.jobs.runner(queue) as runner:
+        for _ in range(3):
+            client.jobs.run(job)
+            runner.take(PATIENCE).reject("missed")
+    if is_paused:
+        client.jobs.pause(job)
+    notifications = [one.id for one in client.jobs.all(runner=job)]
+    with TaskWorker(queue) as worker:
+        until(lambda: all(any(run.outcome == "success" for run in client.jobs.history(id)) for id in notifications))
+        worker.wait_until_idle(PATIENCE)
+    assert (len(notifications), len(calls), client.jobs.get(job).on_failure) == (3, 0 if is_paused else 1, job)
+
+
+@pytest.mark.long
+def test_a_time_without_workers_runs_when_one_returns(client, queue):
+    calls, job = [], f"{queue}/nightly"
+    due = datetime.now(timezone.utc) + timedelta(seconds=20)
+    task(queue=queue, name="nightly", cron=f"{due.second} {due.minute} {due.hour} * * ?")(lambda: calls.append(None))
+    with TaskWorker(queue):
+        pass
+    until(lambda: client.jobs.history(job))  # The cluster waits for a runner for a minute.
+    assert client.jobs.history(job)[0].outcome == "unavailable"
+    with TaskWorker(queue):
+        until(lambda: calls)
+
+
+def test_waiting_until_idle_follows_tasks_across_queues(queue):
+    calls, queues, released = [], [queue, f"{queue}-other"], threading.Event()
+
+    @task(queue=queue)
+    def bounce(count):
+        released.wait(PATIENCE)
+        calls.append(count)
+        bounce.using(queue=queues[count % 2], delay=3600 if count == 9 else None).enqueue(count + 1)
+
+    with TaskWorker(queues) as worker:
+        bounce.enqueue(0)
+        with pytest.raises(coterie.Timeout, match=queue):
+            worker.wait_until_idle(0)
+        released.set()
+        worker.wait_until_idle(PATIENCE)
+        assert calls == list(range(10))
 
 
 def test_fuzzed_entries(queue):

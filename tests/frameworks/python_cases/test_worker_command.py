@@ -5,7 +5,7 @@ import signal
 import pytest
 
 from coterie.tasks import TaskResult, TaskWorker, _definition
-from shop.tasks import has_fresh_connection, read_line, terminate_child, work_until_stopped
+from shop.tasks import has_fresh_connection, has_fresh_connection_in_coroutine, read_line, terminate_child, work_until_stopped
 from support import PATIENCE, read_until, until
 
 
@@ -60,6 +60,15 @@ def test_a_script_can_enqueue_its_own_task(python, start_worker, queue, tmp_path
     assert TaskResult(read_until(python(tmp_path / "script.py"), queue).strip()).get(PATIENCE) == 42
 
 
+def test_the_log_level_overrides_that_of_the_application(start_worker, queue, tmp_path):
+    (tmp_path / "quiet.py").write_text("import logging; logging.basicConfig(level='ERROR', format='own: %(message)s')")
+    worker = start_worker("quiet", "--log-level=info", cwd=tmp_path)
+    print(file=worker.stdin, flush=True)
+    read_line.using(queue=queue).enqueue().get(PATIENCE)
+    worker.terminate()
+    assert "own: task shop.tasks.read_line" in worker.communicate(timeout=PATIENCE)[0]
+
+
 @pytest.mark.parametrize("args, status, text", [
     (["shop/tasks.py"], 2, "cannot find the module"), (["shop"], 1, "no tasks are defined"), (["shop.tasks", "--concurrency=0"], 1, "invalid concurrency")])
 def test_usage_errors(python, args, status, text):
@@ -71,8 +80,8 @@ def test_usage_errors(python, args, status, text):
 def test_the_django_command_discovers_tasks_and_recycles_connections(django_project, python, queue):
     worker = python("-m", "django", "coterie_worker", "--settings=shop.settings", "--queue", queue, "--concurrency=1")
     read_until(worker, "ready for tasks")
-    for _ in range(2):
-        result = has_fresh_connection.using(queue=queue).enqueue()
+    for function in [has_fresh_connection, has_fresh_connection_in_coroutine] * 2:
+        result = function.using(queue=queue).enqueue()
         assert result.get(PATIENCE) is True and result.status().worker.startswith("shop/")
     worker.terminate()
     assert worker.wait(PATIENCE) == 0

@@ -40,3 +40,10 @@ def has_fresh_connection():
     was_closed = connection.connection is None
     connection.ensure_connection()
     return was_closed
+
+
+@task
+async def has_fresh_connection_in_coroutine():
+    from asgiref.sync import sync_to_async
+    assert current_task()
+    return await sync_to_async(has_fresh_connection)()

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from importlib import import_module
-from typing import Any
+from typing import Any, Coroutine
 
 import django
+from asgiref.sync import async_to_sync
 from django import db
 from django.apps import apps
 from django.utils.module_loading import module_has_submodule
@@ -40,6 +41,12 @@ class DjangoWorker(TaskWorker):
         if _HAS_DJANGO_TASKS and "django" in message:
             return find_handler(name, message)
         return super()._find_handler(name, message)
+
+    def _run_coroutine(self, coroutine: Coroutine[Any, Any, object]) -> object:
+        async def run() -> object:
+            return await coroutine
+        # Unlike asyncio.run, this runs ORM calls in this thread, whose connections are recycled.
+        return async_to_sync(run)()
 
     def _execute(self, delivery: Task) -> None:
         db.reset_queries()

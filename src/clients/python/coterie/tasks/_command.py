@@ -25,8 +25,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--concurrency", type=int, default=DEFAULT_CONCURRENCY, metavar="N",
                         help="Run this many tasks of each queue at once. Default: %(default)s.")
     parser.add_argument("--log-level", choices=("debug", "info", "warning", "error"),
-                        default="info", help="Log at this level and above, unless the application "
-                        "configures logging. Default: %(default)s.")
+                        help="Log at this level and above. If the application configures logging, "
+                        "this affects only coterie's messages. Default: its level, or else info.")
 
 
 def run(worker_class: type[TaskWorker], options: Mapping[str, Any]) -> None:
@@ -34,8 +34,11 @@ def run(worker_class: type[TaskWorker], options: Mapping[str, Any]) -> None:
     for module in options["modules"]:
         importlib.import_module(module)
     worker = worker_class(options["queue"], concurrency=options["concurrency"])
+    level = options["log_level"] and options["log_level"].upper()
+    if level:
+        logging.getLogger("coterie").setLevel(level)
     if not log.hasHandlers():
-        logging.basicConfig(level=options["log_level"].upper(),
+        logging.basicConfig(level=level or "INFO",
                             format="%(asctime)s %(levelname)s %(name)s: %(message)s")
 
     def on_signal(number: int, frame: object) -> None:

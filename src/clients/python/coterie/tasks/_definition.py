@@ -10,7 +10,7 @@ import os
 import sys
 import time
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Callable, Generic, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generic, TypeVar, overload
 
 from .. import BadArgument
 from .._shared import cluster
@@ -45,7 +45,7 @@ class TaskFunction(Generic[P, R]):
         self._function = function
         # Another decorator may supply arguments, so only the outermost signature is binding.
         self._signature = inspect.signature(function, follow_wrapped=False)
-        self._handler = Handler(self._run, policy)
+        self._policy = policy
         self._schedule = schedule
         self._entry_options = entry_options
         self._at: datetime | None = None
@@ -63,7 +63,11 @@ class TaskFunction(Generic[P, R]):
         options = self._entry_options
         if self._at:
             options = {**options, "delay": max(self._at.timestamp() - time.time(), 0)}
-        message = to_json({"args": args, "kwargs": kwargs})
+        try:
+            message = to_json({"args": args, "kwargs": kwargs})
+        except TypeError as error:
+            raise TypeError(f"invalid arguments for task {self.name}: {error}; convert UUIDs, "
+                            "decimals and dates to strings, and pass a model's id") from None
         entry = cluster().queue(self.queue).add(message, type=self.name, **options)
         return TaskResult(f"{self.queue}:{entry}")
 
@@ -95,9 +99,11 @@ class TaskFunction(Generic[P, R]):
         except TypeError as error:
             raise TypeError(f"invalid arguments for task {self.name}: {error}") from None
 
-    def _run(self, context: TaskContext, message: dict[str, Any]) -> object:
-        value = self._function(*message["args"], **message["kwargs"])
-        return asyncio.run(value) if inspect.iscoroutine(value) else value
+    def _handler(self, run_coroutine: Callable[[Coroutine[Any, Any, object]], object]) -> Handler:
+        def call(context: TaskContext, message: dict[str, Any]) -> object:
+            value = self._function(*message["args"], **message["kwargs"])
+            return run_coroutine(value) if inspect.iscoroutine(value) else value
+        return Handler(call, self._policy)
 
 
 @overload

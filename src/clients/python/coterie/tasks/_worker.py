@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
 import functools
 import hashlib
 import threading
-from typing import Any, Callable, Iterable, TypeVar
+import time
+from datetime import datetime
+from typing import Any, Callable, Coroutine, Iterable, TypeVar
 
-from .. import BadArgument, LockLost, Run, Task, Work, Worker
+from .. import BadArgument, LockLost, Run, Task, Timeout, Work, Worker
 from .._shared import cluster
 from ._definition import TaskFunction, registry
 from ._entries import prepare_queue
@@ -16,6 +19,8 @@ from ._execution import Handler, execute, log
 W = TypeVar("W", bound=Work)
 
 DEFAULT_CONCURRENCY = 4
+_CATCH_UP = 24 * 3600
+_IDLE_POLL_INTERVAL = 0.02
 
 
 class TaskWorker:
@@ -77,11 +82,33 @@ class TaskWorker:
         if failure:
             raise failure
 
+    def wait_until_idle(self, timeout: float = 60) -> None:
+        """Blocks until no task in the worker's queues is ready or running. It is meant for tests.
+
+        It does not wait for delays or retry backoffs. Raises Timeout after `timeout` seconds.
+        """
+        deadline, earlier_totals = time.monotonic() + timeout, None
+        while True:
+            queues = [cluster().queue(name).info() for name in self.queues]
+            busy = [queue.name for queue in queues if queue.due or queue.taken]
+            # A task may have added another to a queue that was already read, so read them twice.
+            totals = None if busy else [queue.totals for queue in queues]
+            if totals and totals == earlier_totals:
+                return
+            if (busy or earlier_totals) and time.monotonic() >= deadline:
+                raise Timeout(f"these queues still have tasks after {timeout} s: "
+                              f"{', '.join(busy or self.queues)}")
+            earlier_totals = totals
+            time.sleep(_IDLE_POLL_INTERVAL)
+
     def _default_queues(self) -> set[str]:
         return {function.queue for function in registry.values()}
 
     def _find_handler(self, name: str, message: dict[str, Any]) -> Handler | None:
-        return registry[name]._handler if name in registry else None
+        return registry[name]._handler(self._run_coroutine) if name in registry else None
+
+    def _run_coroutine(self, coroutine: Coroutine[Any, Any, object]) -> object:
+        return asyncio.run(coroutine)
 
     def _execute(self, delivery: Task) -> None:
         try:
@@ -93,8 +120,9 @@ class TaskWorker:
         # Each schedule has its own runner, so it stops firing once no worker's code declares it.
         jobs, name = cluster().jobs, f"{function.queue}/{function.name}"
         try:
+            # A run waits only a minute for a worker, but its failure notification waits a day.
             jobs.put(name, runner=name, rerun_if_lost=True, retries=5, retry_pause=5,
-                     on_overlap="allow", **function._schedule)
+                     on_overlap="allow", on_failure=name, catch_up=_CATCH_UP, **function._schedule)
         except BadArgument as error:
             raise BadArgument(f"cannot schedule {function.name}: {error}", error.problem) from None
         self._start(jobs.runner(name), functools.partial(_enqueue_run, function), 1)
@@ -125,5 +153,24 @@ class TaskWorker:
 
 def _enqueue_run(function: TaskFunction[..., Any], run: Run) -> None:
     """The key deduplicates a repeated run, and the group keeps the tasks from overlapping."""
-    key = hashlib.sha256(f"{run.job} {run.scheduled.isoformat()}".encode()).hexdigest()
+    job, scheduled = run.job, _unix_ms(run.scheduled)
+    if run.params:  # Only a failure notification has parameters.
+        job, scheduled = run.params["job"], run.params["scheduled"]
+        if not _should_catch_up(job, scheduled):
+            run.done("skipped: the job has a later run, is paused or was removed")
+            return
+        log.warning("task %s missed its scheduled time, and is enqueued now", function.name)
+    key = hashlib.sha256(f"{job} {scheduled}".encode()).hexdigest()
     run.done(f"enqueued {function.using(key=key, group=function.name).enqueue().id}")
+
+
+def _should_catch_up(name: str, scheduled: int) -> bool:
+    jobs = cluster().jobs
+    job = jobs.get(name)
+    if job is None or job.paused:
+        return False
+    return all(_unix_ms(run.scheduled) <= scheduled for run in jobs.history(name))
+
+
+def _unix_ms(moment: datetime) -> int:
+    return round(moment.timestamp() * 1000)
