@@ -1,6 +1,7 @@
 """Concurrent adds share requests, but each keeps its own outcome. The node is a mock."""
 
 import asyncio
+import enum
 import time
 
 import coterie
@@ -39,18 +40,42 @@ def ids(futures):
 def case_a_batch_keeps_the_order_options_and_keys_of_its_adds(folder):
     with SessionNode(folder) as node:
         calls = start(node, dict(message="ä", traceparent=TRACE, priority=0),
-                      dict(message=b"\xff", group="g", delay=1), dict(message="c", key="C"),
-                      dict(message="d", key="D"), "e", dict(message="f", key="\n"))
-        sent = node.next("POST queues").respond(committed=1, ids=[1, 2])
-        equal((sent.sequence, sent.headers["Traceparent"]), ("1 0 0 automatic", None))
-        equal(sent.json["entries"], [
+                      dict(message="c", key="C"), dict(message=b"\xff", group="g", delay=1),
+                      dict(message="d", key="D"), dict(message="f", key="\n"))
+        automatic, explicit = sorted((node.next("POST queues") for _ in range(2)),
+                                     key=lambda sent: sent.sequence)
+        equal((automatic.sequence, automatic.headers["Traceparent"]), ("1 0 0 automatic", None))
+        equal(automatic.respond(committed=1, ids=[1, 2]).json["entries"], [
             {"message": "ä", "traceparent": TRACE, "priority": 0},
             {"message": "ff", "binary": True, "group": "g", "delay_ms": 1000}])
-        sent = expect(node, "c", "d").respond(committed=2, ids=[9, 3])
-        equal((sent.sequence, [one["key"] for one in sent.json["entries"]]), ("2 1 0", ["C", "D"]))
-        expect(node, "e").respond(committed=3, ids=[4])
+        equal(explicit.sequence, "2 0 0")
+        equal(explicit.respond(committed=2, ids=[9, 3]).json["entries"],
+              [{"message": "c", "key": "C"}, {"message": "d", "key": "D"}])
         raises(coterie.BadArgument, calls.pop().result, PATIENCE)
-        equal(ids(calls), [1, 2, 9, 3, 4])
+        equal(ids(calls), [1, 9, 2, 3])
+
+
+def case_a_full_queue_splits_a_batch_and_only_a_single_add_waits_for_room(folder):
+    with SessionNode(folder) as node:
+        calls = start(node, "a", "b")
+        expect(node, "a", "b").respond(429, committed=1, code="limit", retry_after=0)
+        expect(node, "a").respond(committed=2, ids=[1])
+        expect(node, "b").respond(429, committed=3, code="limit", retry_after=0)
+        expect(node, "b").respond(committed=4, ids=[2])
+        equal(ids(calls), [1, 2])
+
+
+def case_an_enum_has_the_same_text_alone_and_in_a_batch(folder):
+    member = enum.Enum("Kind", {"MAIL": "mail"}, type=str).MAIL
+    entry = dict(message="a", type=member, group=member, key=member)
+    with SessionNode(folder) as node:
+        calls = start(node, entry)
+        alone = expect(node, "a").respond(committed=1, ids=[1])
+        calls += start(node, entry, entry)
+        equal(expect(node, "a", "a").respond(committed=2, ids=[1, 1]).json["entries"][0],
+              dict(message="a", type=alone.query["type"], group=alone.query["group"],
+                   key=alone.headers["Idempotency-Key"]))
+        ids(calls)
 
 
 def case_a_batch_is_bounded_in_entries_and_bytes(folder):
@@ -88,7 +113,7 @@ def case_cancellations_and_deadlines_affect_only_their_own_add(folder):
         a, b = start(node, "a", "b")
         sent = expect(node, "a", "b")
         c, d, e = start(node, "c", "d", "e")
-        waiting = node.cluster._inner._client.adds._waiting["q"]
+        [waiting] = node.cluster._inner._client.adds._waiting.values()
         until(lambda: len(waiting) == 3)
         list(waiting)[1].deadline = time.monotonic()
         a.cancel()
@@ -105,7 +130,7 @@ def case_cancellations_and_deadlines_affect_only_their_own_add(folder):
 
 def case_closing_distinguishes_sent_adds_from_unsent_ones(folder):
     with SessionNode(folder) as node:
-        *calls, unsent = start(node, "a", "b", dict(message="c", key="C"))
+        *calls, unsent = start(node, "a", "b", "c" * adds.MAX_BATCH_BYTES)
         key = expect(node, "a", "b").headers["Idempotency-Key"]
         node.is_ending = True
         node.cluster.close()

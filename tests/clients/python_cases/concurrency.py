@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import gc
 import itertools
 import signal
 import sys
@@ -39,6 +40,7 @@ def case_an_interrupt_at_any_line_of_a_direct_write_leaves_the_client_usable(nod
             raise KeyboardInterrupt
         return interrupt
 
+    gc.collect()  # The finalizer of an earlier case's client would swallow an interrupt.
     with nodes.connect() as cluster, warnings.catch_warnings():
         warnings.filterwarnings("ignore", "coroutine .* was never awaited")
         cluster.values.put("interrupted", "")
@@ -81,11 +83,15 @@ def case_invalid_duplicate_and_excess_entries_do_not_fail_their_batch(nodes):
             queue = cluster.queue("batched")
             await queue.configure(coterie.QueueOptions(most_entries=4))
             first, same = await asyncio.gather(queue.add("a", key="k"), queue.add("x", key="k"))
-            outcomes = await asyncio.gather(
+            *calls, excess = map(asyncio.create_task, (
                 queue.add("b"), queue.add("x", priority=10), queue.add("c", group=7),
-                queue.add("d"), queue.add("x"), return_exceptions=True)
+                queue.add("d"), queue.add("e")))
+            outcomes = await asyncio.gather(*calls, return_exceptions=True)
             equal([same, *(one if isinstance(one, int) else one.code for one in outcomes)],
-                  [first, first + 1, "bad_argument", first + 2, first + 3, "limit"])
+                  [first, first + 1, "bad_argument", first + 2, first + 3])
+            assert not excess.done()
+            await queue.remove(first)
+            equal(await excess, first + 4)
     asyncio.run(main())
 
 

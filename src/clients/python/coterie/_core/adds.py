@@ -8,11 +8,11 @@ import json
 import time
 from collections import OrderedDict
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from ..errors import Error, Indeterminate, Unavailable
 from .http import Request, check_key, key_or_new
-from .retries import passes
+from .retries import Tries, passes
 from .shapes import Json, as_text
 
 if TYPE_CHECKING:
@@ -32,16 +32,13 @@ class _Add:
         self.doubt: Indeterminate | None = None  # An earlier batch may have added the entry.
         self.obstacle: Error | None = None  # The temporary error of an earlier batch.
 
-    def key_kind(self) -> tuple[bool, bool]:
-        """Automatic, explicit and missing keys cannot share a request."""
-        return self.request.is_key_automatic, bool(self.request.key)
-
     def entry(self) -> Json:
+        """Converts options to the same text as `Request.encoded`. For enums, JSON would differ."""
         request = self.request
-        members: Json = {**request.query, "key": request.key or None,
+        members: Json = {**request.query, "key": f"{request.key}" if request.key else None,
                          "traceparent": request.headers.get("Traceparent")}
-        entry = {name: value for name, value in members.items()
-                 if value is not None and value is not False}
+        entry = {name: value if isinstance(value, int) else as_text(value)
+                 for name, value in members.items() if value is not None and value is not False}
         entry["message"] = request.body.hex() if "binary" in entry else request.body.decode()
         return entry
 
@@ -63,47 +60,56 @@ class _Add:
                 self.fail(error)
 
 
+class _Lane(NamedTuple):
+    """The adds that can share a request. Automatic, explicit and missing keys cannot be mixed."""
+
+    queue: str
+    has_automatic_keys: bool
+    has_explicit_keys: bool
+
+
 class Adds:
-    """Keeps one request in flight for each queue, which preserves the order of the calls."""
+    """Keeps one request in flight for each lane, which preserves the order of its calls."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._waiting: dict[str, OrderedDict[_Add, None]] = {}
-        self._sending: dict[str, tuple[list[_Add], asyncio.Task[None]]] = {}
+        self._waiting: dict[_Lane, OrderedDict[_Add, None]] = {}
+        self._sending: dict[_Lane, tuple[list[_Add], asyncio.Task[None]]] = {}
 
     async def add(self, request: Request) -> int:
         """Returns the id of the request's entry."""
         self._client.check_open()
         if request.key:
             check_key(request.key)
-        queue, add = as_text(request.name), _Add(request, self._client.timeout)
-        if queue not in self._waiting:
-            self._waiting[queue] = OrderedDict()
-            asyncio.get_running_loop().call_soon(self._start_batch, queue)
-        self._waiting[queue][add] = None
+        lane = _Lane(as_text(request.name), request.is_key_automatic, bool(request.key))
+        add = _Add(request, self._client.timeout)
+        if lane not in self._waiting:
+            self._waiting[lane] = OrderedDict()
+            asyncio.get_running_loop().call_soon(self._start_batch, lane)
+        self._waiting[lane][add] = None
         try:
             return await add.outcome
         except asyncio.CancelledError:
-            if queue in self._sending:
-                self._waiting[queue].pop(add, None)
-                batch, task = self._sending[queue]
+            if lane in self._sending:
+                self._waiting[lane].pop(add, None)
+                batch, task = self._sending[lane]
                 if all(one.outcome.done() for one in batch):
                     task.cancel()
             raise
 
-    def _start_batch(self, queue: str) -> None:
+    def _start_batch(self, lane: _Lane) -> None:
         def on_done(_: object) -> None:
-            for add in self._sending.pop(queue)[0]:
+            for add in self._sending.pop(lane)[0]:
                 add.outcome.cancel()  # An outcome is missing only if the task was cancelled.
-            self._start_batch(queue)
+            self._start_batch(lane)
 
-        if batch := _take_batch(self._waiting[queue]):
+        if batch := _take_batch(self._waiting[lane]):
             # Closing the client must not cancel this task, which reports what may have been added.
             task = asyncio.ensure_future(self._send(batch))
             task.add_done_callback(on_done)
-            self._sending[queue] = batch, task
+            self._sending[lane] = batch, task
         else:
-            del self._waiting[queue]
+            del self._waiting[lane]
 
     async def _send(self, batch: list[_Add]) -> None:
         """Gives each add its outcome. A failed batch is halved until each error has one owner."""
@@ -115,9 +121,11 @@ class Adds:
         if not batch:
             return
         key = key_or_new(None)
+        # A queue that is too full for the batch may have room for a part of it.
+        tries = Tries(self._client, batch[0].deadline - now, urgent=True,
+                      retries_limits=len(batch) == 1)
         try:
-            reply = await self._client.sessions.write(_request_for(batch, key),
-                                                      timeout=batch[0].deadline - now)
+            reply = await self._client.sessions.write(_request_for(batch, key), tries=tries)
             for index, add in enumerate(batch):
                 if not add.outcome.done():
                     add.outcome.set_result(int(reply.json["ids"][index]))
@@ -139,7 +147,7 @@ def _take_batch(waiting: OrderedDict[_Add, None]) -> list[_Add]:
         add = next(iter(waiting))
         if not add.outcome.done():
             size += len(add.request.body)
-            if batch and (size > MAX_BATCH_BYTES or add.key_kind() != batch[0].key_kind()):
+            if batch and size > MAX_BATCH_BYTES:
                 break
             batch.append(add)
         del waiting[add]
@@ -151,7 +159,7 @@ def _request_for(batch: list[_Add], key: str) -> Request:
     first = batch[0].request
     if len(batch) == 1:
         return replace(first, key=key) if first.is_key_automatic else first
-    body = json.dumps({"entries": [add.entry() for add in batch]}, default=as_text).encode()
+    body = json.dumps({"entries": [add.entry() for add in batch]}).encode()
     return Request("POST", "queues", first.name, {"batch": True}, body,
                    key=key if first.key or first.is_key_automatic else None,
                    is_key_automatic=first.is_key_automatic)

@@ -52,11 +52,12 @@ class Tries:
     """
 
     def __init__(self, client: Client, timeout: float, *, urgent: bool = False,
-                 refusal_deadline: float = math.inf) -> None:
+                 refusal_deadline: float = math.inf, retries_limits: bool = True) -> None:
         self._client = client
         self._end = time.monotonic() + timeout
         self._is_urgent = urgent
         self._refusal_deadline = refusal_deadline
+        self._retries_limits = retries_limits
         self._longest = 0.02
         self._untrusted: set[Node] = set()
         self._failures = 0
@@ -77,6 +78,8 @@ class Tries:
         """Raises the error when there is to be no further attempt."""
         await self._client.move_to_loop()
         self._client.check_open()
+        if isinstance(error, Limit) and not self._retries_limits:
+            raise error
         if error.code != "session_ended":
             self._client.avoid(node)
         now = time.monotonic()

@@ -125,9 +125,9 @@ class Sessions:
         self.lifecycle.observe(session)
 
     async def write(self, request: Request, feature: str | None = None, *,
-                    timeout: float | None = None) -> Reply:
+                    tries: Tries | None = None) -> Reply:
         """Executes a write exactly once. It needs no session unless `feature` names a reason."""
-        tries = Tries(self._client, timeout or self._client.timeout, urgent=True)
+        tries = tries or Tries(self._client, self._client.timeout, urgent=True)
         if len(request.body) > MAX_DIRECT_BODY:
             await self._client.move_to_loop()
         doubt: Indeterminate | None = None

@@ -48,7 +48,8 @@ class Queue(Service):
         `handler_timeout` replaces the queue's handler timeout. `traceparent` is a W3C trace context
         to pass to the worker; an invalid one is ignored.
 
-        Concurrent calls share requests, but keep their order and their own outcomes.
+        Concurrent calls share requests, but keep their own outcomes. Calls with the same kind of
+        key (generated, explicit or none) also keep their order.
         """
         body, trace = as_bytes(message), valid_traceparent(traceparent)
         query = {"type": type, "group": group, "priority": priority, "delay_ms": ms(delay),
