@@ -1,7 +1,8 @@
 // The client's HTTP layer: the response parser, and the reuse of connections.
 import assert from "node:assert/strict";
+import dns from "node:dns";
 import { once } from "node:events";
-import { createServer } from "node:net";
+import net from "node:net";
 
 import { ResponseParser } from "../node_modules/coterie/dist/response-parser.js";
 import { eventually, finish, open, test } from "./harness.js";
@@ -33,16 +34,18 @@ function parse(text, nextSize = () => text.length) {
 }
 
 /** Returns a client of a server that calls `respond` with the socket of each request. */
-async function serve(use, respond) {
+async function serve(use, respond, host = "127.0.0.1") {
   const sockets = [];
-  const server = createServer((socket) => socket.on("error", () => {}).on("data", (request) => {
-    if (request.includes("/v1/status")) return socket.write(sized("{}"));
-    sockets.push(socket);
-    respond(socket);
-  }));
+  const server = net.createServer((socket) => {
+    socket.unref().on("error", () => {}).on("data", (request) => {
+      if (request.includes("/v1/status")) return socket.write(sized("{}"));
+      sockets.push(socket);
+      respond(socket);
+    });
+  });
   await once(server.listen(0, "127.0.0.1"), "listening");
   use({ [Symbol.asyncDispose]: () => server.close() });
-  const { values } = use(await open(`http://127.0.0.1:${server.address().port}`));
+  const { values } = use(await open(`http://${host}:${server.address().port}`));
   return { sockets, values };
 }
 
@@ -85,6 +88,23 @@ await test("a connection is reused only if its response allows that", async (use
     for (let i = 0; i < 2; ++i) await values.put("k", "");
     assert.equal(new Set(sockets).size, connections, response);
   }
+});
+
+await test("an idle connection to a host's second address lets the process exit", async (use) => {
+  const [{ lookup }, selectsFamily] = [dns, net.getDefaultAutoSelectFamily()];
+  use({
+    [Symbol.asyncDispose]() {
+      dns.lookup = lookup;
+      net.setDefaultAutoSelectFamily(selectsFamily);
+    },
+  });
+  // This is the usual result for localhost. The server listens only on the second address.
+  const addresses = [{ address: "::1", family: 6 }, { address: "127.0.0.1", family: 4 }];
+  dns.lookup = (host, options, done) =>
+    host === "localhost" ? process.nextTick(done, null, addresses) : lookup(host, options, done);
+  net.setDefaultAutoSelectFamily(true);
+  await serve(use, assert.fail, "localhost");
+  assert(!process.getActiveResourcesInfo().includes("TCPSocketWrap"));
 });
 
 await test("a truncated response is not a success", async (use) => {

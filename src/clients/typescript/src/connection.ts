@@ -70,8 +70,10 @@ export class Connection implements ResponseSink {
 
   /** Only a stream keeps the process alive. Otherwise, that is left to the caller's timer. */
   constructor(socket: Socket, pool: Pool) {
-    this.#socket = socket.unref().setNoDelay().setKeepAlive(true, 1_000);
+    this.#socket = socket.setNoDelay().setKeepAlive(true, 1_000);
     this.#pool = pool;
+    // Node.js forgets an earlier `unref` when it tries the next address of a host.
+    socket.once("connect", () => socket.unref());
     socket.on("data", (bytes: Buffer) => { this.#receive(bytes); });
     socket.on("error", (error) => { this.close(error); });
     socket.on("end", () => {
