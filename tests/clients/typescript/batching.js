@@ -37,9 +37,11 @@ await test("concurrent adds keep their order, ids, keys, traces and errors", asy
   assert.deepEqual(range(40).filter((i) => typeof ids[i] === "string"), invalid);
   assert.equal(ids[21], ids[20]);
   const entries = await all(cluster.queue("batched").entries());
+  const [keyed] = entries.splice(entries.findIndex(({ id }) => id === ids[20]), 1);
+  assert.equal(keyed.message, "20");
   assert.deepEqual(
     entries.map((entry) => [entry.id, entry.message, entry.traceparent]),
-    range(40).filter((i) => i !== 21 && !invalid.includes(i))
+    range(40).filter((i) => !special[i]?.key && !invalid.includes(i))
       .map((i) => [ids[i], `${i}`, special[i]?.traceparent]));
 });
 
@@ -53,13 +55,27 @@ await test("an add that waits for room does not block the adds that fit", async 
   assert((await adds[1]) > (await adds[3]));
 });
 
-await test("batches are bounded, and do not mix own and generated keys", async (use) => {
+await test("batches are bounded in entries and in bytes", async (use) => {
   const { queue, requests } = await mockQueue(use, accept);
-  const ids = await Promise.all(range(1_005).map((i) =>
-    i < 1_002 ? queue.add(`${i}`) : queue.add(i + "é".repeat(200_000), { key: `k${i}` })));
-  assert.deepEqual(ids, range(1_005));
+  assert.deepEqual(await outcomes(range(1_002).map((i) => queue.add(`${i}`))), range(1_002));
+  const large = range(3).map((i) => queue.add(i + "é".repeat(200_000), { key: `k${i}` }));
+  assert.deepEqual(await outcomes(large), range(3));
   assert.deepEqual(requests().map(({ body, sequence }) => [body.entries.length, sequence]),
     [[1_000, "2 1 0 automatic"], [2, "3 2 0 automatic"], [2, "4 3 0"], [1, "5 4 0"]]);
+});
+
+await test("adds that alternate between own and generated keys form two batches", async (use) => {
+  const { queue, requests } = await mockQueue(use, accept);
+  const adds = range(6).map((i) => queue.add(`${i}`, i % 2 ? { key: `k${i}` } : {}));
+  assert.deepEqual(await outcomes(adds), range(6));
+  const batches = requests().map(({ body, sequence }) =>
+    [body.entries.map(({ message }) => message).join(), sequence.endsWith("automatic")]);
+  assert.deepEqual(batches.sort(), [["0,2,4", true], ["1,3,5", false]]);
+});
+
+await test("add ignores the index that Array.map passes as its options", async (use) => {
+  const { queue } = await mockQueue(use, accept);
+  assert.deepEqual(await Promise.all(["1", "2"].map(queue.add, queue)), [1, 2]);
 });
 
 await test("a caller can leave a batch, whose keys are then kept", async (use) => {
@@ -70,7 +86,7 @@ await test("a caller can leave a batch, whose keys are then kept", async (use) =
   const late = await queue.add("3", { timeoutMs: 1 }).catch((error) => error);
   const { key } = await node.pending(ADD);
   assert.deepEqual([late.code, late.key], ["indeterminate", `${key}/2`]);
-  await assert.rejects(queue.add("4", { timeoutMs: 1 }), { code: "timeout", repeat: "safe" });
+  await assert.rejects(queue.add("4", { timeoutMs: 1 }), { code: "unavailable", repeat: "safe" });
   const unsent = queue.add("5", { signal: stop.signal });
   stop.abort(new Error("enough"));
   await Promise.all([cancelled, unsent].map((call) => assert.rejects(call, /enough/)));
@@ -131,6 +147,19 @@ await test("a result does not wait for the previous result's commit", async (use
   node.routes[RESULTS] = commit;
   for (const call of node.seen(RESULTS)) call.cut();
   await node.publish(11);
+});
+
+await test("closing a worker replaces the long poll with short ones", async (use) => {
+  const POLL = "POST session/poll";
+  const node = await mockNode(use, { "PUT session/queues": (call) => call.reply({}, 10) });
+  const cluster = await node.connect();
+  const [worker] = await Promise.all(["a", "b"].map((name) => cluster.queue(name).work(() => {})));
+  await node.pending(POLL);
+  const closed = worker.close();
+  await eventually(() => node.seen(POLL).at(-1).body.wait_ms === 5);
+  assert.equal((await node.publish(9)).body.wait_ms, 5);
+  assert.equal((await node.publish(10)).body.wait_ms, 1_000);
+  await closed;
 });
 
 await finish();

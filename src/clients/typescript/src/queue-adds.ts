@@ -61,8 +61,9 @@ function indeterminate(key: string, cause: unknown): CoterieError {
 }
 
 /**
- * The pending adds to one queue. One request is in flight at a time, which keeps the entries in
- * call order. A failed batch fails no call: it is split until each error belongs to one entry.
+ * The pending adds to one queue that have the same kind of key. One request is in flight at a time,
+ * which keeps the entries in call order. A failed batch fails no call: it is split until each error
+ * belongs to one entry.
  */
 class Batcher {
   readonly #sessions: Sessions;
@@ -117,7 +118,7 @@ class Batcher {
     let bytes = 0;
     for (const call of this.#calls) {
       bytes += Buffer.byteLength(call.json);
-      // The cluster forgets generated keys early only if the request has no other keys.
+      // The entries of an ambiguous batch now have explicit keys, so they are retried separately.
       if (batch[0] && (bytes > MAX_BATCH_BYTES || !call.entry.key !== !batch[0].entry.key)) break;
       if (batch.push(call) >= this.#maxSize) break;
     }
@@ -194,10 +195,10 @@ class Batcher {
     this.#remove(call);
     const current = this.#current;
     if (current?.calls.delete(call) && current.calls.size === 0) current.scope.abort();
-    const message = "the add timed out while it waited for earlier adds to this queue";
+    const message = "the add timed out because no node confirmed the earlier adds to this queue";
     if (!(error instanceof Silence)) call.reject(error);
     else if (call.uncertainKey) call.reject(indeterminate(call.uncertainKey, error));
-    else call.reject(new CoterieError("timeout", message, { repeat: "safe" }));
+    else call.reject(new CoterieError("unavailable", message, { repeat: "safe" }));
   }
 
   #remove(call: Call): void {
@@ -221,10 +222,12 @@ export class QueueAdds {
 
   /** Adds one entry, and returns its id. */
   add(name: string, entry: EncodedEntry, options: CallOptions): Promise<number> {
-    let batcher = this.#batchers.get(name);
+    // The cluster forgets generated keys early only if the request has no other keys.
+    const lane = `${entry.key ? "own" : "generated"}/${name}`;
+    let batcher = this.#batchers.get(lane);
     if (!batcher) {
-      this.#batchers.set(name, (batcher = new Batcher(this.#sessions, name)));
-      void batcher.run(() => this.#batchers.delete(name));
+      this.#batchers.set(lane, (batcher = new Batcher(this.#sessions, name)));
+      void batcher.run(() => this.#batchers.delete(lane));
     }
     return batcher.add(entry, options);
   }

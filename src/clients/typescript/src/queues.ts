@@ -53,13 +53,14 @@ export class Queue {
    * Adds an entry and returns its id once it is durable. Throws a `CoterieError` with the code
    * `limit` if the queue is full.
    *
-   * With a session, concurrent calls share requests and add their entries in call order, unless the
-   * queue is full. Each call still succeeds or fails by itself.
+   * With a session, concurrent calls share requests, but each succeeds or fails by itself. Unless
+   * the queue is full, the calls with a `key` keep their order, and so do the calls without one.
    */
   async add(entry: Data | NewQueueEntry<Data>, options: AddOptions = {}): Promise<number> {
     warnUnknown("queue.add", options, [...CALL, ...ENTRY_FIELDS]);
     const own = entryOf(entry);
-    const given = ENTRY_FIELDS.filter((field) => own[field] !== undefined || field in options);
+    const given = ENTRY_FIELDS
+      .filter((field) => own[field] !== undefined || options[field] !== undefined);
     const fields = given.map((field) => [field, own[field] ?? options[field]] as const);
     const merged = fields.length > 0 ? entryOf({ ...own, ...Object.fromEntries(fields) }) : own;
     return this.#adds.add(this.name, encodeEntry(merged), options);

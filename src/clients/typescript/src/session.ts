@@ -13,6 +13,8 @@ import { fromJson, toJson, type Request } from "./wire.js";
 export const GRACE_MS = 1_000;
 /** Limits how long an unreachable cluster delays closing. The session then expires instead. */
 const CLOSE_MS = 5_000;
+/** How long a poll waits while a worker is closing. Zero would spin on a node that lags. */
+const DRAIN_WAIT_MS = 5;
 /** Renewals and polls depend on the TTL, and not on the client's time limit for calls. */
 const HEARTBEAT = { background: true, singleAttempt: true, timeoutMs: Infinity };
 
@@ -72,6 +74,10 @@ export class Session {
   #known: string[] = [];
   /** The index of the latest poll response that contained no work. */
   #drainedIndex = 0;
+  /** The highest index that `drainTo` was called with. */
+  #drainTarget = 0;
+  /** Cancels the current poll, if that is a long one. */
+  #longPoll: Scope | undefined;
   #watchers = 0;
   #isPolling = false;
   #closing: Promise<void> | undefined;
@@ -137,6 +143,9 @@ export class Session {
   async drainTo(index: number): Promise<void> {
     const isDrained = (): boolean => this.#drainedIndex >= index || this.ended.aborted;
     if (isDrained()) return;
+    // An unregistration does not wake a poll. The next poll repeats a cancelled one's deliveries.
+    this.#drainTarget = Math.max(this.#drainTarget, index);
+    this.#longPoll?.abort();
     // Other workers may put work into every response, so the caller waits only for a limited time.
     const drained = this.changed.until(isDrained).finally(this.watch());
     await within(drained, 2 * GRACE_MS).catch(ignore);
@@ -276,16 +285,24 @@ export class Session {
 
   async #keepPolling(): Promise<void> {
     this.#isPolling = true;
-    while (this.#watchers > 0) await this.#poll().catch(() => this.#backOff());
+    while (this.#watchers > 0) {
+      try {
+        await this.#poll();
+      } catch {
+        if (!this.#longPoll?.aborted) await this.#backOff();
+      }
+    }
     this.#isPolling = false;
   }
 
   async #poll(): Promise<void> {
-    const waitMs = Math.min(Math.floor(this.#grant.ttlMs / 8), 1_000);
+    const isDraining = this.#drainedIndex < this.#drainTarget;
+    this.#longPoll = isDraining ? undefined : new Scope();
+    const waitMs = isDraining ? DRAIN_WAIT_MS : Math.min(Math.floor(this.#grant.ttlMs / 8), 1_000);
     const body = toJson({ after: this.state.index, known: this.#known, waitMs });
     const response = await this.call<State & { work: Delivery[]; tickets: string[] }>(
       { method: "POST", path: "session/poll", body, waitMs },
-      HEARTBEAT,
+      { signal: this.#longPoll, ...HEARTBEAT },
     );
     this.#accept(response);
     this.#known = response.tickets;
