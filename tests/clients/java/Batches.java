@@ -108,6 +108,7 @@ final class Batches {
   static void run() throws Exception {
     grouping();
     failures();
+    test("the connections of a burst are closed before the other idle ones", Batches::burst);
     realNodes();
     test("concurrent adds are stored once and in order when their node is killed", Batches::killed);
     order("start a");
@@ -187,6 +188,16 @@ final class Batches {
       retries.get(1).reply(a -> a.refuse(400, "bad_argument", "no", ""));
       same(c.outcomes(), List.of(1L, 2L, "indeterminate"));
     });
+    scripted("a batch that may be committed keeps its number at a node's limit", (mock, c) -> {
+      c.add("a", "b", "c");
+      var calls = expect(mock, "a", "bc");
+      calls.get(0).commit(2, "{'ids':[1]}");
+      var batch = calls.get(1);
+      batch.expectRetryAfter(Mock.Asked::cut);
+      batch.expectRetryAfter(a -> a.refuse(429, "limit", "safe", "Retry-After: 1\r\n"));
+      batch.commit(3, "{'ids':[2,3]}");
+      same(c.outcomes(), List.of(1L, 2L, 3L));
+    });
     scripted("a batch whose success has no ids is not sent again", (mock, c) -> {
       c.add("a", "b", "c");
       expect(mock, "a", "bc").forEach(call -> call.commit(2, ""));
@@ -201,6 +212,24 @@ final class Batches {
         holds(List.of("unreachable", "timeout").containsAll(c.outcomes()));
       }
     });
+  }
+
+  private static void burst() throws Exception {
+    try (var mock = new Mock(); var client = mock.connect()) {
+      var queue = client.queue("q");
+      var calls = Stream.generate(() -> beside(() -> queue.add("m"))).limit(24).toList();
+      var requests = new ArrayList<Mock.Asked>();
+      while (requests.size() < calls.size()) {
+        requests.add(mock.next());
+      }
+      for (var request : requests) {
+        request.answer("{'ids':[1]}");
+      }
+      for (var call : calls) {
+        same(done(call), 1L);
+      }
+      eventually(() -> requests.stream().filter(asked -> asked.channel().isOpen()).count() == 16);
+    }
   }
 
   private static Map<Object, String> stored(WorkQueue queue) {

@@ -14,6 +14,9 @@ final class Pool {
   private static final int MOST_FOR_A_NODE = 256;
   /** Far below the node's two minutes, so that no request meets its close. */
   private static final long LONGEST_IDLE = TimeUnit.SECONDS.toNanos(30);
+  /** Idle connections count toward a node's limit, so those beyond this number are closed early. */
+  private static final int CORE_SIZE = 16;
+  private static final long SURPLUS_IDLE = TimeUnit.SECONDS.toNanos(1);
 
   private final Loop loop;
   private final Map<Address, Deque<Idle>> idle = new HashMap<>();
@@ -78,6 +81,6 @@ final class Pool {
     var one = new Idle(all, link);
     all.push(one);
     link.giveTo(one);
-    one.expiry.setIn(LONGEST_IDLE);
+    one.expiry.setIn(all.size() > CORE_SIZE ? SURPLUS_IDLE : LONGEST_IDLE);
   }
 }

@@ -94,7 +94,8 @@ public final class Write extends Retrier {
     ambiguous = failure.kind() == Failure.Kind.UNSURE || ambiguous && !failure.committed();
     if (failure.is("session_ended")) {
       session.lapse(failure.error());
-    } else if (request.shouldSplitAfter(failure)) {
+    } else if (!ambiguous && request.shouldSplitAfter(failure)) {
+      // An ambiguous write keeps its number, because a queue's keys may expire before a retry.
       fail(failure);
     } else if (failure.committed() && failure.is("limit") && failure.kind() == Failure.Kind.SAFE) {
       // The refusal is this number's outcome, so waiting out the limit requires another number.
