@@ -1,12 +1,14 @@
 # The image and the manifests of tools/packaging. The scripts name Debian's own Python, which has the modules of its packages.
 if is_variable('coterie_command')
+  containers_environment = {'COTERIE': coterie_command.full_path(), 'PYTHONPATH': meson.project_source_root() / 'tests/integration'}
   foreach script : ['pods.py', 'schema.py']
     test('containers_' + fs.stem(script), files(script),
       suite: 'integration',
-      env: {'COTERIE': coterie_command.full_path(), 'PYTHONPATH': meson.project_source_root() / 'tests/integration'},
+      env: containers_environment,
       depends: coterie_command,
       timeout: 900,
       priority: script == 'pods.py' ? 1 : 0,
     )
   endforeach
+  test('long_api_server', files('api_server.py'), suite: 'long', env: containers_environment, depends: coterie_command, timeout: 1800)
 endif

@@ -65,6 +65,8 @@ if scripts.length() > 0 and is_variable('coterie_command')
   if is_variable('pages')
     test('integration_installed', files('installed.py'), suite: 'integration', env: {'COTERIE': coterie_command.full_path()},
       depends: [coterie_command, libcoterie, pages], timeout: 600, priority: 1)
+    test('long_packages', files('packages.py'), suite: 'long', env: {'COTERIE': coterie_command.full_path()},
+      depends: [coterie_command, libcoterie, pages], timeout: 3600)
   endif
 endif
 
