@@ -99,6 +99,15 @@ def case_an_add_in_doubt_keeps_the_key_that_its_batch_gave_it(folder):
         equal(raises(coterie.Indeterminate, second.result, PATIENCE).key, key + "/1")
 
 
+def case_a_batch_in_doubt_keeps_its_sequence_number_at_an_overloaded_node(folder):
+    with SessionNode(folder) as node:
+        calls = start(node, "a", "b")
+        expect(node, "a", "b").drop()
+        expect(node, "a", "b").respond(429, code="limit", retry_after=0)
+        sent = expect(node, "a", "b").respond(committed=1, ids=[1, 2])
+        equal((sent.sequence, ids(calls)), ("1 0 0 automatic", [1, 2]))
+
+
 def case_adds_in_doubt_are_not_sent_again_without_keys(folder):
     with SessionNode(folder) as node:
         calls = start(node, *[dict(message="a", key="")] * 2)

@@ -74,11 +74,11 @@ class Tries:
         self._times_out_at = time.monotonic() + limit * NODE_SHARE
         return limit
 
-    async def after(self, node: Node, error: Error) -> None:
+    async def after(self, node: Node, error: Error, *, is_in_doubt: bool = False) -> None:
         """Raises the error when there is to be no further attempt."""
         await self._client.move_to_loop()
         self._client.check_open()
-        if isinstance(error, Limit) and not self._retries_limits:
+        if isinstance(error, Limit) and not self._retries_limits and not is_in_doubt:
             raise error
         if error.code != "session_ended":
             self._client.avoid(node)

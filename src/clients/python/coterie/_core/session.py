@@ -261,7 +261,7 @@ class Session:
                         raise
                     elif error.code == "passive" and not is_in_doubt:
                         raise  # Nodes can stay passive for hours, which must not block the window.
-                    await tries.after(node, error)
+                    await tries.after(node, error, is_in_doubt=is_in_doubt)
         except Error as error:
             if not isinstance(error, Indeterminate) and (is_committed(error) or not is_in_doubt):
                 raise
