@@ -130,7 +130,7 @@ void node::on_happening(const machine::happening& h) {
                            fmt::format("every member supports feature level {}: the cluster now uses it", x.level));
                    levels.on_level();
                    // A new single-node cluster, such as a test fixture, has nobody else to wait for.
-                   if (replica->machine().members().size() == 1) session.open_now();
+                   if (x.level == opt.level && replica->machine().members().size() == 1) session.open_now();
                  },
                  // Only followers of the event stream care about these: see report.cpp.
                  [](const machine::lock_freed&) {},
