@@ -324,7 +324,9 @@ class player:
                     self.rack.ask(n, ["--timeout", "2s", "journal", "append", "audit", "t", f"low {time.monotonic_ns()}"], judge)
 
             def judge(status, out, err):
-                if still():
+                if "no node answers" in err:  # The node has just been restarted, and does not listen yet.
+                    self.after(0.2, ask)
+                elif still():
                     self.report(f"{n} refuses data when its disk is nearly full", status != 0 and "nearly full" in err, (status, out, err))
 
             self.after(1.7, ask)
