@@ -38,8 +38,8 @@ struct std::hash<place> {
 };
 
 TEST_CASE("a value that is due is given as it is while a thread of the node loads it again") {
-  std::atomic<int> loads = 0;
-  std::atomic<bool> may_load = true;
+  static std::atomic<int> loads = 0;  // A refresh can outlive the case.
+  static std::atomic<bool> may_load = true;
   auto c = here().get<std::string, std::string>("refreshed",
                                                 [&](const std::string& k) {
                                                   may_load.wait(false);
@@ -56,7 +56,7 @@ TEST_CASE("a value that is due is given as it is while a thread of the node load
 }
 
 TEST_CASE("a single value is refreshed, too") {
-  std::atomic<int> loads = 0;
+  static std::atomic<int> loads = 0;
   auto r = here().reference<int>("one", [&] { return ++loads; }, {.refresh_after_write = 1ms});
   CHECK(eventually([&] { return *r.get() > 2; }));
   CHECK(eventually([&, before = loads.load()] { return r.visit(std::identity()) > before + 2; }));
