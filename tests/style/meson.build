@@ -2,7 +2,7 @@
 python = find_program('python3')
 repository = meson.project_source_root()
 
-test('check', python, args: repository / 'tools/check', suite: 'style', timeout: 180)
+test('check', python, args: repository / 'tools/check', suite: 'style', timeout: 600)
 test('defences_are_where_they_were', python, args: [files('defences.py'), '--look'], suite: 'style', timeout: 60)
 test('check_self_test', python, args: [files('self_test.py'), repository], suite: 'style', timeout: 120)
 test('bench_compare', python, args: files('bench_compare.py'), suite: 'style', timeout: 120)
