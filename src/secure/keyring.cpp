@@ -1,7 +1,6 @@
 #include "secure/keyring.hpp"
 
 #include <algorithm>
-#include <cctype>
 
 #include <sys/mman.h>
 
@@ -10,6 +9,7 @@
 #include <openssl/evp.h>
 #include <openssl/rand.h>
 
+#include "base/ascii.hpp"
 #include "base/assert.hpp"
 #include "secure/algorithms.hpp"
 #include "secure/derive.hpp"
@@ -20,7 +20,7 @@ namespace {
 
 int digit_of(char c) {
   if (c >= '0' && c <= '9') return c - '0';
-  const auto low = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  const auto low = ascii_lower(c);
   return low >= 'a' && low <= 'f' ? low - 'a' + 10 : -1;
 }
 
