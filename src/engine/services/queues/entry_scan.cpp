@@ -15,14 +15,18 @@ bool matches_card(const wire::entry_filter& f, const machine::entry_card& c) {
          (f.group.empty() || f.group == c.group);
 }
 
+/// The search text is in lower case.
 bool matches_text(const wire::entry_filter& f, const machine::entry_card& c, const machine::entry_text& t) {
   if (!f.type.empty() && f.type != t.type) return false;
   if (f.search.empty()) return true;
-  const auto needle = lowered(f.search);
   const auto fields = {&t.type, &t.message, &t.key, &c.group, &c.error, &c.details.worker};
-  return std::ranges::any_of(fields, [&](const auto* text) { return lowered(*text).find(needle) != needle.npos; });
+  return std::ranges::any_of(fields, [&](const auto* text) { return lowered(*text).find(f.search) != text->npos; });
 }
 }  // namespace
+
+entry_scan::entry_scan(query q, instant end_by) : query_(std::move(q)), end_by_(end_by), unread_(query_.filter.range) {
+  query_.filter.search = lowered(query_.filter.search);
+}
 
 wire::entry_range entry_scan::rest_from(std::uint64_t id) const {
   return query_.descending ? wire::entry_range{unread_.after, id + 1} : wire::entry_range{id - 1, unread_.before};

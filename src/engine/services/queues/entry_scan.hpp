@@ -35,7 +35,7 @@ class entry_scan {
   };
 
   /// The page ends early at about the time `end_by`, provided that it has covered any ids by then.
-  entry_scan(query q, instant end_by) : query_(std::move(q)), end_by_(end_by), unread_(query_.filter.range) {}
+  entry_scan(query, instant end_by);
 
   /// Returns the reads that it has started, or none if the page is complete. It must not be called while is_reading().
   std::vector<read_id> advance(context&, replica&);
