@@ -99,7 +99,7 @@ errand<entry_status> await_entry(const std::string& name, std::uint64_t id, ms t
 
 errand<bool> act_on_entry(const std::string& name, machine::entry_action action, std::uint64_t id) {
   return asking<bool>(wire::change_entries{name, action, {wire::entry_range::of(id)}},
-                      [](const wire::entries_changed& changed) { return changed.count != 0; });
+                      [](const wire::entries_changed& changed) { return !changed.ids.empty(); });
 }
 
 errand<std::uint64_t> act_on_entries(const std::string& name, machine::entry_action action, const entry_filter& filter,
@@ -115,7 +115,7 @@ errand<std::uint64_t> act_on_entries(const std::string& name, machine::entry_act
             page.error().message += fmt::format("; earlier commits of this call changed {} entries", count);
           return tl::unexpected(std::move(page.error()));
         }
-        count += page->count;
+        count += page->ids.size();
         if (page->rest.empty()) return result<std::uint64_t>(count);
         request.filter.range = page->rest;
         return wire::request(request);

@@ -53,7 +53,7 @@ answer queue::change(turn& t, queue_change& c) {
     if (card == nullptr && target.card && lanes_.is_still_filed(*target.card, c.seen)) card = &*target.card;
     if (card == nullptr && moved == 0) moved = target.id;
     if (card == nullptr || (moved != 0 && c.action == entry_action::retry)) return true;
-    if (card->place == entry_place::taken && card->details.fate == entry_fate::cancelled) return true;
+    if (card->place == entry_place::taken && (moved != 0 || card->details.fate == entry_fate::cancelled)) return true;
     return (bit_of(state_of(*card)) & c.states & states_for(c.action)) == 0;
   });
   // The store inserts consecutive keys faster, so the rows of the old lanes are erased before any new ones are written.
@@ -61,7 +61,9 @@ answer queue::change(turn& t, queue_change& c) {
   extracted.reserve(c.targets.size());
   // An entry changes up to four rows. The fifth share leaves room for the records that a save appends.
   t.data.reserve(5 * c.targets.size());
+  auto out = done(moved);
   for (auto& target : c.targets) {
+    out.ids.push_back(target.id);
     const auto* card = lanes_.find(target.id);
     if (card != nullptr && card->place == entry_place::taken)
       request_stop(t, target.id, entry_fate::cancelled);
@@ -71,7 +73,7 @@ answer queue::change(turn& t, queue_change& c) {
       extracted.push_back(std::move(*target.card));
   }
   for (auto& card : extracted) act_on(t, std::move(card), c.action);
-  return done(c.targets.size(), moved);
+  return out;
 }
 
 /// The card has left its lane.

@@ -264,9 +264,9 @@ struct entry_target {
   std::string key{};                 ///< The entry's idempotency key, if it is to be released.
 };
 
-/// Applies an action to each target that is in one of the states. The answer's value is their number, and its value2 is
-/// the first target that has moved since `seen` and must be read again, or 0. A retry stops there to preserve the
-/// order.
+/// Applies an action to each target that is in one of the states. The answer has their ids, and its value is the first
+/// target that has moved since `seen`, or 0. The caller reads again from there. A retry stops at that target to
+/// preserve the order. The other actions skip the active entries after it, which the caller would find a second time.
 struct queue_change {
   std::string queue;
   entry_action action = entry_action::retry;

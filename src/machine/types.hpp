@@ -401,7 +401,7 @@ struct answer {
   errc code{};
   std::uint64_t value = 0, value2 = 0;
   std::string text;                  ///< it failed: what happened, and what to do
-  std::vector<std::uint64_t> ids{};  ///< as of queue_add and step_kv
+  std::vector<std::uint64_t> ids{};  ///< See queue_add, queue_change and step_kv.
   bool ok() const { return code == errc{}; }
   friend bool operator==(const answer&, const answer&) = default;
 };

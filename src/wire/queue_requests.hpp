@@ -117,7 +117,7 @@ struct entry_page {
 };
 
 struct entries_changed {
-  std::uint64_t count = 0;
+  std::vector<std::uint64_t> ids{};
   entry_range rest{};
 };
 

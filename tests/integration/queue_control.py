@@ -7,6 +7,7 @@ import pathlib
 import pty
 import subprocess
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from api import door
@@ -97,6 +98,9 @@ def dead_letters(n: Node) -> None:
     same("retry --all lists the dead letters", n.json("queue retry hooks --all"), {"queue": "hooks", "retried": ids})
     n.reject_all("hooks")
     same("remove --dead-letters counts them", n.out("queue remove hooks --dead-letters"), "2 entries are removed\n")
+    ids = n.add("hooks t -", b"3\n4\n")
+    n.reject_all("hooks")
+    same("remove --dead-letters lists them in order", n.json("queue remove hooks --dead-letters"), {"queue": "hooks", "removed": ids})
     same("both leave delayed entries alone", n.json("queue show hooks")["later"], 1)
 
 
@@ -142,6 +146,14 @@ def bulk(n: Node) -> None:
         os.close(keyboard)
         os.close(terminal)
         same(f"a purge at a terminal is answered with {typed!r}", [done.returncode, n.entries("bulk")], [status, left])
+
+
+def concurrent_retries(n: Node) -> None:
+    ids = [number for kind in "abcd" * 4 for number in n.add(f"shared {kind} - --delay 1h", b"m\n" * 200)]
+    lines = [f"queue retry shared --all --state delayed {words}" for words in ("", "--type a", "--type b", "--type c")]
+    with ThreadPoolExecutor(len(lines)) as threads:
+        retried = sorted(number for output in threads.map(n.json, lines) for number in output["retried"])
+    check("each of several concurrent retries lists only the entries that it changed", retried == ids, f"{len(retried)} of {len(ids)}")
 
 
 def mistakes(n: Node) -> None:
@@ -269,7 +281,7 @@ def main() -> None:
         old, new = (Node(pathlib.Path(folder) / name) for name in ("old", "new"))
         try:
             new.start(level=5)
-            for part in (controls, dead_letters, filters, bulk, mistakes, results, stopping, transactions, permissions):
+            for part in (controls, dead_letters, filters, bulk, concurrent_retries, mistakes, results, stopping, transactions, permissions):
                 part(new)
             programs = released(folder, "coterie").values() if os.environ.get("COTERIE_RELEASED") else []
             if program := next((p for p in programs if b" 0.3." in subprocess.check_output([p, "--version"])), None):

@@ -48,11 +48,11 @@ void queue_checker::changing(const wire::change_entries& request) {
 void queue_checker::changed(const wire::change_entries& request, virtual_time began,
                             const wire::entries_changed& page) {
   if (request.action == machine::entry_action::retry) return;
-  const bool changed_all = page.count == request.filter.range.before - request.filter.range.after - 1;
   for (const auto id : covered(request.queue, request.filter, page.rest, began)) {
     auto& known = known_.at(id);
-    note(changed_all || request.action == machine::entry_action::purge ? known.stopped : known.swept);
-    if (changed_all) note(known.cancelled);
+    const bool is_changed = std::ranges::find(page.ids, id) != page.ids.end();
+    note(is_changed || request.action == machine::entry_action::purge ? known.stopped : known.swept);
+    if (is_changed) note(known.cancelled);
   }
 }
 

@@ -92,7 +92,7 @@ void workload::change_entries(std::size_t node, const wire::change_entries& requ
     const auto* page = std::get_if<wire::entries_changed>(&response);
     if (page == nullptr) return;
     constexpr std::array names{"world.entries_retried", "world.entries_cancelled", "world.entries_purged"};
-    if (page->count != 0) marks.add(names.at(static_cast<std::size_t>(request.action)), page->count);
+    if (!page->ids.empty()) marks.add(names.at(static_cast<std::size_t>(request.action)), page->ids.size());
     queues.changed(request, began, *page);
     list_elsewhere(node, {request.queue, {request.filter.range}});
     auto next = request;

@@ -86,7 +86,7 @@ void change_queue_entries(exchange& x) {
   const auto action = x.query.word<machine::entry_action>("action", {"retry", "cancel", "purge"});
   x.ask(wire::change_entries{x.name, action, filter_in(x.query), x.query.flag("release_keys")},
         [&x](const wire::entries_changed& changed) {
-          x.reply({{"count", changed.count}, {"next", cursor_of(changed.rest)}});
+          x.reply({{"count", changed.ids.size()}, {"next", cursor_of(changed.rest)}});
         });
 }
 

@@ -401,7 +401,7 @@ struct EntryPage {
 }
 
 struct EntriesChanged {
-  count @0 :UInt64;
+  ids @0 :List(UInt64);
   rest @1 :EntryRange;
 }
 

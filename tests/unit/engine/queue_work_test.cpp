@@ -136,7 +136,7 @@ TEST_CASE("a listing returns each entry once, from memory and from disk, in eith
   std::vector<std::uint64_t> pages;
   for (wire::change_entries purge{"q", machine::entry_action::purge}; !purge.filter.range.empty();) {
     const auto changed = expect<wire::entries_changed>(w.ask(1, purge));
-    pages.push_back(changed.count);
+    pages.push_back(changed.ids.size());
     purge.filter.range = changed.rest;
     w.add_entries(1);
   }

@@ -148,8 +148,8 @@ TEST_CASE("queues: a purged group stays blocked until its handler ends or its se
   w.add(std::vector(6, in_group("a")));
   w.work(w.c, 5);
   w.send(queue_control{.queue = "q", .handler_timeout = 1s});
-  CHECK(w.send(w.change_for(entry_action::purge, {6, 5, 4, 3, 2, 1})) == done(6));
-  CHECK(w.send(w.change_for(entry_action::cancel, {1})) == done(0));
+  CHECK(w.send(w.change_for(entry_action::purge, {6, 5, 4, 3, 2, 1})) == changed({6, 5, 4, 3, 2, 1}));
+  CHECK(w.send(w.change_for(entry_action::cancel, {1})) == changed({}));
   w.add({in_group("a")});
   const auto added = w.now;
   w.restart();
@@ -172,14 +172,27 @@ TEST_CASE("queues: a bulk change skips entries that have moved since they were r
   queue_world w(few_cards());
   w.add(std::vector(3, delayed(1h)));
   const auto retry = w.change_for(entry_action::retry, {1, 2, 3});
-  CHECK(w.send(w.change_for(entry_action::purge, {2})) == done(1));
-  CHECK(w.send(retry) == done(0, 1));
+  CHECK(w.send(w.change_for(entry_action::purge, {2})) == changed({2}));
+  CHECK(w.send(retry) == changed({}, 1));
   auto purge = w.change_for(entry_action::purge, {3, 1});
   purge.states = bit_of(entry_state::delayed);
-  CHECK(w.send(w.change_for(entry_action::retry, {1, 3})) == done(2));
-  CHECK(w.send(purge) == done(0));
+  CHECK(w.send(w.change_for(entry_action::retry, {1, 3})) == changed({1, 3}));
+  CHECK(w.send(purge) == changed({}));
   w.work(w.c, 1);
   CHECK(w.drain() == ids{1, 3});
+  CHECK(w.rows() == 0);
+}
+
+TEST_CASE("queues: a purge that must read a page again reports an active entry once", "[queues]") {
+  queue_world w;
+  w.send(queue_control{.queue = "q", .result_ttl = 1h});
+  w.work(w.c, 2);
+  w.add({in_group("a"), in_group("b"), in_group("a")});
+  const auto first_page = w.change_for(entry_action::purge, {3, 2, 1});
+  w.end(w.c, 2);
+  CHECK(w.send(first_page) == changed({3}, 2));
+  w.end(w.c, 1);
+  CHECK(w.send(w.change_for(entry_action::purge, {2, 1})) == changed({2, 1}));
   CHECK(w.rows() == 0);
 }
 

@@ -15,6 +15,9 @@ inline queue_item plain(std::uint8_t priority = 4) { return in_group("", priorit
 inline queue_item with_key(std::string key) { return {.type = "t", .message = "m", .key = std::move(key)}; }
 inline queue_item delayed(milliseconds by) { return {.type = "t", .message = "m", .delay = by}; }
 
+/// Returns the answer to a queue_change.
+inline answer changed(ids entries, std::uint64_t moved = 0) { return {{}, moved, 0, {}, std::move(entries)}; }
+
 inline limits few_cards() {
   limits max;
   max.line_cards = 4;

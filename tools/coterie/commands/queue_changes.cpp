@@ -1,4 +1,6 @@
 // Retries, removes, cancels and purges the entries of a queue, by ID or in bulk.
+#include <algorithm>
+
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -35,6 +37,7 @@ class entry_changer {
   int order(machine::entry_order what) {
     const bool retries = what == machine::entry_order::retry;
     const bool has_pages = node_.ask(wire::get_status{}, common_.patience()).level.now >= level_with::queue_control;
+    prints_ids_ = common_.as_json;
     run([&] {
       for (const auto id : selection_.ids) {
         if (selection_.release_keys)
@@ -47,11 +50,10 @@ class entry_changer {
       if (!selection_.ids.empty()) return;
       if (!has_pages && !selection_.is_filtered && !selection_.release_keys)
         each_dead_letter(common_, node_, name_, ~0ull, [&](const auto& e) { order_one(e.id, what); });
-      else if (common_.as_json)
-        list_and_change();
       else
         change(selection_.filter);
     });
+    if (selection_.ids.empty()) std::ranges::sort(done_);  // a removal begins with the newest entry
     common_.as_json ? print(json{{"queue", name_}, {verb_, done_}}) : print_count(retries ? "ready again" : verb_);
     if (!retries) return check_ids("");
     return check_ids(has_pages ? " among its dead letters and delayed entries" : " among its dead letters");
@@ -93,28 +95,21 @@ class entry_changer {
     while (!filter.range.empty()) {
       const auto page =
           node_.ask(wire::change_entries{name_, action_, filter, selection_.release_keys}, common_.patience());
-      count_ += page.count;
+      count_ += page.ids.size();
+      if (prints_ids_) done_.insert(done_.end(), page.ids.begin(), page.ids.end());
       filter.range = page.rest;
     }
     return count_ != before;
   }
 
-  /// A bulk change returns only a count, so the recorded IDs are those that matched just before each page's commit.
-  void list_and_change() {
-    auto filter = selection_.filter;
-    each_entry_page(common_, node_, name_, {filter}, [&](const auto& page) {
-      filter.range = {page.front().entry.id - 1, page.back().entry.id + 1};
-      if (!change(filter)) return;
-      for (const auto& s : page) done_.push_back(s.entry.id);
-    });
+  void change_one(std::uint64_t id) {
+    if (!change({wire::entry_range::of(id)})) missing_.push_back(id);
   }
-
-  void change_one(std::uint64_t id) { (change({wire::entry_range::of(id)}) ? done_ : missing_).push_back(id); }
 
   void remove_with_key(std::uint64_t id) {
     using enum machine::entry_state;
     constexpr machine::entry_states removable = bit_of(ready) | bit_of(blocked) | bit_of(delayed) | bit_of(dead);
-    if (change({wire::entry_range::of(id), removable})) return done_.push_back(id);
+    if (change({wire::entry_range::of(id), removable})) return;
     const auto s = find_entry(common_, node_, name_, id);
     (s && !is_final(s->state) ? active_ : missing_).push_back(id);
   }
@@ -156,6 +151,7 @@ class entry_changer {
   const machine::entry_action action_;
   const entry_selection& selection_;
   const char* const verb_;
+  bool prints_ids_ = false;
   std::uint64_t count_ = 0;
   std::vector<std::uint64_t> done_, missing_, active_;
 };

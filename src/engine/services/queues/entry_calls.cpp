@@ -152,7 +152,7 @@ void entry_calls::complete(call_id id, pending& p, const wire::change_entries& x
     if (m.is_filed) target.card = std::move(m.card);
     if (x.release_keys) target.key = std::move(m.text->key);
   }
-  if (change.targets.empty()) return finish(id, wire::entries_changed{0, p.scan->rest()});
+  if (change.targets.empty()) return finish(id, wire::entries_changed{{}, p.scan->rest()});
   const auto submitted = outbox_.submit(std::move(change), p.deadline);
   if (!submitted) return finish(id, submitted.error());
   p.command = submitted->id;
@@ -164,13 +164,13 @@ bool entry_calls::on_answer(const outbox::answered& a) {
   if (!call) return false;
   auto& p = calls_.at(call.mapped());
   p.command = {};
-  const auto count = a.what.value, moved = a.what.value2;
+  const auto moved = a.what.value;
   if (!a.what.ok())
     finish(call.mapped(), failure{a.what.code, a.what.text.empty() ? describe(a.what.code) : a.what.text});
-  else if (count == 0 && moved != 0)
+  else if (a.what.ids.empty() && moved != 0)
     restart(call.mapped(), p);
   else
-    finish(call.mapped(), wire::entries_changed{count, moved != 0 ? p.scan->rest_from(moved) : p.scan->rest()});
+    finish(call.mapped(), wire::entries_changed{a.what.ids, moved != 0 ? p.scan->rest_from(moved) : p.scan->rest()});
   return true;
 }
 
