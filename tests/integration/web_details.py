@@ -161,6 +161,13 @@ def payloads(ui, api):
 
 
 def jobs(ui, api):
+    api("PUT", "jobs/audit", {"runner": "report", "cron": "0 0 3 29 2 ?", "on_failure": "alert"})
+    ui.go("/job/audit")
+    ui.shows("the failure handler is named", ".properties", "On failure alert")
+    same("it is a runner, so it does not link to a job", ui.texts(".properties a[href^='#/job/']"), [])
+    ui.shows("a new job has no runs", ".columns", "There are no runs")
+    same("no empty column precedes them", ui.browser.run("document.querySelector('.columns h3').offsetLeft"),
+         ui.browser.run("document.querySelector('.columns').offsetLeft"))
     api("PUT", "jobs/shop.report", {"runner": "report", "cron": "0 0 3 29 2 ?", "params": {"tenant": 2**53 + 1}})
     ui.go("/job/shop.report")
     ui.shows("large parameters are exact", "pre.params", "9007199254740993")
@@ -277,6 +284,12 @@ def monitoring_listener(ui, port):
     ui.shows("it says where the details are", "#view", "--api listener, followed by /#/queue/mail")
 
 
+def grafana_ranges():
+    """A rate needs two samples, and Prometheus scrapes once a minute by default."""
+    ranges = re.findall(r"\[(\d+)([sm])]", (MANUAL.parents[1] / "monitoring/dashboard.json").read_text())
+    same("Grafana's rates span at least four default scrape intervals", [n + unit for n, unit in ranges if int(n) * {"s": 1, "m": 60}[unit] < 240], [])
+
+
 def main():
     if not browser.find():
         print("Chromium is not installed: apt-get install chromium")
@@ -305,6 +318,7 @@ def main():
             check_console(ui)
         administration(ui, token)
         monitoring_listener(ui, http_port)
+    grafana_ranges()
     finish()
 
 

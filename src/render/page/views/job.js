@@ -52,7 +52,7 @@ export const jobView = {
     h('p.banner', null, !j.runnable && `No node or instance can run this job. It needs the runner ${j.runner}.`),
     properties({Schedule: j.schedule, 'Time zone': j.zone, Runner: j.runner, 'Assigned to': ownerLink(j.owner), 'Next run': timestamp(j.next),
       'Last success': timestamp(j.last_success) ?? 'never', 'Required tags': tagText(j.tags), 'Runs after': j.after && link('job', j.after),
-      'On failure': j.on_failure && link('job', j.on_failure)}),
+      'On failure': j.on_failure}),
     Object.keys(j.params ?? {}).length > 0 && payload('Parameters', {params: JSON.stringify(j.params)}, 'params'),
     runs && h('div.columns', null, runDetails(runs), runHistory(runs))],
 };
