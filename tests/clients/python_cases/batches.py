@@ -65,6 +65,28 @@ def case_a_full_queue_splits_a_batch_and_only_a_single_add_waits_for_room(folder
         equal(ids(calls), [1, 2])
 
 
+def case_an_unsent_add_reports_a_full_queue_only_if_that_delayed_it(folder):
+    def start_overdue(count):
+        call, = start(node, "overdue")
+        [waiting] = node.cluster._inner._client.adds._waiting.values()
+        until(lambda: len(waiting) == count)
+        list(waiting)[-1].deadline = time.monotonic()
+        return call
+
+    with SessionNode(folder) as node:
+        calls = start(node, "a", "b")
+        sent = expect(node, "a", "b")
+        delayed = start_overdue(1)
+        sent.respond(429, committed=1, code="limit", retry_after=0)
+        sent = expect(node, "a")
+        later = start_overdue(2)
+        sent.respond(committed=2, ids=[1])
+        expect(node, "b").respond(committed=3, ids=[2])
+        raises(coterie.Limit, delayed.result, PATIENCE)
+        raises(coterie.Unavailable, later.result, PATIENCE)
+        equal(ids(calls), [1, 2])
+
+
 def case_an_enum_has_the_same_text_alone_and_in_a_batch(folder):
     member = enum.Enum("Kind", {"MAIL": "mail"}, type=str).MAIL
     entry = dict(message="a", type=member, group=member, key=member)

@@ -55,6 +55,30 @@ await test("an add that waits for room does not block the adds that fit", async 
   assert((await adds[1]) > (await adds[3]));
 });
 
+/** Starts an add, and returns a function that makes it time out and returns its promise. */
+function addWithManualTimeout(queue, message) {
+  const original = globalThis.setTimeout;
+  let expire;
+  globalThis.setTimeout = (callback, ms) => original((expire = callback), ms);
+  const added = queue.add(message);
+  globalThis.setTimeout = original;
+  return () => (expire(), added);
+}
+
+await test("an unsent add reports a full queue only if that delayed it", async (use) => {
+  const { node, queue, resume } = await mockQueue(use);
+  const sent = outcomes([queue.add("1"), queue.add("2")]);
+  const batch = await node.pending(ADD);
+  const delayed = addWithManualTimeout(queue, "3");
+  node.routes[ADD] = (call) => call.body.entries.length > 1 && call.refuseAsFull(10);
+  batch.refuseAsFull(10);
+  await eventually(() => node.seen(ADD).at(-1).body.entries.length === 1);
+  const later = addWithManualTimeout(queue, "4");
+  assert.deepEqual(await outcomes([delayed(), later()]), ["limit", "unavailable"]);
+  resume();
+  assert.deepEqual(await sent, [1, 2]);
+});
+
 await test("batches are bounded in entries and in bytes", async (use) => {
   const { queue, requests } = await mockQueue(use, accept);
   assert.deepEqual(await outcomes(range(1_002).map((i) => queue.add(`${i}`))), range(1_002));

@@ -30,6 +30,8 @@ function callOf(request, response, body) {
     reply: (value, index) => send(200, "application/json", value, index),
     refuse: (status, code, repeat, index, title = code) =>
       send(status, "application/problem+json", { status, code, repeat, title }, index),
+    refuseAsFull: (index) => send(429, "application/problem+json",
+      { status: 429, code: "limit", repeat: "safe", title: "full", retry_after: 0 }, index),
     line: (value) => response.write(`${JSON.stringify(value)}\n`),
     cut: () => response.destroy(),
   };

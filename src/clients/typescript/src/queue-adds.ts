@@ -45,6 +45,7 @@ function idsOf({ body }: Answer, count: number): [number, ...number[]] {
 interface Call {
   entry: EncodedEntry;
   json: string;
+  started: number;
   deadline: number;
   signal: AbortSignal | undefined;
   /** The entry's idempotency key, while a batch may have added the entry. */
@@ -73,6 +74,8 @@ class Batcher {
   /** The batch in flight, with the calls that still wait for it. */
   #current: { calls: Set<Call>; scope: Scope } | undefined;
   #maxSize = MAX_BATCH;
+  /** The latest temporary limit, such as a full queue, and when it was reported. */
+  #limit: { error: CoterieError; seen: number } | undefined;
 
   constructor(sessions: Sessions, name: string) {
     this.#sessions = sessions;
@@ -83,12 +86,14 @@ class Batcher {
     return new Promise((resolve, reject) => {
       const { signal } = options;
       const timeoutMs = this.#sessions.transport.timeoutOf(options);
-      const deadline = now() + timeoutMs;
+      const started = now();
+      const deadline = started + timeoutMs;
       const json = toJson(entry);
       signal?.throwIfAborted();
       const unwatch = watchdog(timeoutMs, signal, (error) => { this.#abandon(call, error); });
-      const call: Call =
-        { entry, json, deadline, signal, uncertainKey: undefined, unwatch, resolve, reject };
+      const call: Call = {
+        entry, json, started, deadline, signal, uncertainKey: undefined, unwatch, resolve, reject,
+      };
       this.#calls.add(call);
     });
   }
@@ -126,10 +131,14 @@ class Batcher {
   }
 
   /** Sends an ordinary write, which opens a session and retries until the call's deadline. */
-  async #sendAlone(call: Call, onLimit?: () => void): Promise<void> {
+  async #sendAlone(call: Call, proceed?: () => void): Promise<void> {
     this.#remove(call);
     const { entry: { traceparent, ...entry }, signal, uncertainKey } = call;
     const key = randomUUID();
+    const onLimit = (error: unknown): void => {
+      this.#noteLimit(error);
+      proceed?.();
+    };
     try {
       const request = addRequest(this.#name, [entry], { key, isGenerated: true, traceparent });
       const timeoutMs = Math.max(call.deadline - now(), 1);
@@ -137,6 +146,7 @@ class Batcher {
       call.resolve(idsOf(await namingKey(entry.key ?? `${key}/0`, written), 1)[0]);
       this.#grow();
     } catch (error) {
+      this.#noteLimit(error);
       call.reject(uncertainKey && !signal?.aborted ? indeterminate(uncertainKey, error) : error);
     }
   }
@@ -151,6 +161,7 @@ class Batcher {
       idsOf(answer, batch.length).forEach((id, i) => batch[i]?.resolve(id));
       this.#grow();
     } catch (error) {
+      this.#noteLimit(error);
       // Halving finds an invalid entry. If the cluster is unavailable, one call waits for it.
       const isRefused = error instanceof CoterieError && (error.status ?? 500) < 500;
       this.#maxSize = isRefused ? Math.ceil(batch.length / 2) : 1;
@@ -198,7 +209,14 @@ class Batcher {
     const message = "the add timed out because no node confirmed the earlier adds to this queue";
     if (!(error instanceof Silence)) call.reject(error);
     else if (call.uncertainKey) call.reject(indeterminate(call.uncertainKey, error));
+    else if (this.#limit && this.#limit.seen >= call.started) call.reject(this.#limit.error);
     else call.reject(new CoterieError("unavailable", message, { repeat: "safe" }));
+  }
+
+  #noteLimit(error: unknown): void {
+    if (hasCode(error, "limit") && error.retryAfterMs !== undefined) {
+      this.#limit = { error, seen: now() };
+    }
   }
 
   #remove(call: Call): void {

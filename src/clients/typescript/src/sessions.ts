@@ -24,7 +24,7 @@ interface Opening {
 
 interface UseOptions extends CallLimits {
   /** Called before the call waits for a temporary limit, such as a full queue, to pass. */
-  onLimit?: () => void;
+  onLimit?: (error: unknown) => void;
 }
 
 /** The sessions of all clients in this process that have not been closed. */
@@ -117,7 +117,7 @@ export class Sessions {
           const limitMs = isCommitted(error) ? error.retryAfterMs : undefined;
           const pauseMs = hasCode(error, "session_ended") ? 20 : limitMs;
           if (pauseMs === undefined || now() + pauseMs >= deadline) throw error;
-          if (limitMs !== undefined) options.onLimit?.();
+          if (limitMs !== undefined) options.onLimit?.(error);
           await pause(pauseMs, scope);
         }
       }

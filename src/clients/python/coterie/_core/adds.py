@@ -22,15 +22,22 @@ MAX_BATCH = 256
 MAX_BATCH_BYTES = 256 << 10
 
 
+class _Obstacle(NamedTuple):
+    """The latest temporary error in a lane, and when it occurred."""
+
+    error: Error
+    seen: float
+
+
 class _Add:
     """One call. `request` adds its entry alone; an automatic key is chosen only when it is sent."""
 
     def __init__(self, request: Request, timeout: float) -> None:
         self.request = request
-        self.deadline = time.monotonic() + timeout
+        self.started = time.monotonic()
+        self.deadline = self.started + timeout
         self.outcome: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self.doubt: Indeterminate | None = None  # An earlier batch may have added the entry.
-        self.obstacle: Error | None = None  # The temporary error of an earlier batch.
 
     def entry(self) -> Json:
         """Converts options to the same text as `Request.encoded`. For enums, JSON would differ."""
@@ -48,10 +55,15 @@ class _Add:
         if not self.outcome.done():
             self.outcome.set_exception(self.doubt or error)
 
+    def time_out(self, obstacle: _Obstacle | None) -> None:
+        """Fails with the error that delayed this call, e.g. Limit if the queue was full."""
+        if obstacle and obstacle.seen >= self.started:
+            self.fail(copy.copy(obstacle.error))
+        else:
+            self.fail(Unavailable("the add timed out before it could be sent"))
+
     def on_batch_error(self, error: Error, derived_key: str) -> None:
-        if passes(error):
-            self.obstacle = copy.copy(error)
-        elif isinstance(error, Indeterminate):
+        if isinstance(error, Indeterminate):
             if self.request.is_key_automatic:
                 self.request = replace(self.request, key=derived_key, is_key_automatic=False)
             self.doubt = copy.copy(error)
@@ -75,6 +87,7 @@ class Adds:
         self._client = client
         self._waiting: dict[_Lane, OrderedDict[_Add, None]] = {}
         self._sending: dict[_Lane, tuple[list[_Add], asyncio.Task[None]]] = {}
+        self._obstacles: dict[_Lane, _Obstacle] = {}
 
     async def add(self, request: Request) -> int:
         """Returns the id of the request's entry."""
@@ -105,18 +118,19 @@ class Adds:
 
         if batch := _take_batch(self._waiting[lane]):
             # Closing the client must not cancel this task, which reports what may have been added.
-            task = asyncio.ensure_future(self._send(batch))
+            task = asyncio.ensure_future(self._send(lane, batch))
             task.add_done_callback(on_done)
             self._sending[lane] = batch, task
         else:
             del self._waiting[lane]
+            self._obstacles.pop(lane, None)
 
-    async def _send(self, batch: list[_Add]) -> None:
+    async def _send(self, lane: _Lane, batch: list[_Add]) -> None:
         """Gives each add its outcome. A failed batch is halved until each error has one owner."""
         now = time.monotonic()
         for add in batch:
             if add.deadline <= now:
-                add.fail(add.obstacle or Unavailable("the add timed out before it could be sent"))
+                add.time_out(self._obstacles.get(lane))
         batch = [add for add in batch if not add.outcome.done()]
         if not batch:
             return
@@ -131,13 +145,15 @@ class Adds:
                     add.outcome.set_result(int(reply.json["ids"][index]))
             return
         except Exception as error:
+            if isinstance(error, Error) and passes(error):
+                self._obstacles[lane] = _Obstacle(error, time.monotonic())
             for index, add in enumerate(batch):
                 if isinstance(error, Error) and len(batch) > 1:
                     add.on_batch_error(error, f"{key}/{index}")
                 else:
                     add.fail(error)
-        await self._send(batch[:len(batch) // 2])
-        await self._send(batch[len(batch) // 2:])
+        await self._send(lane, batch[:len(batch) // 2])
+        await self._send(lane, batch[len(batch) // 2:])
 
 
 def _take_batch(waiting: OrderedDict[_Add, None]) -> list[_Add]:
