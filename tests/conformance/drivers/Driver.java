@@ -375,6 +375,7 @@ public final class Driver {
   private static Object describe(EntryStatus status) {
     return Map.of("state", lowerCase(status.state()), "stopping", status.stopping(),
         "attempt", status.entry().attempt(), "progress", orNull(status.progress()),
+        "worker", orNull(status.worker()),
         "error", orNull(status.entry().error()), "result", status.result().orElse(""));
   }
 

@@ -62,8 +62,8 @@ function describeDelivery({ message, bytes, attempt, fence, traceparent = null }
   return { message, hex: Buffer.from(bytes).toString("hex"), attempt, fence, traceparent };
 }
 
-function describeStatus({ state, stopping, attempt, progress, error, result }) {
-  return { state, stopping, attempt, progress, error, result: result?.text ?? "" };
+function describeStatus({ state, stopping, attempt, worker, progress, error, result }) {
+  return { state, stopping, attempt, worker, progress, error, result: result?.text ?? "" };
 }
 
 function describeControls({ controls: c }) {

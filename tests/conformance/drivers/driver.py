@@ -86,7 +86,7 @@ def describe_task(task):
 
 
 def describe_status(status):
-    return status and {"result": status.result.decode(), **pick(status, "state", "stopping", "attempt", "progress", "error")}
+    return status and {"result": status.result.decode(), **pick(status, "state", "stopping", "attempt", "worker", "progress", "error")}
 
 
 def pick(source, *names):

@@ -50,6 +50,9 @@ def entries(bed: Testbed) -> None:
     worker.take().finish(outcome="reject", reason="Disk & fan")
     worker.close()
     becomes(lambda: pick(client.entry(name=name, entry=dead), "state", "error"), ["dead", "Disk & fan"])
+    worker_name = bed.http("a", "GET", f"entry/{name}", id=str(dead))["worker"]
+    assert worker_name
+    equal(client.entry(name=name, entry=dead)["worker"], worker_name)
     delayed, later = (client.add(name=name, message="delayed", delay=HOUR, type="mail", key=key) for key in ("delayed", "later"))
     grouped = client.add(name=name, message="grouped", group="ä b")
     for selection, ids in (({}, [dead, delayed, later, grouped]), ({"states": ["dead", "ready"], "newest_first": True}, [grouped, dead]),
@@ -103,6 +106,22 @@ def results(bed: Testbed) -> None:
         equal((pick(status, "state", "attempt", "result"), bool(status["error"])), (["completed", 1, ""], True))
 
 
+def purge_while_active(client: Remote, name: str, worker: Remote) -> None:
+    """A purge stops the handlers and ends the waits for its entries. A group stays blocked until its handler returns."""
+    active, blocked = (client.add(name=name, message=message, group="purged") for message in "12")
+    task = worker.take()
+    waiting = client.begin("wait", name=name, entry=blocked, timeout=TIMEOUT)
+    equal(client.purge(name=name, group="purged"), 2)
+    with fails("not_found"):
+        waiting.take()
+    successor = client.add(name=name, message="3", group="purged")
+    task.await_stop()
+    equal(client.entry(name=name, entry=successor)["state"], "blocked")
+    task.finish(outcome="done", result="late")
+    worker.take().finish(outcome="done")
+    equal([client.wait(name=name, entry=entry, timeout=TIMEOUT)["state"] for entry in (active, successor)], ["cancelled", "completed"])
+
+
 @scenario("Queues", "Cancellation and timeouts stop only their own handler")
 def stops(bed: Testbed) -> None:
     for client, name in both_modes(bed, "stops"):
@@ -131,6 +150,7 @@ def stops(bed: Testbed) -> None:
         becomes(lambda: client.workers(name=name), [[3, 1, 0]])
         equal((bystander.stopped(), client.get(key=name)), (False, None))
         bystander.finish(outcome="done")
+        purge_while_active(client, name, worker)
 
 
 @scenario("Queues", "One transaction across keys, queues and journals")
