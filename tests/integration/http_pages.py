@@ -126,6 +126,7 @@ def pages():
     missing = {m for m in used if not re.search(rf"^{m}[ {{]", known, re.M)}
     missing -= {"coterie_round_trip_seconds", "coterie_longest_turn_seconds"}  # after the first probe, and the first slow turn
     check("rules and dashboard use metrics that there are", len(used) > 10 and not missing, missing)
+    latency_metrics.check_grafana((MONITORING / "dashboard.json").read_text(), known)
     status, body, headers = ask("a", "/status", "HEAD")
     check("HEAD has no body", status == 200 and body == "" and int(headers["Content-Length"]) > 100, headers)
     check("nothing can be changed", ask("a", "/status", "POST")[0] == 405 and ask("a", "/health/ready", "DELETE")[0] == 405)

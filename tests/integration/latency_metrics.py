@@ -134,6 +134,14 @@ def queues(metrics: Metrics, a: door, b: door) -> None:
     same("a dropped queue has no series", [series for series in metrics.of("a") if "polled" in series], [])
 
 
+def check_grafana(dashboard: str, scraped: str) -> None:
+    histograms = set(re.findall(r"^# TYPE (\w+) histogram$", scraped, re.M))
+    same("Grafana shows every histogram", set(re.findall(r"(\w+)_bucket", dashboard)), histograms)
+    # A rate needs two samples, and Prometheus scrapes once a minute by default.
+    too_short = [n + unit for n, unit in re.findall(r"\[(\d+)([sm])]", dashboard) if int(n) * {"s": 1, "m": 60}[unit] < 240]
+    same("its rates span at least four default scrape intervals", too_short, [])
+
+
 def check_all(scrape: Callable[[str], str], a: door, b: door, c: door) -> None:
     metrics = Metrics(scrape)
     a("GET", "status")  # The first call also fetches the OpenAPI document.

@@ -284,12 +284,6 @@ def monitoring_listener(ui, port):
     ui.shows("it says where the details are", "#view", "--api listener, followed by /#/queue/mail")
 
 
-def grafana_ranges():
-    """A rate needs two samples, and Prometheus scrapes once a minute by default."""
-    ranges = re.findall(r"\[(\d+)([sm])]", (MANUAL.parents[1] / "monitoring/dashboard.json").read_text())
-    same("Grafana's rates span at least four default scrape intervals", [n + unit for n, unit in ranges if int(n) * {"s": 1, "m": 60}[unit] < 240], [])
-
-
 def main():
     if not browser.find():
         print("Chromium is not installed: apt-get install chromium")
@@ -318,7 +312,6 @@ def main():
             check_console(ui)
         administration(ui, token)
         monitoring_listener(ui, http_port)
-    grafana_ranges()
     finish()
 
 
