@@ -52,8 +52,8 @@ answer queue::change(turn& t, queue_change& c) {
     const auto* card = lanes_.find(target.id);
     if (card == nullptr && target.card && lanes_.is_still_filed(*target.card, c.seen)) card = &*target.card;
     if (card == nullptr && moved == 0) moved = target.id;
-    if (card == nullptr || (moved != 0 && c.action == entry_action::retry)) return true;
-    if (card->place == entry_place::taken && (moved != 0 || card->details.fate == entry_fate::cancelled)) return true;
+    if (card == nullptr) return true;
+    if (moved != 0 && (c.action == entry_action::retry || card->place == entry_place::taken)) return true;
     return (bit_of(state_of(*card)) & c.states & states_for(c.action)) == 0;
   });
   // The store inserts consecutive keys faster, so the rows of the old lanes are erased before any new ones are written.
@@ -63,9 +63,12 @@ answer queue::change(turn& t, queue_change& c) {
   t.data.reserve(5 * c.targets.size());
   auto out = done(moved);
   for (auto& target : c.targets) {
-    out.ids.push_back(target.id);
     const auto* card = lanes_.find(target.id);
-    if (card != nullptr && card->place == entry_place::taken)
+    const bool is_active = card != nullptr && card->place == entry_place::taken;
+    // An entry that is already cancelled remains a target, because its key may have to be released.
+    if (is_active && card->details.fate == entry_fate::cancelled) continue;
+    out.ids.push_back(target.id);
+    if (is_active)
       request_stop(t, target.id, entry_fate::cancelled);
     else if (card != nullptr)
       extracted.push_back(lanes_.extract(target.id));

@@ -207,6 +207,15 @@ TEST_CASE("queues: removing an entry releases its key only while that entry has 
   CHECK(w.add({with_key("k")}) == done(3, 3));
 }
 
+TEST_CASE("queues: a purge releases the key of a cancelled entry whose handler is still running", "[queues]") {
+  queue_world w;
+  w.work(w.c, 1);
+  w.add({with_key("k")});
+  CHECK(w.send(w.change_for(entry_action::cancel, {1})) == changed({1}));
+  CHECK(w.send(queue_change{.queue = "q", .action = entry_action::purge, .targets = {{1, {}, "k"}}}) == changed({}));
+  CHECK(w.add({with_key("k")}) == done(2, 2));
+}
+
 TEST_CASE("queues: results are kept for their TTL, within a limit", "[queues]") {
   auto max = few_cards();
   max.finished_entries = 10;
