@@ -82,10 +82,9 @@ errand<entry_status> await_entry(const std::string& name, std::uint64_t id, ms t
     auto page = answer_as<wire::entry_page>(std::move(r));
     if (!page) return tl::unexpected(std::move(page.error()));
     if (page->entries.empty())
-      return fail(
-          errc::not_found,
-          fmt::format("the queue '{}' has no entry {}: a finished entry is kept only for the queue's result TTL", name,
-                      id));
+      return fail(errc::not_found,
+                  fmt::format("the queue '{}' has no entry {}: it may have been removed, or its result TTL has passed",
+                              name, id));
     auto& found = page->entries.front();
     if (is_final(found.state)) return result<entry_status>(entry_status_of(name, std::move(found)));
     const auto left = std::chrono::ceil<ms>(deadline - std::chrono::steady_clock::now());

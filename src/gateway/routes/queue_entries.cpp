@@ -66,7 +66,7 @@ void show_entry(exchange& x) {
     x.ask(wire::list_entries{x.name, {wire::entry_range::of(id)}, 1}, [&x, id](const wire::entry_page& page) {
       if (page.entries.empty())
         refuse(errc::not_found,
-               fmt::format("the queue '{}' has no entry {}: a finished entry is kept only for the queue's result TTL",
+               fmt::format("the queue '{}' has no entry {}: it may have been removed, or its result TTL has passed",
                            x.name, id));
       x.reply(render::to_json(x.name, page.entries.front()));
     });

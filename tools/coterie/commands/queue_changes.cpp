@@ -55,7 +55,7 @@ class entry_changer {
     });
     if (selection_.ids.empty()) std::ranges::sort(done_);  // a removal begins with the newest entry
     common_.as_json ? print(json{{"queue", name_}, {verb_, done_}}) : print_count(retries ? "ready again" : verb_);
-    if (!retries) return check_ids("");
+    if (!retries) return check_ids(" among its waiting entries and dead letters");
     return check_ids(has_pages ? " among its dead letters and delayed entries" : " among its dead letters");
   }
 

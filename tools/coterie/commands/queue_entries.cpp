@@ -20,10 +20,11 @@ std::string entry_state_text(const wire::entry_status& s) {
 wire::entry_status existing_entry(const common& c, client& node, const std::string& name, std::uint64_t id) {
   if (auto s = find_entry(c, node, name, id)) return std::move(*s);
   const auto ttl = existing_queue(c, node, name).controls.result_ttl;
-  throw command_error(failed,
-                      fmt::format("{} has no entry {}: finished entries are kept {}", name, id,
-                                  ttl == ms(0) ? "only with 'coterie queue set --result-ttl'" : "for " + human(ttl)),
-                      errc::not_found);
+  throw command_error(
+      failed,
+      fmt::format("{} has no entry {}: it may have been removed, and finished entries are kept {}", name, id,
+                  ttl == ms(0) ? "only with 'coterie queue set --result-ttl'" : "for " + human(ttl)),
+      errc::not_found);
 }
 
 /// Prints one page at a time, so that a listing of any length needs little memory.
