@@ -9,6 +9,8 @@ import static coterie.Kit.holds;
 import static coterie.Kit.same;
 import static coterie.Kit.test;
 
+import java.net.InetSocketAddress;
+import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
@@ -47,6 +49,17 @@ final class Doors {
               .connect()) {
         fails("tls", one::status);
         fails("tls", () -> two.lock("x"));
+      }
+    });
+    test("a call moves on from a port that refuses connections", () -> {
+      // A bound socket that does not listen keeps other programs away from the port.
+      try (var closed = new Socket()) {
+        closed.bind(new InetSocketAddress("127.0.0.1", 0));
+        try (var client = Coterie.builder().token(token).timeout(LONG)
+            .addresses("http://127.0.0.1:" + closed.getLocalPort(), System.getenv("PLAIN"))
+            .connect()) {
+          same(client.status().node(), "c");
+        }
       }
     });
     test("a plain port takes its token, and no message has one", () -> {

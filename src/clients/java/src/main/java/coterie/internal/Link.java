@@ -173,7 +173,10 @@ final class Link {
   void fail(IOException why) {
     if (!broken) {
       broken = true;
-      key.interestOps(0);
+      // A failed connection attempt has already closed the channel and cancelled its key.
+      if (key.isValid()) {
+        key.interestOps(0);
+      }
       user.onBroken(why);
     }
   }
