@@ -110,7 +110,7 @@ class world:
             done, running = self.runs_of(job, period, offset, lasts, now)
             runs += done
             jobs.append({"id": job, "runner": runner, "schedule": schedule, "zone": "UTC", "owner": self.owner(job, now), "runnable": True,
-                         "next": text((now - offset) // period * period + offset + period), "last": done[0]["scheduled"],
+                         "next": text((now - offset) // period * period + offset + period), "last": (running + done)[0]["scheduled"],
                          "last_outcome": done[0]["outcome"], "running": running})
         jobs.sort(key=lambda j: (not j["running"], j["next"]))
         holder = "a" if dead else "b"
