@@ -15,10 +15,10 @@ def start_worker(python, queue):
 
 
 def test_sigterm_finishes_the_running_task_and_starts_no_other(start_worker, queue):
-    forking = terminate_child.using(queue=queue).enqueue()
+    forking = [terminate_child.using(queue=queue).enqueue(wait_for_start) for wait_for_start in (True, False)]
     running, waiting = (read_line.using(queue=queue).enqueue() for _ in range(2))
     worker = start_worker()
-    assert forking.get(PATIENCE) is None
+    assert [result.get(PATIENCE) for result in forking] == [-signal.SIGTERM] * 2
     read_until(worker, "reading")
     worker.terminate()
     read_until(worker, "stopping")

@@ -1,7 +1,6 @@
 """Tasks for workers in child processes."""
 
 import multiprocessing
-import time
 
 from coterie.tasks import current_task, task
 
@@ -13,18 +12,21 @@ def read_line():
 
 
 @task
-def terminate_child():
-    def sleep():
+def terminate_child(wait_for_start):
+    def compute():
         started.set()
-        while True:
-            time.sleep(0.1)
+        sum(range(10**15))  # Python runs no signal handler during this call.
 
     context = multiprocessing.get_context("fork")
-    started, child = context.Event(), context.Process(target=sleep)
+    started, child = context.Event(), context.Process(target=compute)
     child.start()
-    started.wait()
+    if wait_for_start:
+        started.wait()
     child.terminate()
-    child.join()
+    child.join(30)
+    exit_code = child.exitcode
+    child.kill()
+    return exit_code
 
 
 @task

@@ -6,17 +6,16 @@ import argparse
 import importlib
 import logging
 import os
-import signal
 import sys
 from typing import Any, Mapping
 
 from .. import Error
 from ._execution import log
+from ._signals import handling_stop_signals
 from ._worker import DEFAULT_CONCURRENCY, TaskWorker
 
 DESCRIPTION = ("Run background tasks until SIGTERM or SIGINT, and then wait for the running ones. "
                "A second signal exits immediately, and the interrupted tasks are delivered again.")
-_SIGNALS = (signal.SIGTERM, signal.SIGINT)
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -42,22 +41,15 @@ def run(worker_class: type[TaskWorker], options: Mapping[str, Any]) -> None:
                             format="%(asctime)s %(levelname)s %(name)s: %(message)s")
 
     def on_signal(number: int, frame: object) -> None:
-        # A process that a task forks inherits this handler, and must still be able to terminate.
-        if worker._is_finishing or os.getpid() != pid:
+        if worker._is_finishing:
             # A normal exit would end the session, and so redeliver tasks that are still running.
             os._exit(128 + number)
         worker.finish()
         log.info("stopping after the running tasks; send the signal again to exit immediately")
 
-    pid = os.getpid()
-    previous = {number: signal.signal(number, on_signal) for number in _SIGNALS}
-    try:
-        with worker:
-            log.info("ready for tasks from: %s", ", ".join(worker.queues))
-            worker.wait()
-    finally:
-        for number, handler in previous.items():
-            signal.signal(number, handler)
+    with handling_stop_signals(on_signal), worker:
+        log.info("ready for tasks from: %s", ", ".join(worker.queues))
+        worker.wait()
 
 
 def main() -> None:
