@@ -116,6 +116,6 @@ def _converter(hint: Any) -> Callable[[Any], Any]:
     if get_origin(hint) is list:
         convert = _converter(get_args(hint)[0])
         return lambda value: None if value is None else [convert(one) for one in value]
-    if dataclasses.is_dataclass(hint):
+    if isinstance(hint, type) and dataclasses.is_dataclass(hint):
         return lambda value: None if value is None else parse(hint, value)
     return lambda value: value
