@@ -67,9 +67,9 @@ def is_cut_off(s):
 
 
 def unpack_promtool(folder):
-    """Debian ships promtool with the Prometheus server, which an installation would start."""
+    """Debian 12 ships promtool with the Prometheus server, which an installation would start."""
     with contextlib.suppress(OSError, subprocess.SubprocessError):
-        subprocess.run("apt-get download prometheus && dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x ./usr/bin/promtool",
+        subprocess.run("(apt-get download promtool || apt-get download prometheus) && dpkg-deb --fsys-tarfile prom*.deb | tar -x ./usr/bin/promtool",
                        shell=True, cwd=folder, capture_output=True, timeout=120, check=True)
         return f"{folder}/usr/bin/promtool"
     return None

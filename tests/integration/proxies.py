@@ -2,17 +2,24 @@
 
 import glob
 import os
+import re
 import shutil
 import subprocess
 import sys
 
-PACKAGES = ["haproxy", "nginx", "liblua5.3-0", "libopentracing-c-wrapper0", "libopentracing1"]
 BALANCERS = ["haproxy", "nginx"]
 
 
 def skip(reason):
     print(f"no balancers: {reason}")
     sys.exit(77)
+
+
+def missing_libraries():
+    """Returns the library packages that the balancers need on this release of Debian."""
+    plan = subprocess.run(["apt-get", "install", "--simulate", "--no-install-recommends", *BALANCERS],
+                          capture_output=True, text=True, timeout=60, check=True).stdout
+    return re.findall(r"^Inst (lib\S+)", plan, re.MULTILINE)
 
 
 def find_balancers(folder):
@@ -24,7 +31,7 @@ def find_balancers(folder):
     if not shutil.which("apt-get") or not shutil.which("dpkg"):
         skip("please install haproxy and nginx")
     try:
-        subprocess.run(["apt-get", "download", *PACKAGES], cwd=folder, capture_output=True, text=True, timeout=60, check=True)
+        subprocess.run(["apt-get", "download", *BALANCERS, *missing_libraries()], cwd=folder, capture_output=True, text=True, timeout=60, check=True)
     except subprocess.SubprocessError as e:
         skip(f"please install haproxy and nginx; they can't be downloaded: {' '.join(str(e.stderr or e).split())[-300:]}")
     for package in glob.glob(f"{folder}/*.deb"):
