@@ -117,9 +117,9 @@ class entry_changer {
   /// This request also works below feature level 5.
   void order_one(std::uint64_t id, machine::entry_order what) {
     try {
-      const bool was_there = node_.ask(wire::order_entry{name_, id, what}, common_.patience()).is;
-      (was_there ? done_ : missing_).push_back(id);
-      count_ += was_there ? 1 : 0;
+      if (!node_.ask(wire::order_entry{name_, id, what}, common_.patience()).is) return missing_.push_back(id);
+      ++count_;
+      if (prints_ids_) done_.push_back(id);
     } catch (const command_error& e) {
       if (e.code() != errc::held) throw;
       active_.push_back(id);
