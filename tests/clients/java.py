@@ -84,7 +84,7 @@ class tested(cluster):
         super().__init__(folder)
         tls, plain = free_ports(2)
         self.doors = {"TLS": f"https://localhost:{tls}", "PLAIN": f"http://127.0.0.1:{plain}"}
-        self.more = {"a": [], "c": ["--api", f"127.0.0.1:{plain}"],
+        self.more = {"a": [], "c": ["--api", f"127.0.0.1:{plain}", "--api-names", "two.test"],
                      "b": ["--api", f"127.0.0.1:{tls}", "--api-certificate", str(folder / "api.pem"), "--api-certificate-key", str(folder / "api.key")]}
         for name in ("api", "other"):
             run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=localhost",
@@ -106,7 +106,8 @@ class tested(cluster):
 
 def run_tests(nodes: tested, jar: pathlib.Path, groups: list[str]) -> None:
     folder = nodes.folder
-    words = ["java", *QUICK, "-cp", f"{jar}:{folder / 'classes'}:{FELIX}", "coterie.Main", *groups]
+    (folder / "hosts").write_text("127.0.0.1 localhost\n127.0.0.2 two.test\n127.0.0.1 two.test\n")
+    words = ["java", *QUICK, f"-Djdk.net.hosts.file={folder / 'hosts'}", "-cp", f"{jar}:{folder / 'classes'}:{FELIX}", "coterie.Main", *groups]
     with open(folder / "java.log", "w+") as log, subprocess.Popen(
             words, env=os.environ | nodes.doors | {"FOLDER": str(folder), "JAR": str(jar)}, stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, stderr=log, text=True) as tests:
@@ -126,7 +127,10 @@ def run_tests(nodes: tested, jar: pathlib.Path, groups: list[str]) -> None:
             watchdog.cancel()
             tests.kill()
         log.seek(0)
-        check("the tests have run to their end", status == 0, log.read()[-3000:])
+        logged = log.read()
+        check("the tests have run to their end", status == 0, logged[-3000:])
+        _, found, trace = logged.partition("unexpected error on the client's I/O thread")
+        check("the client's I/O thread logs no unexpected error", not found, trace[:3000])
 
 
 def main() -> None:

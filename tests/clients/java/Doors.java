@@ -9,10 +9,13 @@ import static coterie.Kit.holds;
 import static coterie.Kit.same;
 import static coterie.Kit.test;
 
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
@@ -51,6 +54,23 @@ final class Doors {
         fails("tls", () -> two.lock("x"));
       }
     });
+    connectionFailures(token);
+    test("a plain port takes its token, and no message has one", () -> {
+      var plain = Coterie.builder().addresses(System.getenv("PLAIN"));
+      try (var good = plain.token(token).connect(); var bad = plain.token(token + "x").connect()) {
+        same(good.status().node(), "c");
+        for (var e : List.of(fails("no_token", bad::status),
+            fails(IllegalArgumentException.class, plain.token(token + "\nx")::connect),
+            fails(IllegalArgumentException.class, () -> Coterie.connect(token)),
+            fails(IllegalArgumentException.class,
+                () -> Coterie.connect(TLS.replace("//", "//" + token + "@"))))) {
+          holds(!e.toString().contains(token) && e.getCause() == null);
+        }
+      }
+    });
+  }
+
+  private static void connectionFailures(String token) {
     test("a call moves on from a port that refuses connections", () -> {
       // A bound socket that does not listen keeps other programs away from the port.
       try (var closed = new Socket()) {
@@ -62,16 +82,30 @@ final class Doors {
         }
       }
     });
-    test("a plain port takes its token, and no message has one", () -> {
-      var plain = Coterie.builder().addresses(System.getenv("PLAIN"));
-      try (var good = plain.token(token).connect(); var bad = plain.token(token + "x").connect()) {
-        same(good.status().node(), "c");
-        for (var e : List.of(fails("no_token", bad::status),
-            fails(IllegalArgumentException.class, plain.token(token + "\nx")::connect),
-            fails(IllegalArgumentException.class, () -> Coterie.connect(token)),
-            fails(IllegalArgumentException.class,
-                () -> Coterie.connect(TLS.replace("//", "//" + token + "@"))))) {
-          holds(!e.toString().contains(token) && e.getCause() == null);
+    test("a call tries every address of a host", () -> {
+      // In the test's hosts file, this name resolves to 127.0.0.2 and then to 127.0.0.1.
+      try (var client = Coterie.builder().token(token)
+          .addresses(System.getenv("PLAIN").replace("127.0.0.1", "two.test")).connect()) {
+        same(client.status().node(), "c");
+      }
+    });
+    test("a write that cannot be retried moves on from a stalled TLS handshake", () -> {
+      try (var silent = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
+          var client = Coterie.builder().token(token).sessions(false)
+              .sessionTtl(Duration.ofSeconds(2))
+              .addresses("https://127.0.0.1:" + silent.getLocalPort(), System.getenv("PLAIN"))
+              .connect()) {
+        client.values().put("stalled", "v");
+      }
+    });
+    test("the call's timeout limits the opening of a stream", () -> {
+      try (var silent = new Mock();
+          var client = Coterie.builder().addresses(silent.path.toString()).sessions(false)
+              .timeout(Duration.ofMillis(1)).connect()) {
+        var lock = beside(() -> fails("unreachable", () -> client.lock("x")));
+        var watch = fails("unreachable", () -> client.values().watchKey("x").listen(event -> { }));
+        for (var e : List.of(done(lock), watch)) {
+          holds(e.getMessage().matches(".*(within 1000 ms|connection attempt timed out)"));
         }
       }
     });

@@ -4,6 +4,7 @@ import coterie.internal.Failure;
 import coterie.internal.Json;
 import coterie.internal.Session;
 import coterie.internal.Transport;
+import coterie.internal.Write;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -11,6 +12,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
@@ -29,6 +31,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
   private final Set<Registration> counted = new LinkedHashSet<>();
   private final Set<Registration> changes = new LinkedHashSet<>();
   private final Map<Object, WorkItem> deliveries = new HashMap<>();
+  private Write lastChange;
   private long lastChangeIndex;
   private boolean changing;
 
@@ -40,6 +43,11 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
 
   Session session() {
     return session;
+  }
+
+  /** Returns the connection failure that delays the registrations, if there is one. */
+  Optional<Failure> connectionFailure() {
+    return Optional.ofNullable(lastChange).flatMap(Write::connectionFailure);
   }
 
   void register(Registration member) {
@@ -137,7 +145,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
     counted.add(member);
     boolean adds = !member.isStopping();
     long concurrency = workers(member.target()).mapToLong(Worker::concurrency).sum();
-    session.write(member.target().request(concurrency), null, (response, failure) -> {
+    lastChange = session.write(member.target().request(concurrency), null, (response, failure) -> {
       if (session.isValid()) {
         lastChangeIndex = Math.max(lastChangeIndex, failure == null ? response.index() : 0);
         onChanged(member, adds, failure);

@@ -128,7 +128,8 @@ final class Holding implements Exchange.Receiver, Client.Part {
       request.option("wait_ms",
           Math.max(0, Threads.nanos(patience) - (openedAt - began) + 999_999) / 1_000_000);
     }
-    exchange = transport.stream(attempts.node(), request, this);
+    long left = Threads.nanos(transport.timeout()) - (openedAt - triesSince);
+    exchange = transport.stream(attempts, request, left, this);
   }
 
   @Override

@@ -32,7 +32,8 @@ final class Registration extends SessionSupply {
     super(worker, null);
     this.target = target;
     lastRefusal = Failure.timedOut("registering a worker for " + target.name());
-    timeout = transport.loop().timer(() -> onFailure(lastRefusal));
+    timeout = transport.loop().timer(() -> onFailure(
+        dispatcher == null ? lastRefusal : dispatcher.connectionFailure().orElse(lastRefusal)));
   }
 
   Target target() {

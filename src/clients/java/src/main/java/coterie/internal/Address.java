@@ -9,6 +9,8 @@ import java.net.URISyntaxException;
 import java.net.UnixDomainSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.List;
 
 /** Where a node listens: a path, or a host and a port. */
 public record Address(Path path, String host, int port, boolean tls) {
@@ -46,14 +48,16 @@ public record Address(Path path, String host, int port, boolean tls) {
     return new Address(path, "localhost", 0, false);
   }
 
-  /** May block. It is asked for each connection, for names and links change. */
-  SocketAddress resolve() throws IOException {
+  /** Returns all socket addresses, and may block. Names and links change, so nothing is cached. */
+  List<SocketAddress> resolve() throws IOException {
     if (path == null) {
-      return new InetSocketAddress(InetAddress.getByName(host), port);
+      return Arrays.stream(InetAddress.getAllByName(host))
+          .<SocketAddress>map(ip -> new InetSocketAddress(ip, port)).toList();
     }
     var socket = Files.isDirectory(path) ? path.resolve("api.sock") : path;
     // A link may be too long for a socket's address where its target is not.
-    return UnixDomainSocketAddress.of(Files.isSymbolicLink(socket) ? socket.toRealPath() : socket);
+    return List.of(
+        UnixDomainSocketAddress.of(Files.isSymbolicLink(socket) ? socket.toRealPath() : socket));
   }
 
   String authority() {

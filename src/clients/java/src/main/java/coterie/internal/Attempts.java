@@ -67,9 +67,17 @@ public final class Attempts {
 
   /** Starts an attempt and returns its timeout, which doubles after every three slow failures. */
   long timeout(Request request) {
+    return start(request.nanosToSend()) + request.nanosTaken();
+  }
+
+  /** Starts an attempt and returns its time to connect, which is unlimited for the only node. */
+  long connectTimeout() {
+    return choices() > 1 ? start(0) : Long.MAX_VALUE;
+  }
+
+  private long start(long nanosToSend) {
     startedAt = System.nanoTime();
-    long base = transport.options().attemptTimeout() + request.nanosToSend();
-    return (base << Math.min(slowFailures / 3, 4)) + request.nanosTaken();
+    return (transport.options().attemptTimeout() + nanosToSend) << Math.min(slowFailures / 3, 4);
   }
 
   int choices() {

@@ -43,7 +43,8 @@ final class Call implements Exchange.Receiver {
     if (request.feature() != null && patience < Exchange.PATIENCE) {
       request.respondWithin(patience);
     }
-    new Exchange(transport, attempts.node(), request, false, patience, this);
+    new Exchange(transport, attempts.node(), request, false, patience, this)
+        .connectWithin(attempts.connectTimeout());
   }
 
   @Override

@@ -4,6 +4,8 @@ import java.io.EOFException;
 import java.io.IOException;
 import java.net.SocketAddress;
 import java.nio.ByteBuffer;
+import java.util.Iterator;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /** One request to one node, and its answer or stream. It lives on the loop. */
@@ -18,7 +20,14 @@ public final class Exchange implements Link.User {
   private final Request request;
   private final Receiver receiver;
   private final boolean streams;
+  private final long timeout;
   private final Loop.Timer timer;
+  private final Loop.Timer connectTimer;
+  private long connectTimeout = Long.MAX_VALUE;
+  private long connectDue;
+  /** The remaining addresses of the node's host, and the error of its first address. */
+  private Iterator<SocketAddress> untried;
+  private IOException connectError;
   private ResponseParser parser;
   private boolean sendsClientId;
   private Link link;
@@ -50,14 +59,22 @@ public final class Exchange implements Link.User {
     this.request = request;
     this.receiver = receiver;
     this.streams = streams;
+    timeout = Math.max(0, patience);
     // A stream always tries, because it would otherwise stay anonymous on an upgraded node.
     sendsClientId = request.isIdentified() && transport.options().enabled()
         && (streams || transport.clientId().isAcceptedBy(node));
     parser = new ResponseParser(streams ? this::onLine : null);
     timer = transport.loop().timer(this::onTime);
+    connectTimer = transport.loop().timer(this::onConnectTime);
     due = System.nanoTime() + patience;
     timer.setAt(due);
     transport.loop().post(this::begin);
+  }
+
+  /** Limits the nanoseconds for connecting, including the TLS handshake. */
+  Exchange connectWithin(long nanos) {
+    connectTimeout = nanos;
+    return this;
   }
 
   public Address node() {
@@ -81,6 +98,7 @@ public final class Exchange implements Link.User {
   public void ignore() {
     over = true;
     timer.cancel();
+    connectTimer.cancel();
   }
 
   public void close() {
@@ -128,15 +146,56 @@ public final class Exchange implements Link.User {
     });
   }
 
-  private void connect(SocketAddress to) {
-    try {
-      if (!over) {
-        link = new Link(transport, node, to);
-        send();
-      }
-    } catch (IOException e) {
-      onBroken(e);
+  private void connect(List<SocketAddress> addresses) {
+    long now = System.nanoTime();
+    connectDue = now + Math.min(connectTimeout, due - now);
+    untried = addresses.iterator();
+    connectToNext();
+  }
+
+  private void connectToNext() {
+    if (over) {
+      return;
     }
+    try {
+      link = new Link(transport, node, untried.next());
+      // An address that drops packets must leave time for the host's other addresses.
+      connectTimer.setIn((connectDue - System.nanoTime()) / (untried.hasNext() ? 2 : 1));
+      send();
+    } catch (IOException e) {
+      onConnectFailed(e);
+    }
+  }
+
+  private void onConnectFailed(IOException why) {
+    connectTimer.cancel();
+    if (connectError == null) {
+      connectError = why;
+    }
+    if (untried.hasNext() && connectDue - System.nanoTime() > 0) {
+      transport.loop().post(this::connectToNext);
+    } else {
+      onBroken(connectError);
+    }
+  }
+
+  private void onConnectTime() {
+    if (link.hasConnected() && connectDue - System.nanoTime() > 0) {
+      connectTimer.setAt(connectDue);
+    } else if (!link.hasSentAny()) {
+      link.fail(timeoutError());
+    }
+  }
+
+  private IOException timeoutError() {
+    if (link == null || !link.hasConnected()) {
+      return new IOException("the connection attempt timed out");
+    }
+    if (node.tls() && !link.hasSentAny()) {
+      return new IOException("the TLS handshake timed out");
+    }
+    return new IOException(heard ? "the node stopped responding"
+        : "the node did not respond within " + TimeUnit.NANOSECONDS.toMillis(timeout) + " ms");
   }
 
   private void send() {
@@ -152,7 +211,7 @@ public final class Exchange implements Link.User {
       timer.setAt(due);
     } else {
       reused = false;
-      var why = new IOException("the node did not respond in time");
+      var why = timeoutError();
       if (link != null) {
         link.fail(why);
       } else {
@@ -238,7 +297,11 @@ public final class Exchange implements Link.User {
       return;
     }
     boolean hasLeft = wasSent();
-    if (endLine != null || why instanceof EOFException && parser.endsWithClose()) {
+    if (link != null && !link.hasConnected()) {
+      link.close();
+      link = null;
+      onConnectFailed(why);
+    } else if (endLine != null || why instanceof EOFException && parser.endsWithClose()) {
       finish(false);
     } else if (reused && !heard && !hasLeft) {
       link.close();

@@ -83,7 +83,8 @@ public final class Feed implements Exchange.Receiver {
     if (!stopped) {
       openedAt = System.nanoTime();
       hasLines = false;
-      exchange = transport.stream(attempts.node(), reader.request(), this);
+      long left = started.isDone() ? Long.MAX_VALUE : deadline - openedAt;
+      exchange = transport.stream(attempts, reader.request(), left, this);
     }
   }
 

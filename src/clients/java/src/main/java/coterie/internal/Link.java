@@ -22,6 +22,7 @@ final class Link {
   private User user;
   private ByteBuffer out = ByteBuffer.allocate(0);
   private long sentAt;
+  private boolean connected;
   private boolean sentAll;
   private boolean paused;
   private boolean writeFailed;
@@ -79,6 +80,16 @@ final class Link {
     return sentAll;
   }
 
+  /** Returns whether the socket has ever connected, regardless of TLS. */
+  boolean hasConnected() {
+    return connected;
+  }
+
+  /** Returns whether sending has begun, which implies that any TLS handshake is complete. */
+  boolean hasSentAny() {
+    return sentAll || out.position() > 0;
+  }
+
   boolean isUsable() {
     return !broken && !writeFailed;
   }
@@ -104,6 +115,7 @@ final class Link {
         key.interestOps(SelectionKey.OP_CONNECT);
         return;
       }
+      connected = true;
       int rounds = 0;
       while (!broken && step(mayRead)) {
         if (++rounds == READS_AT_A_TIME) {

@@ -19,6 +19,7 @@ import javax.net.ssl.SSLContext;
 /** What all services of one client share: its nodes, threads and connections. */
 public final class Transport {
   private static final long FAILBACK_INTERVAL = TimeUnit.SECONDS.toNanos(2);
+  private static final long MIN_STREAM_TIMEOUT = TimeUnit.SECONDS.toNanos(1);
 
   private final Threads threads = new Threads();
   private final Loop loop = new Loop(threads);
@@ -158,10 +159,13 @@ public final class Transport {
         page -> page.has("next") ? json(request.option("after", page.text("next"))) : null);
   }
 
-  /** On the loop. */
-  public Exchange stream(Address node, Request request, Exchange.Receiver receiver) {
-    return new Exchange(this, node, request, true,
-        nodes.size() > 1 ? Exchange.PATIENCE : Exchange.SILENCE, receiver);
+  /** Opens a stream for a caller that times out in `nanosLeft`. It must be called on the loop. */
+  public Exchange stream(Attempts attempts, Request request, long nanosLeft,
+      Exchange.Receiver receiver) {
+    long timeout = Math.min(Math.max(nanosLeft, MIN_STREAM_TIMEOUT),
+        nodes.size() > 1 ? Exchange.PATIENCE : Exchange.SILENCE);
+    return new Exchange(this, attempts.node(), request, true, timeout, receiver)
+        .connectWithin(attempts.connectTimeout());
   }
 
   /** A future that fails with that error when the client is closed. */

@@ -1,6 +1,7 @@
 package coterie.internal;
 
 import coterie.IndeterminateException;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 
@@ -37,6 +38,11 @@ public final class Write extends Retrier {
   /** Returns the sequence number, or 0 while the write waits for one. */
   public long sequence() {
     return sequence;
+  }
+
+  /** Returns the latest attempt's failure if the write is pending and no node responded. */
+  public Optional<Failure> connectionFailure() {
+    return Optional.ofNullable(last).filter(failure -> !finished && failure.is("unreachable"));
   }
 
   /** Gives up now, unless the write has finished. */
