@@ -4,6 +4,7 @@ import dns from "node:dns";
 import { once } from "node:events";
 import net from "node:net";
 
+import { Door } from "../node_modules/coterie/dist/door.js";
 import { ResponseParser } from "../node_modules/coterie/dist/response-parser.js";
 import { eventually, finish, open, test } from "./harness.js";
 
@@ -45,8 +46,9 @@ async function serve(use, respond, host = "127.0.0.1") {
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   use({ [Symbol.asyncDispose]: () => server.close() });
-  const { values } = use(await open(`http://${host}:${server.address().port}`));
-  return { sockets, values };
+  const { port } = server.address();
+  const { values } = use(await open(`http://${host}:${port}`));
+  return { port, sockets, values };
 }
 
 await test("fuzzing: a response parses equally however it is split or damaged", () => {
@@ -90,7 +92,8 @@ await test("a connection is reused only if its response allows that", async (use
   }
 });
 
-await test("an idle connection to a host's second address lets the process exit", async (use) => {
+/** Makes localhost resolve to ::1 and 127.0.0.1 during a test, with the default of Node.js 18. */
+function useDualStack(use) {
   const [{ lookup }, selectsFamily] = [dns, net.getDefaultAutoSelectFamily()];
   use({
     [Symbol.asyncDispose]() {
@@ -102,7 +105,28 @@ await test("an idle connection to a host's second address lets the process exit"
   const addresses = [{ address: "::1", family: 6 }, { address: "127.0.0.1", family: 4 }];
   dns.lookup = (host, options, done) =>
     host === "localhost" ? process.nextTick(done, null, addresses) : lookup(host, options, done);
-  net.setDefaultAutoSelectFamily(true);
+  net.setDefaultAutoSelectFamily(false);
+}
+
+await test("a refused connection is reported, or the next node is used", async (use) => {
+  useDualStack(use);
+  const { port } = await serve(use, assert.fail);
+  // The local port of a connection refuses connections, and no other program can listen on it.
+  const holder = net.connect({ port, host: "127.0.0.1", localAddress: "127.0.0.1" });
+  use({ [Symbol.asyncDispose]: () => holder.destroy() });
+  await once(holder, "connect");
+  for (const origin of ["http://127.0.0.1", "http://localhost", "https://localhost"]) {
+    const refusing = `${origin}:${holder.localPort}`;
+    const attempt = { signal: new AbortController().signal, connectMs: 50_000, answerMs: 50_000 };
+    await assert.rejects(new Door(refusing).call({ method: "GET", path: "status" }, attempt),
+      { code: "unavailable", message: /ECONNREFUSED 127\.0\.0\.1/ });
+    await assert.rejects(open(refusing, { timeoutMs: 20 }), { code: "unavailable" });
+    use(await open([refusing, `http://127.0.0.1:${port}`]));
+  }
+});
+
+await test("an idle connection to a host's second address lets the process exit", async (use) => {
+  useDualStack(use);
   await serve(use, assert.fail, "localhost");
   assert(!process.getActiveResourcesInfo().includes("TCPSocketWrap"));
 });

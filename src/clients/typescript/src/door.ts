@@ -172,14 +172,18 @@ export class Door {
     if (!this.#url) return net.connect(socketAt(this.address));
     const { protocol, hostname, port } = this.#url;
     const host = hostname.replace(/^\[|\]$/g, "");
-    if (protocol === "http:") return net.connect(Number(port || 80), host);
+    // By default, Node.js 18 tries only one of ::1 and 127.0.0.1.
+    const target = { host, ...(host === "localhost" && { autoSelectFamily: true }) };
+    if (protocol === "http:") return net.connect({ ...target, port: Number(port || 80) });
     const servername = net.isIP(host) ? undefined : host;
-    return tls.connect({ host, port: Number(port || 443), servername, ca: this.#ca });
+    return tls.connect({ ...target, port: Number(port || 443), servername, ca: this.#ca });
   }
 }
 
 function unreachable(address: string, cause: unknown, code = "unavailable"): CoterieError {
-  const message = `cannot reach ${address}: ${messageOf(cause)}`;
+  // If a host has several addresses, Node.js wraps their errors in one that has no message.
+  const causes: unknown[] = cause instanceof AggregateError ? cause.errors : [cause];
+  const message = `cannot reach ${address}: ${causes.map(messageOf).join(", ")}`;
   return new CoterieError(code, message, { repeat: "safe", cause });
 }
 

@@ -30,6 +30,8 @@ export interface Receiver {
 /** The session's registration for one queue or runner, which all its workers share. */
 export class Registration {
   readonly receivers = new Set<Receiver>();
+  /** The error of the latest attempt, while a change is being retried. */
+  lastError: Error | undefined;
   readonly #session: Session;
   readonly #kind: WorkKind;
   readonly #name: string;
@@ -54,6 +56,7 @@ export class Registration {
   update(onRefusal: (error: Error) => void = ignore): Promise<number> {
     this.#pendingUpdates.push(onRefusal);
     const update = this.#updates.then(() => this.#update()).finally(() => {
+      this.lastError = undefined;
       this.#pendingUpdates.shift();
       if (this.#pendingUpdates.length === 0 && this.receivers.size === 0) this.#onUnused();
     });
@@ -111,8 +114,9 @@ export class Registration {
       let refusals = 0;
       const givesUp = (error: Error): boolean =>
         hasCode(error, "passive") && ++refusals >= transport.doors.length;
+      const onError = (error: Error): void => { this.lastError = error; };
       try {
-        const options = { timeoutMs: Infinity, givesUp };
+        const options = { timeoutMs: Infinity, givesUp, onError };
         const answer = await this.#session.write(this.#requestFor(concurrency), options);
         this.#confirmed = { concurrency, index: indexOf(answer) };
         return this.#confirmed.index;

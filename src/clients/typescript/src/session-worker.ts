@@ -83,8 +83,9 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     } catch (error) {
       this.finish();
       if (!(error instanceof Silence)) throw error;
-      const message = `cannot register the worker: ${error.message}`;
-      throw new CoterieError("unavailable", message, { repeat: "safe" });
+      const cause = this.#registration.lastError ?? error;
+      const message = `cannot register the worker: ${cause.message}`;
+      throw new CoterieError("unavailable", message, { repeat: "safe", cause });
     }
   }
 

@@ -46,6 +46,8 @@ export interface WriteOptions extends CallLimits {
   onNumber?: (number: number) => void;
   /** Returns true for a refusal that is not retried, unless an earlier attempt was ambiguous. */
   givesUp?: (error: CoterieError) => boolean;
+  /** Receives the error of each failed attempt. */
+  onError?: (error: Error) => void;
   /** Returns true if a caller has missed the outcome, and may retry with an automatic key. */
   isAbandoned?: () => boolean;
 }
@@ -173,6 +175,7 @@ export class Session {
           return await this.transport.attempt(request, turn, this.#headers(sequence));
         } catch (error) {
           if (!(error instanceof CoterieError)) throw error;
+          options.onError?.(error);
           if (isCommitted(error)) doubt = undefined;
           else if (error.repeat === "same_key") doubt = error;
           else if (!doubt && options.givesUp?.(error)) scope.abort(error);
