@@ -11,7 +11,7 @@ import time
 from unittest import mock
 
 import coterie
-from coterie._core import client, holds, http, validity
+from coterie._core import client, holds, http, retries, validity
 
 from .support import PATIENCE, beside, equal, raises, take, until
 
@@ -113,6 +113,30 @@ def case_a_grant_that_comes_too_late_is_not_given(folder):
     late = stays_open(STREAM + lines({**HELD, "fence": "1", "valid_ms": 0}))
     with script(folder, late, stays_open(STREAM + lines(HELD))) as node:
         equal(node.cluster.lock("x").fence, 2**63 + 1)
+
+
+def case_a_refused_connection_is_reported_or_the_next_node_is_used(folder):
+    with socket.socket() as closed, script(folder, *[answer(200, {"revision": 7})] * 2) as node:
+        closed.bind(("127.0.0.1", 0))
+        for scheme in ("http", "https"):
+            refusing = f"{scheme}://127.0.0.1:{closed.getsockname()[1]}"
+            with coterie.connect([refusing, node.path], timeout=PATIENCE) as cluster:
+                equal(cluster.values.put("k", "v"), 7)
+            for sessions in (False, True):
+                with coterie.connect(refusing, timeout=PATIENCE, sessions=sessions) as cluster:
+                    for call in (cluster.values.get, cluster.lock):
+                        with mock.patch.object(retries.Tries, "left", return_value=0):
+                            error = raises(coterie.Unavailable, call, "k")
+                        assert "Connection refused" in str(error), error
+
+
+def case_opening_a_stream_gets_only_the_remaining_time(folder):
+    with script(folder) as node, mock.patch.object(retries.Tries, "left", return_value=0):
+        for call in (lambda: node.cluster.lock("x"), lambda: take(node.cluster.values.watch("x"))):
+            with mock.patch.object(http.Connection, "ask",
+                                   side_effect=coterie.Indeterminate("silent")) as ask:
+                raises(coterie.Unavailable, call)
+            ask.assert_called_once_with(mock.ANY, client.LATENESS)
 
 
 def case_a_lost_answer_is_not_repeated(folder):

@@ -221,6 +221,10 @@ class Client:
 
     # ---- streams
 
+    def stream_timeout(self, tries: Tries) -> float:
+        """Returns the time that one node gets to begin a stream, given the caller's deadline."""
+        return min(self.patience, max(tries.left(), 0)) + LATENESS
+
     async def open(self, node: Node, request: Request, limit: float | None = None) -> Connection:
         """The caller gives the connection back."""
         waits = min(limit or self.patience + LATENESS, SILENCE)

@@ -151,7 +151,7 @@ class Feed(Generic[T]):
     async def _read_at(self, node: Node, tries: Tries) -> tuple[bool, Error]:
         """Whether a line has come, and why no more do."""
         fails_over_early = self.client.options.enabled and not self._stays_at_node
-        limit = tries.begin_attempt() if fails_over_early else None
+        limit = tries.begin_attempt() if fails_over_early else self.client.stream_timeout(tries)
         return await self._read(node, self._request, limit)
 
     async def _read(self, node: Node, request: Request, limit: float | None) -> tuple[bool, Error]:

@@ -148,7 +148,7 @@ async def acquire(client: Client, request: Request, wait: float | None) -> Held:
         request.query.update(beats=True, wait_ms=ms(left))
         has_waited = False
         try:
-            connection = await client.open(node, request)
+            connection = await client.open(node, request, client.stream_timeout(tries))
             try:
                 timeline = Timeline(connection.sent)
                 while (line := await client.line(connection)) is not None:

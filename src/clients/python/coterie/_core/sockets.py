@@ -69,7 +69,9 @@ async def _connected(family: int, address: Any, timeout: float) -> socket.socket
         else:
             made.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             await within(timeout, asyncio.get_running_loop().sock_connect(made, address))
-    except BaseException:
+    except BaseException as error:
         made.close()
+        if isinstance(error, OSError) and error.errno and error.errno > 0:
+            error.strerror = os.strerror(error.errno)  # asyncio only says "Connect call failed".
         raise
     return made
