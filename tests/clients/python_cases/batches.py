@@ -68,7 +68,7 @@ def case_a_full_queue_splits_a_batch_and_only_a_single_add_waits_for_room(folder
 def case_an_unsent_add_reports_a_full_queue_only_if_that_delayed_it(folder):
     def start_overdue(count):
         call, = start(node, "overdue")
-        [waiting] = node.cluster._inner._client.adds._waiting.values()
+        [waiting] = (lane._waiting for lane in node.cluster._inner._client.adds._lanes.values())
         until(lambda: len(waiting) == count)
         list(waiting)[-1].deadline = time.monotonic()
         return call
@@ -144,7 +144,7 @@ def case_cancellations_and_deadlines_affect_only_their_own_add(folder):
         a, b = start(node, "a", "b")
         sent = expect(node, "a", "b")
         c, d, e = start(node, "c", "d", "e")
-        [waiting] = node.cluster._inner._client.adds._waiting.values()
+        [waiting] = (lane._waiting for lane in node.cluster._inner._client.adds._lanes.values())
         until(lambda: len(waiting) == 3)
         list(waiting)[1].deadline = time.monotonic()
         a.cancel()

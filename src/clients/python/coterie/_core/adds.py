@@ -8,7 +8,7 @@ import json
 import time
 from collections import OrderedDict
 from dataclasses import replace
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Callable, NamedTuple
 
 from ..errors import Error, Indeterminate, Unavailable
 from .http import Request, check_key, key_or_new
@@ -72,7 +72,7 @@ class _Add:
                 self.fail(error)
 
 
-class _Lane(NamedTuple):
+class _LaneKey(NamedTuple):
     """The adds that can share a request. Automatic, explicit and missing keys cannot be mixed."""
 
     queue: str
@@ -81,56 +81,63 @@ class _Lane(NamedTuple):
 
 
 class Adds:
-    """Keeps one request in flight for each lane, which preserves the order of its calls."""
+    """Routes each add to its lane. A lane exists only while it has adds."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._waiting: dict[_Lane, OrderedDict[_Add, None]] = {}
-        self._sending: dict[_Lane, tuple[list[_Add], asyncio.Task[None]]] = {}
-        self._obstacles: dict[_Lane, _Obstacle] = {}
+        self._lanes: dict[_LaneKey, _Lane] = {}
 
     async def add(self, request: Request) -> int:
         """Returns the id of the request's entry."""
         self._client.check_open()
         if request.key:
             check_key(request.key)
-        lane = _Lane(as_text(request.name), request.is_key_automatic, bool(request.key))
+        key = _LaneKey(as_text(request.name), request.is_key_automatic, bool(request.key))
+        if key not in self._lanes:
+            self._lanes[key] = _Lane(self._client, lambda: self._lanes.pop(key))
+        return await self._lanes[key].add(request)
+
+
+class _Lane:
+    """Keeps one request in flight, which preserves the order of the calls."""
+
+    def __init__(self, client: Client, on_empty: Callable[[], object]) -> None:
+        self._client = client
+        self._on_empty = on_empty
+        self._waiting: OrderedDict[_Add, None] = OrderedDict()
+        self._batch: list[_Add] = []
+        self._task: asyncio.Task[None] | None = None
+        self._obstacle: _Obstacle | None = None
+        asyncio.get_running_loop().call_soon(self._next_batch)
+
+    async def add(self, request: Request) -> int:
         add = _Add(request, self._client.timeout)
-        if lane not in self._waiting:
-            self._waiting[lane] = OrderedDict()
-            asyncio.get_running_loop().call_soon(self._start_batch, lane)
-        self._waiting[lane][add] = None
+        self._waiting[add] = None
         try:
             return await add.outcome
         except asyncio.CancelledError:
-            if lane in self._sending:
-                self._waiting[lane].pop(add, None)
-                batch, task = self._sending[lane]
-                if all(one.outcome.done() for one in batch):
-                    task.cancel()
+            self._waiting.pop(add, None)
+            if self._task and all(one.outcome.done() for one in self._batch):
+                self._task.cancel()
             raise
 
-    def _start_batch(self, lane: _Lane) -> None:
-        def on_done(_: object) -> None:
-            for add in self._sending.pop(lane)[0]:
-                add.outcome.cancel()  # An outcome is missing only if the task was cancelled.
-            self._start_batch(lane)
-
-        if batch := _take_batch(self._waiting[lane]):
+    def _next_batch(self, _: object = None) -> None:
+        for add in self._batch:
+            add.outcome.cancel()  # An outcome is missing only if the task was cancelled.
+        self._batch = _take_batch(self._waiting)
+        if self._batch:
             # Closing the client must not cancel this task, which reports what may have been added.
-            task = asyncio.ensure_future(self._send(lane, batch))
-            task.add_done_callback(on_done)
-            self._sending[lane] = batch, task
+            self._task = asyncio.ensure_future(self._send(self._batch))
+            self._task.add_done_callback(self._next_batch)
         else:
-            del self._waiting[lane]
-            self._obstacles.pop(lane, None)
+            self._on_empty()
 
-    async def _send(self, lane: _Lane, batch: list[_Add]) -> None:
+    async def _send(self, batch: list[_Add]) -> None:
         """Gives each add its outcome. A failed batch is halved until each error has one owner."""
         now = time.monotonic()
         for add in batch:
             if add.deadline <= now:
-                add.time_out(self._obstacles.get(lane))
+                add.time_out(self._obstacle)
         batch = [add for add in batch if not add.outcome.done()]
         if not batch:
             return
@@ -146,14 +153,14 @@ class Adds:
             return
         except Exception as error:
             if isinstance(error, Error) and passes(error):
-                self._obstacles[lane] = _Obstacle(error, time.monotonic())
+                self._obstacle = _Obstacle(error, time.monotonic())
             for index, add in enumerate(batch):
                 if isinstance(error, Error) and len(batch) > 1:
                     add.on_batch_error(error, f"{key}/{index}")
                 else:
                     add.fail(error)
-        await self._send(lane, batch[:len(batch) // 2])
-        await self._send(lane, batch[len(batch) // 2:])
+        await self._send(batch[:len(batch) // 2])
+        await self._send(batch[len(batch) // 2:])
 
 
 def _take_batch(waiting: OrderedDict[_Add, None]) -> list[_Add]:
