@@ -27,12 +27,12 @@ def becomes(read: Callable[[], object], expected: object = True) -> None:
 
 
 @contextlib.contextmanager
-def fails(*codes: str) -> Iterator[None]:
-    """Expects the block to fail with one of these error codes."""
+def fails(*codes: str, naming: str = "") -> Iterator[None]:
+    """Expects the block to fail with one of these error codes, and with `naming` in its message."""
     try:
         yield
     except CallError as error:
-        if error.code not in codes:
+        if error.code not in codes or naming not in str(error):
             raise
     else:
         raise AssertionError(f"expected the error {' or '.join(codes)}, but the call succeeded")

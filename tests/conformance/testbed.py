@@ -20,6 +20,8 @@ from remote import Driver, Remote
 
 NODES = "abc"
 FAULTS = {"restart": signal.SIGTERM, "kill": signal.SIGKILL, "freeze": signal.SIGSTOP}
+# The Java and Python clients log these messages when they catch a bug of their own.
+INTERNAL_ERRORS = ("unexpected error on the client's I/O thread", "a background task of the client failed unexpectedly")
 
 
 class Testbed:
@@ -117,6 +119,9 @@ class Testbed:
             for closing in [client.begin("close") for client in self.clients if client.driver.process.poll() is None]:
                 closing.take()
             equal(set(NODES) - set(self.nodes.running()) - set(self.faults), set())
+            logged = log.read_text(errors="replace")
+            for message in INTERNAL_ERRORS:
+                assert message not in logged, logged[logged.find(message):][:2000]
             check(f"{title} ({time.monotonic() - began:.1f} s)", True)
         except Exception:
             check(title, False, f"{traceback.format_exc()} The drivers logged: {log.read_text(errors='replace')[-2000:]}")

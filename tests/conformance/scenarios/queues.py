@@ -42,6 +42,23 @@ def controls(bed: Testbed) -> None:
         task.finish(outcome="done")
 
 
+@scenario("Queues", "A retry prefers another worker")
+def retries(bed: Testbed) -> None:
+    client, name = bed.connect(), "retried"
+    healthy = client.work(name=name, concurrency=1)
+    client.add(name=name, message="first")
+    busy = healthy.take()
+    broken = bed.connect().work(name=name, concurrency=2)
+    entry = client.add(name=name, message="second")
+    broken.take().finish(outcome="retry", reason="broken")
+    # The retry waits for the busy worker, although the worker that failed is idle.
+    becomes(lambda: pick(client.entry(name=name, entry=entry), "state", "error"), ["ready", "broken"])
+    busy.finish(outcome="done")
+    task = healthy.take()
+    equal((task.message, task.attempt, broken.events.empty()), ("second", 2, True))
+    task.finish(outcome="done")
+
+
 @scenario("Queues", "Search, retry, cancel and purge entries")
 def entries(bed: Testbed) -> None:
     client, name = bed.connect(), "searched"

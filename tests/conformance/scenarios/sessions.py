@@ -51,6 +51,19 @@ def only_node(bed: Testbed) -> None:
     assert states.events.empty(), states.take()
 
 
+@scenario("Sessions", "Calls time out with an error that names the dead node")
+def dead_node(bed: Testbed) -> None:
+    clients = [bed.connect("c", tcp=True, timeout=5), bed.connect("c", tcp=True, timeout=5, sessions=False, session_ttl=None)]
+    clients[0].register()
+    bed.inject("kill", "c")
+    bed.await_fault("c")
+    calls = [client.begin(operation, key="dead", prefix="dead", name="dead", concurrency=1) for client in clients for operation in ("get", "watch", "work")]
+    for call in calls:
+        with fails("unavailable", "unreachable", naming=f"127.0.0.1:{bed.ports['c']}"):
+            call.take()
+    bed.repair("c")
+
+
 @scenario("Sessions", "A frozen application loses everything, and knows it")
 def frozen_application(bed: Testbed) -> None:
     freeze_applications(bed, "frozen", session_ttl=None)
