@@ -356,9 +356,19 @@ std::uint64_t journal_checker::entries() const {
   return n;
 }
 
-void cache_checker::acknowledged(const std::string& key, std::uint64_t version) {
-  auto& a = acked_[key];
-  a = std::max(a, version);
+void cache_checker::acknowledged(std::size_t node, const std::string& key, std::uint64_t version) {
+  acked_.push_back({key, version, node, std::nullopt});
+  if (!world_.up(node)) return;
+  if (const auto v = world_.node(node).look(); !v.raft) acked_.back().unjoined = v.members->self().id;
+}
+
+void cache_checker::forget(std::size_t node) {
+  const auto is_known = [&](node_id id) {
+    for (std::size_t i = 0; i < world_.size(); ++i)
+      if (i != node && world_.up(i) && world_.node(i).look().members->find(id) != nullptr) return true;
+    return false;
+  };
+  std::erase_if(acked_, [&](const auto& a) { return a.node == node && a.unjoined && !is_known(*a.unjoined); });
 }
 
 void cache_checker::invalidated(std::size_t node, const std::optional<std::string>& key) {
@@ -370,9 +380,9 @@ void cache_checker::invalidated(std::size_t node, const std::optional<std::strin
 
 std::string cache_checker::stale() const {
   for (std::size_t n = 0; n < held_.size(); ++n)
-    for (const auto& [key, version] : held_[n])
-      if (const auto a = acked_.find(key); a != acked_.end() && version < a->second)
-        return fmt::format("{} on {} is version {}, {} was acknowledged", key, world_.name(n), version, a->second);
+    for (const auto& a : acked_)
+      if (const auto h = held_[n].find(a.key); h != held_[n].end() && h->second < a.version)
+        return fmt::format("{} on {} is version {}, {} was acknowledged", a.key, world_.name(n), h->second, a.version);
   return {};
 }
 

@@ -195,7 +195,9 @@ class cache_checker {
  public:
   explicit cache_checker(world& w) : world_(w), held_(world::max_nodes) {}
   std::uint64_t changed(const std::string& key) { return ++source_[key]; }  ///< the version to be acknowledged
-  void acknowledged(const std::string& key, std::uint64_t version);
+  void acknowledged(std::size_t node, const std::string& key, std::uint64_t version);
+  /// The node has lost its disk. If it never reached the cluster, no record of its invalidations exists anywhere.
+  void forget(std::size_t node);
   void loaded(std::size_t node, const std::string& key) { held_[node][key] = source_[key]; }
   void invalidated(std::size_t node, const std::optional<std::string>& key);
   void on_start(std::size_t node) { held_[node].clear(); }
@@ -204,7 +206,14 @@ class cache_checker {
 
  private:
   world& world_;
-  std::map<std::string, std::uint64_t> source_, acked_;
+  struct acknowledgement {
+    std::string key;
+    std::uint64_t version = 0;
+    std::size_t node = 0;
+    std::optional<node_id> unjoined;  // the node's ID, if it had not joined the cluster yet
+  };
+  std::map<std::string, std::uint64_t> source_;
+  std::vector<acknowledgement> acked_;
   std::vector<std::map<std::string, std::uint64_t>> held_;
 };
 

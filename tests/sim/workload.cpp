@@ -505,8 +505,8 @@ void workload::invalidate(const operation& o) {
   i.cache = "names";
   i.key = key;
   i.wait = r.chance(0.3);
-  call(o.node, i, [this, key, version](auto, const wire::response& w, bool) {
-    if (std::holds_alternative<wire::done>(w)) caches.acknowledged(key, version);
+  call(o.node, i, [this, node = o.node, key, version](auto, const wire::response& w, bool) {
+    if (std::holds_alternative<wire::done>(w)) caches.acknowledged(node, key, version);
   });
 }
 

@@ -67,6 +67,7 @@ class workload {
   void forget(std::size_t node) {
     journals.forget(node);
     heals.forget(node);
+    caches.forget(node);
     messages.forget(world_.name(node));
     resting_.erase(node);
   }
