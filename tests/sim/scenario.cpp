@@ -1,5 +1,5 @@
 #include "sim/scenario.hpp"
-#include "engine/leader/lead_rules.hpp"
+#include "engine/leader/lead_placement.hpp"
 #include "engine/leader/voters.hpp"
 
 #include <algorithm>
@@ -371,10 +371,22 @@ class scenario {
           "after a restore: ");
   }
 
+  /// The leader announces this move up to ten minutes ahead, and then makes it with or without load.
+  bool plans_move_to_nearer_voter() {
+    const auto leader = world_.leader();
+    if (!leader) return false;
+    const auto v = world_.node(*leader).look();
+    return engine::reason_of(v.raft->self(), *v.members).ends_with("nearer to the members, and will take over");
+  }
+
   /// A host that calls in a loop loses time, and nothing else (docs/internals/testing.md).
   void flood() {
     // A passive leader hands over without any load.
     world_.run_while_not([this] { return over() || !work_.has_passive_nodes(); }, patience);
+    if (plans_move_to_nearer_voter()) {
+      world_.run_while_not([this] { return over() || !plans_move_to_nearer_voter(); }, 11min);
+      settle("before a flood");
+    }
     rng r(plan_.seed);
     const auto node = r.below(world_.size());
     // Leadership moves to the preferred zone regardless of load. Any other new term counts against the flood.
