@@ -21,6 +21,7 @@ import tempfile
 import threading
 import time
 
+from balancer_retries import check_retries, mock_instances
 from nodes import COTERIE, check, eventually, finish
 from proxies import find_balancers
 
@@ -56,10 +57,8 @@ class site:
     def start(self, name):
         self.run(name, [WEB_HOST, name, HOSTS[name], str(self.folder / name), *HOSTS.values()])
 
-    def start_balancers(self):
+    def start_balancers(self, programs, env):
         self.folder.chmod(0o755)  # for the user that nginx works as
-        (self.folder / "packages").mkdir()
-        programs, env = find_balancers(str(self.folder / "packages"))
         self.control = str(self.folder / "admin.sock")
         hosts = {"10.0.0.": NET}
         (self.folder / "haproxy.cfg").write_text(filled_in("haproxy.cfg", {
@@ -249,12 +248,24 @@ def same_counters(users):
     return ""
 
 
-def main():
+def retry_rules(installed):
+    with tempfile.TemporaryDirectory() as folder, mock_instances((host, 8080) for host in HOSTS.values()) as attempts:
+        s = site(folder)
+        try:
+            s.start_balancers(*installed)
+            check("the balancers start", eventually(lambda: all(ask(b, PORT)[0] == 200 for b in BALANCERS.values()), 30), s.last_words())
+            for balancer, address in BALANCERS.items():
+                check_retries(balancer, (address, PORT), attempts)
+        finally:
+            s.end()
+
+
+def failover(installed):
     with tempfile.TemporaryDirectory() as folder:
         s, stop, done, phases = site(folder), threading.Event(), [], []
         users = [user(balancer, host, done, stop) for balancer in BALANCERS for host in 2 * list(HOSTS)]
         try:
-            s.start_balancers()
+            s.start_balancers(*installed)
             for name in HOSTS:
                 s.start(name)
             if not check("all hosts are ready", eventually(lambda: all(s.is_back(n) for n in HOSTS), 30), s.last_words()):
@@ -279,7 +290,14 @@ def main():
             stop.set()
             s.end()
             for kept in sys.argv[1:]:
-                shutil.copytree(folder, kept, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.sock", "packages"))
+                shutil.copytree(folder, kept, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.sock"))
+
+
+def main():
+    with tempfile.TemporaryDirectory() as packages:
+        installed = find_balancers(packages)
+        retry_rules(installed)
+        failover(installed)
     finish()
 
 
