@@ -92,8 +92,8 @@ await test("a connection is reused only if its response allows that", async (use
   }
 });
 
-/** Makes localhost resolve to ::1 and 127.0.0.1 during a test, with the default of Node.js 18. */
-function useDualStack(use) {
+/** Makes localhost resolve to ::1 and 127.0.0.1 during a test. Node.js 18 tries only the first. */
+function useDualStack(use, triesAllAddresses) {
   const [{ lookup }, selectsFamily] = [dns, net.getDefaultAutoSelectFamily()];
   use({
     [Symbol.asyncDispose]() {
@@ -103,13 +103,14 @@ function useDualStack(use) {
   });
   // This is the usual result for localhost. The server listens only on the second address.
   const addresses = [{ address: "::1", family: 6 }, { address: "127.0.0.1", family: 4 }];
-  dns.lookup = (host, options, done) =>
-    host === "localhost" ? process.nextTick(done, null, addresses) : lookup(host, options, done);
-  net.setDefaultAutoSelectFamily(false);
+  dns.lookup = (host, options, done) => {
+    if (host !== "localhost") return lookup(host, options, done);
+    process.nextTick(done, null, ...(options.all ? [addresses] : ["::1", 6]));
+  };
+  net.setDefaultAutoSelectFamily(triesAllAddresses);
 }
 
-await test("a refused connection is reported, or the next node is used", async (use) => {
-  useDualStack(use);
+async function refusedConnection(use) {
   const { port } = await serve(use, assert.fail);
   // The local port of a connection refuses connections, and no other program can listen on it.
   const holder = net.connect({ port, host: "127.0.0.1", localAddress: "127.0.0.1" });
@@ -123,13 +124,24 @@ await test("a refused connection is reported, or the next node is used", async (
     await assert.rejects(open(refusing, { timeoutMs: 20 }), { code: "unavailable" });
     use(await open([refusing, `http://127.0.0.1:${port}`]));
   }
-});
+}
 
-await test("an idle connection to a host's second address lets the process exit", async (use) => {
-  useDualStack(use);
+async function idleConnection(use) {
   await serve(use, assert.fail, "localhost");
   assert(!process.getActiveResourcesInfo().includes("TCPSocketWrap"));
-});
+}
+
+for (const triesAllAddresses of new Set([false, net.getDefaultAutoSelectFamily()])) {
+  for (const [title, check] of [
+    ["a refused connection is reported, or the next node is used", refusedConnection],
+    ["an idle connection to a host's second address lets the process exit", idleConnection],
+  ]) {
+    await test(`${title} (autoSelectFamily: ${triesAllAddresses})`, (use) => {
+      useDualStack(use, triesAllAddresses);
+      return check(use);
+    });
+  }
+}
 
 await test("a truncated response is not a success", async (use) => {
   const { values } = await serve(use, (socket) => socket.end(sized("{} ").trimEnd()));

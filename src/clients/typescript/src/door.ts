@@ -153,8 +153,8 @@ export class Door {
     }
   }
 
-  async #connect(attempt: Attempt): Promise<Connection> {
-    const socket = this.#openSocket();
+  async #connect(attempt: Attempt, ip?: string): Promise<Connection> {
+    const socket = this.#openSocket(ip);
     const connection = this.#pool.add(socket);
     const isSecure = socket instanceof tls.TLSSocket;
     try {
@@ -163,20 +163,23 @@ export class Door {
       return connection;
     } catch (cause) {
       connection.close();
+      // Node.js 18 tries only a host's first address, and its `autoSelectFamily` leaks sockets.
+      const triedOnlyIpv6 = cause instanceof Error && "address" in cause && cause.address === "::1";
+      if (triedOnlyIpv6 && this.#url?.hostname === "localhost") {
+        return this.#connect(attempt, "127.0.0.1");
+      }
       const distrusted = isSecure && Boolean(socket.authorizationError);
       throw unreachable(this.address, cause, distrusted ? "bad_certificate" : "unavailable");
     }
   }
 
-  #openSocket(): net.Socket {
+  #openSocket(ip?: string): net.Socket {
     if (!this.#url) return net.connect(socketAt(this.address));
     const { protocol, hostname, port } = this.#url;
     const host = hostname.replace(/^\[|\]$/g, "");
-    // By default, Node.js 18 tries only one of ::1 and 127.0.0.1.
-    const target = { host, ...(host === "localhost" && { autoSelectFamily: true }) };
-    if (protocol === "http:") return net.connect({ ...target, port: Number(port || 80) });
+    if (protocol === "http:") return net.connect(Number(port || 80), ip ?? host);
     const servername = net.isIP(host) ? undefined : host;
-    return tls.connect({ ...target, port: Number(port || 443), servername, ca: this.#ca });
+    return tls.connect({ host: ip ?? host, port: Number(port || 443), servername, ca: this.#ca });
   }
 }
 
