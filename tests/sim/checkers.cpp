@@ -356,19 +356,23 @@ std::uint64_t journal_checker::entries() const {
   return n;
 }
 
-void cache_checker::acknowledged(std::size_t node, const std::string& key, std::uint64_t version) {
-  acked_.push_back({key, version, node, std::nullopt});
-  if (!world_.up(node)) return;
-  if (const auto v = world_.node(node).look(); !v.raft) acked_.back().unjoined = v.members->self().id;
+void cache_checker::on_start(std::size_t node) {
+  held_[node].clear();
+  const auto id = world_.node(node).look().members->self().id;
+  if (acked_.try_emplace(id).second) unknown_.insert(id);
+  ids_[node] = id;
 }
 
-void cache_checker::forget(std::size_t node) {
-  const auto is_known = [&](node_id id) {
-    for (std::size_t i = 0; i < world_.size(); ++i)
-      if (i != node && world_.up(i) && world_.node(i).look().members->find(id) != nullptr) return true;
-    return false;
-  };
-  std::erase_if(acked_, [&](const auto& a) { return a.node == node && a.unjoined && !is_known(*a.unjoined); });
+void cache_checker::after_step(std::size_t node) {
+  std::erase_if(unknown_, [&](node_id id) {
+    const auto view = world_.node(node).look();
+    return id == ids_[node] ? view.raft != nullptr : view.members->find(id) != nullptr;
+  });
+}
+
+void cache_checker::acknowledged(std::size_t node, const std::string& key, std::uint64_t version) {
+  auto& highest = acked_[ids_[node]][key];
+  highest = std::max(highest, version);
 }
 
 void cache_checker::invalidated(std::size_t node, const std::optional<std::string>& key) {
@@ -379,10 +383,14 @@ void cache_checker::invalidated(std::size_t node, const std::optional<std::strin
 }
 
 std::string cache_checker::stale() const {
-  for (std::size_t n = 0; n < held_.size(); ++n)
-    for (const auto& a : acked_)
-      if (const auto h = held_[n].find(a.key); h != held_[n].end() && h->second < a.version)
-        return fmt::format("{} on {} is version {}, {} was acknowledged", a.key, world_.name(n), h->second, a.version);
+  for (const auto& [origin, acked] : acked_) {
+    // No record exists anywhere of a node that was discarded before it joined or any peer heard of it.
+    if (discarded_.contains(origin) && unknown_.contains(origin)) continue;
+    for (std::size_t n = 0; n < held_.size(); ++n)
+      for (const auto& [key, version] : held_[n])
+        if (const auto a = acked.find(key); a != acked.end() && version < a->second)
+          return fmt::format("{} on {} is version {}, {} was acknowledged", key, world_.name(n), version, a->second);
+  }
   return {};
 }
 

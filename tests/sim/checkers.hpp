@@ -193,28 +193,27 @@ class journal_checker {
 /// (docs/services/caches.md).
 class cache_checker {
  public:
-  explicit cache_checker(world& w) : world_(w), held_(world::max_nodes) {}
+  explicit cache_checker(world& w) : world_(w), held_(world::max_nodes), ids_(world::max_nodes) {}
   std::uint64_t changed(const std::string& key) { return ++source_[key]; }  ///< the version to be acknowledged
   void acknowledged(std::size_t node, const std::string& key, std::uint64_t version);
-  /// The node has lost its disk. If it never reached the cluster, no record of its invalidations exists anywhere.
-  void forget(std::size_t node);
+  /// The node has lost its disk.
+  void forget(std::size_t node) { discarded_.insert(ids_[node]); }
   void loaded(std::size_t node, const std::string& key) { held_[node][key] = source_[key]; }
   void invalidated(std::size_t node, const std::optional<std::string>& key);
-  void on_start(std::size_t node) { held_[node].clear(); }
+  void on_start(std::size_t node);
+  void after_step(std::size_t node);
   /// What is too old; empty = nothing.
   std::string stale() const;
 
  private:
   world& world_;
-  struct acknowledgement {
-    std::string key;
-    std::uint64_t version = 0;
-    std::size_t node = 0;
-    std::optional<node_id> unjoined;  // the node's ID, if it had not joined the cluster yet
-  };
-  std::map<std::string, std::uint64_t> source_;
-  std::vector<acknowledgement> acked_;
-  std::vector<std::map<std::string, std::uint64_t>> held_;
+  using versions = std::map<std::string, std::uint64_t>;  // by key
+  versions source_;
+  std::map<node_id, versions> acked_;  // by the node that accepted the invalidation
+  std::vector<versions> held_;
+  std::vector<node_id> ids_;   // at each node's last start
+  std::set<node_id> unknown_;  // These nodes have never joined, and no peer has ever heard of them.
+  std::set<node_id> discarded_;
 };
 
 /// Messages of one sender and channel come at most once and in order, and never to the sender

@@ -44,6 +44,7 @@ workload::workload(world& w)
     consensus.after_step(i);
     heals.after_step(i);
     membership.after_step(i);
+    caches.after_step(i);
     jobs.after_step(i);
     log.after_step(i);
     levels.after_step();
