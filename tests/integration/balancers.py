@@ -33,7 +33,7 @@ BALANCERS = {"haproxy": NET + "10", "nginx": NET + "11"}
 PORT = 8000
 PATIENCE = 20  # of a user, in seconds
 
-request = collections.namedtuple("request", "balancer method keyed start end error at_home")
+request = collections.namedtuple("request", "balancer method keyed start end error")
 
 
 def filled_in(example, replacements):
@@ -123,6 +123,7 @@ class user(threading.Thread):
         super().__init__()
         self.balancer, self.host, self.done, self.stop = balancer, host, done, stop
         self.cookies, self.least, self.most = {}, 0, 0  # between these: a request that failed may have been executed
+        self.streak = 0  # consecutive requests that the session's own host answered
         self.connection = http.client.HTTPConnection(BALANCERS[balancer], PORT, timeout=PATIENCE)
 
     def run(self):
@@ -158,7 +159,8 @@ class user(threading.Thread):
         except (OSError, http.client.HTTPException) as e:
             error = repr(e)
             self.connection.close()
-        self.done.append(request(self.balancer, method, bool(key), start, time.monotonic(), error, at_home))
+        self.streak = self.streak + 1 if at_home else 0
+        self.done.append(request(self.balancer, method, bool(key), start, time.monotonic(), error))
 
 
 def told(what, requests):
@@ -174,9 +176,13 @@ def told(what, requests):
     return failed
 
 
-def nothing(_):
-    """A site as it is on most days."""
-    time.sleep(3)
+def stay_on_hosts(s, users):
+    """Waits until the last 50 requests of every session have all reached its own host.
+
+    A fixed period would not do: after one slow response on a busy machine, a balancer rightly avoids that host for a second.
+    """
+    sticky = eventually(lambda: all(u.streak >= 50 for u in users), 30)
+    check("sessions stay on their hosts", sticky, ([(u.balancer, u.host, u.streak) for u in users], s.last_words()))
 
 
 def passivate_each(s):
@@ -225,9 +231,6 @@ def judge(what, balancer, requests):
     """What users must not notice. While a host is lost, only a write without a key that it had begun may fail."""
     failed = told(f"{what}, {balancer}", requests)
     check(f"{what}, {balancer}: there was a load", len(requests) > 50, len(requests))
-    if what == "usual":
-        away = sum(r.at_home is False for r in requests)
-        check(f"{what}, {balancer}: sessions stay on their hosts", away < 0.1 * len(requests), f"{away} of {len(requests)} requests went elsewhere")
     if what in ("usual", "maintenance", "restart"):
         check(f"{what}, {balancer}: nothing fails", not failed, failed[:1])
         return
@@ -272,7 +275,9 @@ def failover(installed):
                 finish()
             for u in users:
                 u.start()
-            for what, act in {"usual": nothing, "maintenance": passivate_each, "restart": restart, "killed": kill, "frozen": freeze}.items():
+            phases.append((time.monotonic(), "usual"))
+            stay_on_hosts(s, users)
+            for what, act in {"maintenance": passivate_each, "restart": restart, "killed": kill, "frozen": freeze}.items():
                 phases.append((time.monotonic(), what))
                 act(s)
             stop.set()
