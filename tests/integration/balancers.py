@@ -2,8 +2,8 @@
 """Three web hosts behind HAProxy and nginx, as docs/how-to/load-balancers.md has it: users see no error while hosts go and come back.
 
 usage: COTERIE=path/to/coterie WEB_HOST=path/to/example_web_host balancers.py [FOLDER TO KEEP THE LOGS IN]
-The balancers run with the configurations beside the example; only their addresses are filled in. Those that are not
-installed are unpacked into the test's own folder.
+The balancers run with the configurations beside the example; for failover, only their addresses are filled in. Those that
+are not installed are unpacked into the test's own folder.
 """
 
 import collections
@@ -12,6 +12,7 @@ import http.client
 import os
 import pathlib
 import random
+import re
 import shutil
 import signal
 import socket
@@ -21,7 +22,7 @@ import tempfile
 import threading
 import time
 
-from balancer_retries import check_retries, mock_instances
+from balancer_rules import check_retries, check_routing, mock_instances
 from nodes import COTERIE, check, eventually, finish
 from proxies import find_balancers
 
@@ -36,12 +37,12 @@ PATIENCE = 20  # of a user, in seconds
 request = collections.namedtuple("request", "balancer method keyed start end error")
 
 
-def filled_in(example, replacements):
+def filled_in(example, replacements, long_timeouts):
     text = (EXAMPLES / example).read_text()
     for old, new in replacements.items():
         assert old in text, f"{example} has no {old}"
         text = text.replace(old, new)
-    return text
+    return re.sub(r"\b\d+ms\b", "30s", text) if long_timeouts else text
 
 
 class site:
@@ -57,13 +58,14 @@ class site:
     def start(self, name):
         self.run(name, [WEB_HOST, name, HOSTS[name], str(self.folder / name), *HOSTS.values()])
 
-    def start_balancers(self, programs, env):
+    def start_balancers(self, programs, env, long_timeouts=False):
         self.folder.chmod(0o755)  # for the user that nginx works as
         self.control = str(self.folder / "admin.sock")
         hosts = {"10.0.0.": NET}
         (self.folder / "haproxy.cfg").write_text(filled_in("haproxy.cfg", {
-            **hosts, "/run/haproxy/admin.sock": self.control, "bind :80": f"bind {BALANCERS['haproxy']}:{PORT}"}))
-        (self.folder / "site.conf").write_text(filled_in("nginx.conf", {**hosts, "listen 80;": f"listen {BALANCERS['nginx']}:{PORT};"}))
+            **hosts, "/run/haproxy/admin.sock": self.control, "bind :80": f"bind {BALANCERS['haproxy']}:{PORT}"}, long_timeouts))
+        (self.folder / "site.conf").write_text(filled_in("nginx.conf", {
+            **hosts, "listen 80;": f"listen {BALANCERS['nginx']}:{PORT};"}, long_timeouts))
         kinds = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
         (self.folder / "nginx.conf").write_text(
             "daemon off;\npid nginx.pid;\nerror_log stderr;\nevents {}\nhttp {\naccess_log off;\n"
@@ -251,13 +253,15 @@ def same_counters(users):
     return ""
 
 
-def retry_rules(installed):
+def rules(installed):
+    """Long timeouts keep a busy machine from causing a failover, so these checks can be exact."""
     with tempfile.TemporaryDirectory() as folder, mock_instances((host, 8080) for host in HOSTS.values()) as attempts:
         s = site(folder)
         try:
-            s.start_balancers(*installed)
+            s.start_balancers(*installed, long_timeouts=True)
             check("the balancers start", eventually(lambda: all(ask(b, PORT)[0] == 200 for b in BALANCERS.values()), 30), s.last_words())
             for balancer, address in BALANCERS.items():
+                check_routing(balancer, (address, PORT), HOSTS)
                 check_retries(balancer, (address, PORT), attempts)
         finally:
             s.end()
@@ -301,7 +305,7 @@ def failover(installed):
 def main():
     with tempfile.TemporaryDirectory() as packages:
         installed = find_balancers(packages)
-        retry_rules(installed)
+        rules(installed)
         failover(installed)
     finish()
 

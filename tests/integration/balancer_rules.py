@@ -1,4 +1,4 @@
-"""Checks which writes a load balancer retries, using mock instances that fail the first attempt of each write."""
+"""Checks a load balancer's routing and retry rules, using mock instances that can fail the first attempt of a write."""
 
 import collections
 import contextlib
@@ -7,13 +7,14 @@ import http.server
 import threading
 import time
 
-from nodes import check
+from nodes import check, same
 
 
 class Instance(http.server.BaseHTTPRequestHandler):
     def respond(self, status):
         self.send_response(status)
         self.send_header("Content-Length", "0")
+        self.send_header("Instance", self.server.server_address[0])
         self.end_headers()
 
     def do_GET(self):
@@ -23,7 +24,7 @@ class Instance(http.server.BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers["Content-Length"]))
         attempts = self.server.attempts[self.path]
         attempts.append(self.server.server_address)
-        if len(attempts) > 1:
+        if len(attempts) > 1 or "Failure" not in self.headers:
             self.respond(200)
         elif self.headers["Failure"] != "disconnect":
             self.respond(int(self.headers["Failure"]))
@@ -43,6 +44,21 @@ def mock_instances(addresses):
             threading.Thread(target=server.serve_forever, args=[0.05]).start()
             stack.callback(server.shutdown)
         yield attempts
+
+
+def serving_instance(address, method, headers):
+    with contextlib.closing(http.client.HTTPConnection(*address, timeout=20)) as connection:
+        connection.request(method, "/", headers=headers)
+        return connection.getresponse().headers["Instance"]
+
+
+def check_routing(balancer, address, hosts):
+    """Call this before check_retries(), because a load balancer avoids an instance that has just failed."""
+    kinds = {"read": ("GET", {}), "write": ("POST", {}), "write with an idempotency key": ("POST", {"Idempotency-Key": "1"})}
+    for kind, (method, headers) in kinds.items():
+        routes = {(name, serving_instance(address, method, {"Cookie": f"session={session}; node={name}", **headers}))
+                  for name in hosts for session in range(20)}
+        same(f"{balancer} sends every {kind} to the instance in its cookie", routes, set(hosts.items()))
 
 
 def post_slowly(address, path, headers):
