@@ -16,8 +16,10 @@ namespace coterie::engine {
 namespace {
 constexpr std::size_t most_waits = 1'000, most_questions = 1'000;
 constexpr duration gate_repeats = 500ms;
-constexpr duration gate_patience = 3s;         // without a majority
-constexpr duration voter_answers_within = 1s;  // of a voter; at least two election time-outs
+constexpr duration gate_patience = 3s;  // without a majority
+// The leader waits two election timeouts for the voters, within these bounds. Slow disks lengthen the election timeout
+// but do not delay heartbeat responses. The upper bound keeps the result within the 4 s of /health/replaceable.
+constexpr duration min_voter_timeout = 1s, max_voter_timeout = 3s;
 }  // namespace
 
 // ---- the node that is asked ---------------------------------------------------------------------------------------
@@ -70,7 +72,7 @@ bool gate::pursue(wait& w) {
 }
 
 duration gate::time_of_voters() const {
-  return std::max<duration>(voter_answers_within, 2 * replica_->core().longest_election_timeout());
+  return std::clamp<duration>(2 * replica_->core().longest_election_timeout(), min_voter_timeout, max_voter_timeout);
 }
 
 void gate::on_report(const wire::gate_report& r) {

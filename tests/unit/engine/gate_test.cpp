@@ -36,6 +36,28 @@ TEST_CASE("the gate is open while any one voter may fail, and closed as soon as 
   REQUIRE(w.run_until([&] { return w.gate(other).is; }));
 }
 
+TEST_CASE("with slow disks, the replaceable check names a missing voter before the caller's timeout") {
+  gate_world w(3);
+  const auto leader = *w.leader(), dead = (leader + 1) % 3, follower = (leader + 2) % 3;
+  for (int write = 0; write < 3; ++write) {
+    for (std::size_t i = 0; i < 3; ++i) w.hold_disk(i);
+    w.call(leader, wire::append_journal{"j", "", {{"t", "x"}}});
+    w.run(600ms);
+    for (std::size_t i = 0; i < 3; ++i) w.release_disk(i);
+  }
+  REQUIRE(w.run_until([&] { return w[leader].look().raft->longest_election_timeout() == 6s; }));
+  REQUIRE(w.gate(follower).is);
+
+  w.kill(dead);
+  for (const auto asked : {leader, follower}) {
+    const auto check = w.call(asked, wire::get_replaceable{}, 4s);  // the timeout of /health/replaceable
+    REQUIRE(w.run_until([&] { return w.answers(check).over; }));
+    const auto answer = expect<wire::replaceable_info>(w.take_answer(check));
+    CHECK(!answer.is);
+    CHECK_THAT(answer.why, ContainsSubstring(w.name(dead) + " is not responding"));
+  }
+}
+
 TEST_CASE("a leader that comes after a long election is asked, though gossip has not told its version") {
   engine::options o;
   o.level = first_level;
