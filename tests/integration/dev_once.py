@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 import time
 
-from nodes import COTERIE, alive, check, finish
+from nodes import COTERIE, alive, check, eventually, finish
 
 
 def all_end(pids, seconds=3):
@@ -43,11 +43,29 @@ def start(*more):
     return subprocess.Popen([COTERIE, "dev", *more], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
 
 
+def addresses_of(dev):
+    """Reads the first line of `dev`, and returns the addresses of its nodes."""
+    return {address_of(pid) for pid in pids_of(dev.stdout.readline())}
+
+
+def address_of(pid):
+    arguments = eventually(pathlib.Path(f"/proc/{pid}/cmdline").read_text).split("\0")  # It is empty during exec.
+    return arguments[arguments.index("--bind") + 1]
+
+
+def concurrent():
+    for dev in [start("--once"), start("--once")]:
+        text = dev.stdout.read()
+        check("a demo that starts together with another keeps its nodes", dev.wait() == 0 and "exited" not in text, text)
+
+
 def once(folder):
     done = subprocess.run([COTERIE, "dev", "--once"], capture_output=True, text=True, timeout=90)
     check("--once sees all four", done.returncode == 0, done.stdout + done.stderr)
     check("no process is left", all_end(pids_of(done.stdout)))
     check("no data is left", not list(folder.glob("coterie-dev-*")))
+    done = subprocess.run([COTERIE, "dev", "--once", "--nodes", "1"], capture_output=True, text=True, timeout=90)
+    check("--once refuses a single node", done.returncode == 2 and "at least 2 nodes" in done.stderr, done.stderr)
 
 
 def survives(folder):
@@ -55,11 +73,17 @@ def survives(folder):
     text, formed = read_until(dev.stdout, r"formed:")
     pids = pids_of(text)
     check("three nodes", formed and len(pids) == 3, text)
+    addresses = set(map(address_of, pids))
     os.kill(pids[1], signal.SIGKILL)
     text, noticed = read_until(dev.stdout, r"b is unreachable")
     check("a killed node is shown", noticed, text)
     text, goes_on = read_until(dev.stdout, r"(lock|job) .* (a|c)")
     check("the others go on", goes_on, text)
+    second = start("--once")
+    shared = addresses & addresses_of(second)
+    check("a second demo does not take the killed node's port", not shared, shared)
+    text = second.stdout.read()
+    check("the second demo succeeds", second.wait() == 0, text)
     dev.send_signal(signal.SIGINT)
     check("Ctrl-C ends it with 0", dev.wait(15) == 0)
     check("no process is left after Ctrl-C", all_end(pids))
@@ -84,6 +108,7 @@ def main():
         folder = pathlib.Path(name)
         os.environ["TMPDIR"] = os.environ["XDG_RUNTIME_DIR"] = name
         once(folder)
+        concurrent()
         survives(folder)
         killed(folder)
     finish()

@@ -69,11 +69,7 @@ class show_case {
         line("all four were observed on another node");
         return ok;
       }
-      if (opt_.once && clock::now() >= until)
-        throw command_error(
-            failed,
-            fmt::format("the demo failed, because these operations were not observed on another node within 60 s: {}",
-                        missing()));
+      if (opt_.once && clock::now() >= until) time_out();
       if (std::ranges::all_of(cluster_.nodes(), &local_node::gone))
         throw command_error(failed,
                             "all nodes of the local cluster have exited" + cluster_.last_log(cluster_.nodes().front()));
@@ -82,6 +78,16 @@ class show_case {
   }
 
  private:
+  [[noreturn]] void time_out() const {
+    // The logs are about to be removed with the temporary directory.
+    for (const auto& n : cluster_.nodes())
+      line(fmt::format("last log line of node {}{}", n.name, visible(cluster_.last_log(n))));
+    throw command_error(
+        failed,
+        fmt::format("the demo failed, because these operations were not observed on another node within 60 s: {}",
+                    missing()));
+  }
+
   void start_nodes() {
     cluster_.start();
     std::string text = fmt::format("starting {} nodes on loopback ", opt_.nodes);
@@ -374,6 +380,10 @@ class show_case {
 
 }  // namespace
 
-int dev(const common& c, const dev_options& o) { return show_case(c, o).run(); }
+int dev(const common& c, const dev_options& o) {
+  if (o.once && o.nodes < 2)
+    throw command_error(wrong_usage, "--once checks operations across nodes, so it needs at least 2 nodes");
+  return show_case(c, o).run();
+}
 
 }  // namespace coterie::command

@@ -1,15 +1,18 @@
 #include "run/local_cluster.hpp"
 
+#include <cerrno>
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
 #include <fstream>
+#include <system_error>
 
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -74,6 +77,18 @@ std::uint16_t port_of_this_process() {
   return static_cast<std::uint16_t>(first + ::getpid() % ((last - first) / apart) * apart);
 }
 
+port_reservation::port_reservation(std::uint16_t port) : fd_(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
+  if (fd_ < 0) return;
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  fmt::format_to_n(&address.sun_path[1], sizeof address.sun_path - 1, "coterie-local-port-{}", port);
+  is_held_ = ::bind(fd_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
+}
+
+port_reservation::~port_reservation() {
+  if (fd_ >= 0) ::close(fd_);
+}
+
 local_cluster::local_cluster(local_options o)
     : opt_(std::move(o)),
       directory_(make_directory(opt_.data, opt_.cluster)),
@@ -86,9 +101,21 @@ local_cluster::local_cluster(local_options o)
   }
 }
 
+// A free port may belong to another cluster's node that has stopped or has not started yet. Its peers still gossip to
+// that port, so a new node there would join their cluster.
+std::uint16_t local_cluster::reserve_port(std::uint16_t first) {
+  constexpr std::uint16_t last = 65'000;
+  for (auto port = first; port <= last; ++port) {
+    const auto& reservation = reservations_.emplace_back(port);
+    if (reservation.is_held() && is_free(SOCK_STREAM, port) && is_free(SOCK_DGRAM, port)) return port;
+    reservations_.pop_back();
+  }
+  throw command_error(failed, fmt::format("cannot bind any port from {} to {} on 127.0.0.1: {}", first, last,
+                                          std::generic_category().message(errno)));
+}
+
 local_node& local_cluster::add() {
-  std::uint16_t port = nodes_.empty() ? opt_.first_port : nodes_.back().port + 1;
-  while (port < 65'000 && !(is_free(SOCK_STREAM, port) && is_free(SOCK_DGRAM, port))) ++port;
+  const auto port = reserve_port(nodes_.empty() ? opt_.first_port : nodes_.back().port + 1);
   constexpr std::size_t letters = 26;
   std::string name(1, static_cast<char>('a' + nodes_.size() % letters));
   if (nodes_.size() >= letters) name += fmt::format("{}", nodes_.size() / letters);

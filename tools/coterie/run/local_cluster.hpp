@@ -44,6 +44,21 @@ spawn_options run_here(const local_node&, const std::vector<std::string>& seeds,
 /// A first port that another process hardly has: for clusters that nobody looks for, so that two can start at once.
 std::uint16_t port_of_this_process();
 
+/// Keeps other local clusters off a port. The reservation is a name in the abstract socket namespace: like a port, it
+/// belongs to the network namespace and is released when its process ends.
+class port_reservation {
+ public:
+  explicit port_reservation(std::uint16_t port);
+  ~port_reservation();
+  port_reservation(const port_reservation&) = delete;
+  /// False if the port could not be reserved, usually because another cluster has it.
+  bool is_held() const { return is_held_; }
+
+ private:
+  int fd_;
+  bool is_held_ = false;
+};
+
 class local_cluster {
  public:
   /// Starts nothing yet.
@@ -71,9 +86,13 @@ class local_cluster {
   std::string last_log(const local_node&) const;
 
  private:
+  /// Returns the first free port from `first` on, and reserves it for as long as the cluster exists.
+  std::uint16_t reserve_port(std::uint16_t first);
+
   const local_options opt_;
   const std::filesystem::path directory_;
   watcher watcher_;
+  std::deque<port_reservation> reservations_;
   std::vector<std::string> seeds_;
   std::deque<local_node> nodes_;  // one that is added leaves the others where they are
 };
