@@ -71,6 +71,17 @@ def cache(folder):
         check("it has hardly more hits", all(ours[w] > theirs[w] - 1 for w in hits), (ours, theirs))
 
 
+def short_periods(folder):
+    """A period of 1 ms holds as few operations as a longer period does on a stalled disk."""
+    for words in (["kv", "--in-flight", "1"], ["append", "--host", "--in-flight", "3"], ["queue", "--in-flight", "1"], ["lock", "--clients", "3"]):
+        status, out = bench(folder, *words, "--lasts", "1ms")
+        check(f"{words[0]} continues until it has 20 samples", status == 0 and min(r["samples"] for r in out["rows"]) >= 20, out)
+        if status == 0 and words[0] == "lock":
+            # The operations run one after another, and half of them take at least the median.
+            row = out["rows"][0]
+            check("the rate of locks agrees with their latency", 0 < row["ops_per_s"] * row["p50_us"] / 1e6 <= 2, row)
+
+
 def main():
     with tempfile.TemporaryDirectory(prefix="coterie-bench-") as folder:
         status, out = bench(folder, "append", "--in-flight", "1,8", "--lasts", "300ms")
@@ -89,7 +100,8 @@ def main():
         check("lock measures new locks, kept ones, and one that is wanted", status == 0 and [r["in_flight"] for r in out["rows"]] == [1, 1, 4, 1]
               and all(r["samples"] > 10 for r in out["rows"]), out)
         new, kept, _, hosted = out["rows"]
-        check("a kept lock is taken sooner than a new one, sooner still inside a host", hosted["p50_us"] < kept["p50_us"] < new["p50_us"], out)
+        check("a kept lock needs fewer syncs than a new one", kept["fsyncs_per_op"] < new["fsyncs_per_op"] / 2, out)
+        check("a kept lock is taken sooner inside a host", hosted["p50_us"] < kept["p50_us"], out)
         status, out = bench(folder, "grow")
         check("no append fails while one voter becomes five and then one again", status == 0 and [r["what"] for r in out["rows"]] ==
               [f"{a} to {b} voters" for a, b in ((1, 3), (3, 5), (5, 3), (3, 1))] and all(r["samples"] > 0 for r in out["rows"]), out)
@@ -110,6 +122,7 @@ def main():
         status, out = bench(folder, "catchup", "--state", "4", "--lasts", "300ms")
         check("an empty node catches up", status == 0 and out["rows"][-1]["what"] == "catch-up" and out["rows"][-1]["mib_per_s"] > 0
               and out["floor"]["write_mib_per_s"] > 0, out)
+        short_periods(folder)
         cache(folder)
         membership(folder)
         check("nothing is left behind", not list(pathlib.Path(folder).iterdir()), list(pathlib.Path(folder).iterdir()))

@@ -20,6 +20,7 @@ sources = files(
   'bench/bench_cache.cpp',
   'bench/bench_cluster.cpp',
   'bench/bench_jobs.cpp',
+  'bench/bench_locks.cpp',
   'bench/bench_membership.cpp',
   'bench/bench_queue.cpp',
   'bench/cache_allocator.cpp',

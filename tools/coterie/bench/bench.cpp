@@ -14,7 +14,6 @@
 #include "bench/bench_cluster.hpp"
 #include "bench/measure.hpp"
 #include "commands.hpp"
-#include "coterie/locks.hpp"
 #include "shell/output.hpp"
 
 namespace coterie::command {
@@ -24,8 +23,6 @@ using clock = std::chrono::steady_clock;
 
 namespace {
 
-constexpr unsigned usual_nodes = 3;
-constexpr int kept_batch = 100;
 const std::string bench_journal = "bench.append";
 
 /// One client on one connection that always has so many requests under way, each answered by itself.
@@ -40,7 +37,7 @@ class flow {
   double run(Over over, std::vector<double>* us) {
     const auto begun = clock::now();
     std::uint64_t done = 0;
-    while (!over()) {
+    while (!over(done)) {
       while (pending_.size() < in_flight_) {
         const auto t = clock::now();
         pending_.emplace_hint(pending_.end(), client_.queue(make_()), t);
@@ -87,7 +84,7 @@ row load_host(subject& s, std::string what, unsigned in_flight, ms lasts, Call c
           std::vector<double> mine;
           std::string why;
           try {
-            while (!over()) {
+            while (!over(mine.size() * in_flight)) {  // Each thread contributes its share of the samples.
               const auto t = clock::now();
               call();
               mine.push_back(us_since(t));
@@ -154,7 +151,7 @@ std::vector<row> catch_up(subject& s, std::size_t mib, const bench_options& o) {
   flow(s.talk(leader), 16, [&] {
     appended += message * messages;
     return wire::append_journal{bench_journal, "", {messages, {"bench", std::string(message, 'x')}}};
-  }).run([&] { return appended >= mib << 20; }, nullptr);
+  }).run([&](std::size_t) { return appended >= mib << 20; }, nullptr);
   std::vector<row> rows;
   rows.push_back(load(s, leader, "append before", in_flight, o.lasts, [&] { return append_of(o.size); }));
   const auto applied = s.talk(leader).ask(wire::get_status{}, ms(5'000)).applied;
@@ -180,7 +177,7 @@ std::vector<row> catch_up(subject& s, std::size_t mib, const bench_options& o) {
   try {
     meanwhile.ops_per_s = flow(s.talk(leader), in_flight, [&] {
                             return append_of(o.size);
-                          }).run([&] { return over.load(); }, &meanwhile.us);
+                          }).run([&](std::size_t) { return over.load(); }, &meanwhile.us);
   } catch (...) {
     over = true;
     watch.join();
@@ -343,7 +340,7 @@ std::vector<row> invalidate(subject& s, const bench_options& o) {
     rows.push_back(measure(s, "invalidate", n, o.lasts, [&](auto over, std::vector<double>* us) {
       const auto begun = clock::now();
       std::uint64_t done = 0;
-      while (!over()) {
+      while (!over(done)) {
         while (pending.size() < n) {
           auto key = fmt::format("{:0>{}}", ++number, o.size);
           pending[key] = clock::now();
@@ -363,78 +360,6 @@ std::vector<row> invalidate(subject& s, const bench_options& o) {
       }
       return static_cast<double>(done) / (us_since(begun) / 1e6);
     }));
-  }
-  return rows;
-}
-
-/// Takes locks and gives them back until the time is over, each time the one that `name` says; adds to `us` how long
-/// each took, with or without the release.
-template <class Name>
-void take_turns(client c, clock::time_point end, bool with_release, std::vector<double>& us, Name name) {
-  while (clock::now() < end) {
-    const std::string lock = name();
-    const auto begun = clock::now();
-    const auto g = c.ask(wire::acquire_lock{lock, "", std::nullopt}, ms(20'000));
-    if (!with_release) us.push_back(us_since(begun));
-    c.ask(wire::release_lock{lock, g.fence}, ms(20'000));
-    if (with_release) us.push_back(us_since(begun));
-  }
-}
-
-/// A host with a node of its own in the cluster that takes the same lock again and again; a hundred at a time are
-/// timed.
-std::vector<double> take_kept(subject& s, ms lasts) {
-  auto host = s.start_here(s.cluster().add());
-  if (!host.wait_ready(ms(20'000)))
-    throw command_error(failed, "the benchmark's embedded node did not join the cluster within 20 s");
-  auto m = host.locks().get("bench.kept");
-  std::vector<double> us;
-  for (const auto end = clock::now() + lasts; clock::now() < end;) {
-    const auto begun = clock::now();
-    for (int i = 0; i < kept_batch; ++i) std::scoped_lock one(m);
-    us.push_back(us_since(begun) / kept_batch);
-  }
-  host.stop(ms(5'000));
-  return us;
-}
-
-/// One client by itself at the leader, with locks that its node has not and that it has; several on all nodes that want
-/// the same one; and a host.
-std::vector<row> take_locks(subject& s, ms lasts, unsigned contenders) {
-  constexpr auto same = [] { return "bench"; };
-  std::vector<row> rows;
-  const auto by_one = [&](const char* what, auto name) {
-    row r{what, 1, 0, {}, {}, {}, {}};
-    const auto syncs = s.fsyncs();
-    take_turns(s.talk(s.leader()), clock::now() + lasts, true, r.us, name);
-    if (!r.us.empty()) r.fsyncs_per_op = static_cast<double>(s.fsyncs() - syncs) / static_cast<double>(r.us.size());
-    return r;
-  };
-  auto alone = by_one("lock and release, a new one each", [n = 0]() mutable { return fmt::format("bench.{}", ++n); });
-  auto again = by_one("the same, kept by the node", same);
-  row contended{"hand-over", contenders, 0, {}, {}, {}, {}};
-  std::vector<std::vector<double>> each(contenders);
-  std::vector<std::string> errors(contenders);
-  std::vector<std::thread> clients;
-  const auto end = clock::now() + lasts;
-  for (unsigned i = 0; i < contenders; ++i)
-    clients.emplace_back([&, i] {
-      try {
-        take_turns(s.talk(s.cluster().nodes()[i % usual_nodes]), end, false, each[i], same);
-      } catch (const command_error& e) {
-        errors[i] = e.what();
-      }
-    });
-  for (auto& c : clients) c.join();
-  for (const auto& e : errors)
-    if (!e.empty()) throw command_error(failed, "a client in the lock benchmark failed: " + e);
-  for (const auto& us : each) contended.us.insert(contended.us.end(), us.begin(), us.end());
-  row hosted{"the same, kept by a host", 1, 0, take_kept(s, lasts), {}, {}, {}};
-  for (auto* r : {&alone, &again, &contended, &hosted}) {
-    const auto taken = static_cast<double>(r->us.size()) * (r == &hosted ? kept_batch : 1);
-    r->ops_per_s = taken / std::chrono::duration<double>(lasts).count();
-    std::ranges::sort(r->us);
-    rows.push_back(std::move(*r));
   }
   return rows;
 }
@@ -504,7 +429,7 @@ int bench(const common& c, const bench_options& o) {
   } else if (o.what == "queue") {
     rows = measure_queues(s, o);
   } else if (o.what == "lock") {
-    rows = take_locks(s, o.lasts, o.contenders);
+    rows = measure_locks(s, o);
   } else {
     for (const auto* how : {"killed", "stopped", "transfer"}) rows.push_back(failover(s, how, o.times, o.size));
   }

@@ -76,12 +76,17 @@ local_node& subject::follower() {
   return *std::ranges::find_if(cluster_.nodes(), [&](const auto& n) { return n.name != l.name && !n.gone; });
 }
 
-std::uint64_t subject::fsyncs() {
+std::vector<std::uint64_t> subject::fsyncs() {
+  std::vector<std::uint64_t> counts;
+  for (const auto& n : cluster_.nodes())
+    counts.push_back(talk(n).ask(wire::get_status{}, ms(5'000)).counters["disk.syncs"]);
+  return counts;
+}
+
+std::uint64_t subject::fsyncs_since(const std::vector<std::uint64_t>& before) {
+  const auto now = fsyncs();
   std::uint64_t most = 0;
-  for (const auto& n : cluster_.nodes()) {
-    auto s = talk(n).ask(wire::get_status{}, ms(5'000));
-    most = std::max(most, s.counters["disk.syncs"]);
-  }
+  for (std::size_t i = 0; i < before.size(); ++i) most = std::max(most, now[i] - before[i]);
   return most;
 }
 

@@ -36,8 +36,10 @@ class subject {
   void wait_ready();
   local_node& leader();
   local_node& follower();
-  /// The number of fsyncs on the node that made the most.
-  std::uint64_t fsyncs();
+  /// The number of fsyncs of each node so far.
+  std::vector<std::uint64_t> fsyncs();
+  /// The highest number of fsyncs that one node has made since fsyncs() returned `before`.
+  std::uint64_t fsyncs_since(const std::vector<std::uint64_t>& before);
   /// Processor time of all nodes so far, in seconds.
   double cpu_seconds();
   /// Waits until it is the leader.
@@ -48,28 +50,28 @@ class subject {
   std::vector<node> hosts_;
 };
 
-/// What `run(over, us)` does, after a fifth of the time that warms up.
+/// Measures `run(over, us)` after a warm-up of a fifth of the time. `run` works until `over(completed operations)` is
+/// true, adds each latency to `us` unless it is null, and returns the operations per second.
 template <class Run>
 row measure(subject& s, std::string what, unsigned in_flight, ms lasts, Run run) {
-  const auto for_so_long = [](ms span) { return [end = in(span)] { return std::chrono::steady_clock::now() >= end; }; };
   row r{std::move(what), in_flight, 0, {}, {}, {}, {}};
-  run(for_so_long(lasts / 5), nullptr);
+  run([end = in(lasts / 5)](std::size_t) { return std::chrono::steady_clock::now() >= end; }, nullptr);
   const auto before = s.fsyncs();
   const auto cpu_before = s.cpu_seconds();
-  r.ops_per_s = run(for_so_long(lasts), &r.us);
+  r.ops_per_s = run(measuring_period(lasts), &r.us);
   const auto cpu = s.cpu_seconds() - cpu_before;
   std::ranges::sort(r.us);
-  if (!r.us.empty()) {
-    const auto ops = static_cast<double>(r.us.size());
-    r.fsyncs_per_op = static_cast<double>(s.fsyncs() - before) / ops;
-    r.cpu_us_per_op = cpu * 1e6 / ops;
-  }
+  const auto ops = static_cast<double>(r.us.size());
+  r.fsyncs_per_op = static_cast<double>(s.fsyncs_since(before)) / ops;
+  r.cpu_us_per_op = cpu * 1e6 / ops;
   return r;
 }
 
 /// Jobs: how late they begin, one by one and many at once.
 struct bench_options;
 std::vector<row> measure_jobs(subject&, const bench_options&);
+/// Locks: the time to acquire a new lock, a lock that the node has kept, and a contended lock.
+std::vector<row> measure_locks(subject&, const bench_options&);
 /// Queues: how soon a free worker has an entry, beside an append, and how many are done in a second.
 std::vector<row> measure_queues(subject&, const bench_options&);
 

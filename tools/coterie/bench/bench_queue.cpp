@@ -54,7 +54,7 @@ row add_take_and_end(subject& s, unsigned in_flight, const bench_options& o) {
   return measure(s, "added, taken and done", in_flight, o.lasts, [&](auto over, std::vector<double>* us) {
     const auto begun = in(ms(0));
     std::uint64_t taken = 0;
-    while (!over()) {
+    while (!over(taken)) {
       while (number - added < in_flight && on_their_way.size() < std::max<std::size_t>(most_on_their_way, in_flight)) {
         on_their_way[++number] = in(ms(0));
         node.queue(numbered_entry(queue, number, o.size));
@@ -90,7 +90,7 @@ std::vector<row> add_to_handler(subject& s, const bench_options& o) {
   auto node = s.talk(s.leader());
   row appends{.what = "append", .us = {}};
   const wire::append_journal append{"bench.append", "", {{"bench", std::string(o.size, 'x')}}};
-  for (const auto end = in(o.lasts); in(ms(0)) < end;) {
+  for (const measuring_period over(o.lasts); !over(appends.us.size());) {
     auto begun = in(ms(0));
     node.ask(append, queue_patience);
     appends.us.push_back(us_since(begun));

@@ -31,6 +31,14 @@ using clock = std::chrono::steady_clock;
 
 double us_since(clock::time_point t) { return std::chrono::duration<double, std::micro>(clock::now() - t).count(); }
 
+bool measuring_period::operator()(std::size_t samples) const {
+  const auto now = clock::now();
+  if (samples >= min_samples) return now >= end_;
+  if (now < end_ + max_extension) return false;
+  throw command_error(failed, fmt::format("the benchmark failed: fewer than {} operations completed within {} s",
+                                          min_samples, max_extension.count()));
+}
+
 double quantile(const std::vector<double>& sorted, double q) {
   if (sorted.empty()) return 0;
   return sorted[std::min(sorted.size() - 1, static_cast<std::size_t>(q * static_cast<double>(sorted.size())))];

@@ -13,6 +13,22 @@ namespace coterie::command {
 
 double us_since(std::chrono::steady_clock::time_point);
 
+/// Decides when a measurement ends. A slow or stalled disk completes few operations in the requested time, so the
+/// measurement continues until it has enough samples for a median.
+class measuring_period {
+ public:
+  static constexpr std::size_t min_samples = 20;
+  static constexpr std::chrono::seconds max_extension{60};
+
+  explicit measuring_period(std::chrono::milliseconds length) : end_(std::chrono::steady_clock::now() + length) {}
+
+  /// Returns whether the measurement is over. Throws command_error if samples are still missing after max_extension.
+  bool operator()(std::size_t samples) const;
+
+ private:
+  std::chrono::steady_clock::time_point end_;
+};
+
 /// The values must be sorted. Returns 0 when there are none.
 double quantile(const std::vector<double>& sorted, double q);
 
