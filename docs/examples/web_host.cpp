@@ -1,6 +1,6 @@
 // A web site with several identical nodes behind a load balancer. Each visitor has a counter: GET / returns it, and
 // POST / increments it. Every node reads all counters from a journal, so any node can serve any visitor. The `node`
-// cookie routes a visitor to the node that owns the session, where reads are local. See docs/how-to/load-balancers.md.
+// cookie routes a visitor to the node that owns the session. See docs/how-to/load-balancers.md.
 //
 //   web_host NAME ADDRESS HOME SEED...
 //
@@ -8,8 +8,10 @@
 #include <coterie/coterie.hpp>
 
 #include <array>
+#include <atomic>
 #include <condition_variable>
 #include <csignal>
+#include <cstdlib>
 #include <fstream>
 #include <iostream>
 #include <mutex>
@@ -17,7 +19,6 @@
 #include <set>
 #include <sstream>
 #include <thread>
-#include <tuple>
 
 #include <arpa/inet.h>
 #include <sys/socket.h>
@@ -36,15 +37,15 @@ class counters {
   explicit counters(coterie::node& n)
       : node_(n), entries_(n.open_journal("web.counters")), files_(n.data_directory() / "counters") {
     std::filesystem::create_directories(files_);
+    if (std::uint64_t saved = 0; std::ifstream(files_ / "position") >> saved) position_ = saved;
   }
 
   std::uint64_t get(const std::string& session) { return latest(session).count; }
 
-  /// Returns the counter after waiting up to `wait` for the other nodes' writes to arrive.
-  std::uint64_t get(const std::string& session, coterie::ms wait) {
-    std::error_code late;
-    std::ignore = entries_.wait_visible(wait, late);
-    return get(session);
+  /// Waits for the other nodes' writes to arrive. Returns false after a timeout, or if there is no quorum.
+  bool catch_up(coterie::ms timeout) {
+    std::error_code ignored;
+    return entries_.wait_visible(timeout, ignored);
   }
 
   /// Increments the counter. Retrying the latest call with the same idempotency key has no further effect.
@@ -72,31 +73,35 @@ class counters {
     return c;
   }
 
+  // Every request calls this, so it uses journal::read(), which runs concurrently. Calls of journal::process() would
+  // wait for each other, and for one disk sync per batch.
   counter latest(const std::string& session) {
-    const std::scoped_lock lock(mutex_);
-    std::error_code gap;  // Entries that are past the journal's retention are skipped.
-    while (entries_.process(
-               1000, [this](auto batch) { return store(batch); }, gap) > 0 ||
-           gap == coterie::errc::retention_gap) {
+    for (;;) {
+      const auto page = entries_.read(position_, 1000);  // Entries that are past the journal's retention are skipped.
+      const std::scoped_lock lock(mutex_);
+      if (page.next > position_) store(page);
+      if (page.behind == 0) return read(std::ifstream(files_ / session));
     }
-    return read(std::ifstream(files_ / session));
   }
 
   // Applies entries in the same order on all nodes. An entry with an outdated fencing token comes from a writer that
   // had lost the lock, and is ignored.
-  coterie::processed store(std::span<const coterie::journal_entry> batch) {
-    for (const auto& e : batch) {
+  void store(const coterie::journal_page& page) {
+    for (const auto& e : page.entries) {
+      if (e.id <= position_) continue;  // A concurrent request has applied it.
       const auto file = files_ / e.type;
       if (read(std::istringstream(e.message)).fence >= read(std::ifstream(file)).fence)
         std::ofstream(file) << e.message;
     }
-    return coterie::processed::all();
+    std::ofstream(files_ / "position") << page.next;
+    position_ = page.next;
   }
 
   coterie::node& node_;
   coterie::journal entries_;
   const std::filesystem::path files_;
   std::mutex mutex_;
+  std::atomic<std::uint64_t> position_ = 0;  // The id of the last journal entry that was applied.
 };
 
 namespace http = boost::beast::http;
@@ -165,13 +170,16 @@ class site {
     }
     const std::string key(asked["Idempotency-Key"]);
     if (key.size() > 200) return {400, "the key is too long\n"};
-    const auto here = cookie(asked, "node"), owner = node_.owner_of(session);
-    if (here != owner) r.cookies.push_back("node=" + owner);
-    // Another node may have incremented the counter while this one was paused. The `count` cookie reveals that.
+    if (const auto owner = node_.owner_of(session); cookie(asked, "node") != owner)
+      r.cookies.push_back("node=" + owner);
+    // This node may lag behind a write on another node. The `count` cookie reveals that.
     const auto last = cookie(asked, "count");
-    const bool at_home = here == node_.name();
-    auto count = adds ? counters_.add(session, key) : at_home ? counters_.get(session) : counters_.get(session, 100ms);
-    if (!adds && at_home && std::to_string(count) != last) count = counters_.get(session, 400ms);
+    auto count = adds ? counters_.add(session, key) : counters_.get(session);
+    if (!adds && std::to_string(count) != last) {
+      const bool current = counters_.catch_up(400ms);
+      count = counters_.get(session);
+      if (!current && count < std::strtoull(last.c_str(), nullptr, 10)) return {503, "this host is out of date\n"};
+    }
     if (std::to_string(count) != last) r.cookies.push_back("count=" + std::to_string(count));
     r.body = std::to_string(count) + "\n";
     return r;

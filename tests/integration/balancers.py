@@ -23,7 +23,7 @@ import threading
 import time
 
 from balancer_rules import check_retries, check_routing, mock_instances
-from nodes import COTERIE, check, eventually, finish
+from nodes import COTERIE, check, eventually, finish, same
 from proxies import find_balancers
 
 EXAMPLES = pathlib.Path(__file__).resolve().parents[2] / "docs/examples"
@@ -107,7 +107,7 @@ class site:
 
 
 def ask(address, port, path="/", method="GET", headers=None):
-    c = http.client.HTTPConnection(address, port, timeout=2)
+    c = http.client.HTTPConnection(address, port, timeout=PATIENCE)
     try:
         c.request(method, path, headers=headers or {})
         r = c.getresponse()
@@ -253,6 +253,21 @@ def same_counters(users):
     return ""
 
 
+def stale_reads(s):
+    """A `count` cookie that is ahead of a host stands for a write that the host has not received."""
+    def visit(seen, method="GET"):
+        return ask(HOSTS["a"], 8080, method=method, headers={"Cookie": f"session={'0' * 32}; count={seen}"})
+
+    same("a new session counts from 1", visit(0, "POST"), (200, "1\n"))
+    check("a host that is up to date corrects a wrong cookie", eventually(lambda: visit(2) == (200, "1\n"), 20), visit(2))
+    for name in "bc":
+        s.processes[name].kill()
+        s.processes[name].wait()
+    refusal = 503, "this host is out of date\n"
+    check("a host that cannot catch up refuses a stale read", eventually(lambda: visit(2) == refusal, 20), visit(2))
+    same("it still serves a user who has seen nothing newer", visit(1), (200, "1\n"))
+
+
 def rules(installed):
     """Long timeouts keep a busy machine from causing a failover, so these checks can be exact."""
     with tempfile.TemporaryDirectory() as folder, mock_instances((host, 8080) for host in HOSTS.values()) as attempts:
@@ -295,6 +310,7 @@ def failover(installed):
                     judge(what, balancer, during[what, balancer])
             wrong = same_counters(users)
             check("every host has every counter, and nothing was added twice", not wrong, wrong)
+            stale_reads(s)
         finally:
             stop.set()
             s.end()
