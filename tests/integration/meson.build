@@ -43,7 +43,6 @@ scripts = [
   'slow_consumer.py',
   'standard_names.py',
   'stored.py',
-  'strangers.py',
   'streams.py',
   'time_zones.py',
   'unread.py',
@@ -62,6 +61,9 @@ if scripts.length() > 0 and is_variable('coterie_command')
       priority: script in ['api_holds.py', 'bench.py', 'crontab.py', 'faults.py', 'queues.py', 'replace.py', 'slow_consumer.py', 'upgrade.py', 'web_page.py'] ? 1 : 0, # they take longest
     )
   endforeach
+  # Its flood saturates the CPUs. Beside other tests, the leader can be preempted for longer than the election timeout.
+  test('integration_strangers', files('strangers.py'), suite: 'integration', env: {'COTERIE': coterie_command.full_path()},
+    depends: coterie_command, is_parallel: false, priority: -1, timeout: 300)
   if is_variable('pages')
     test('integration_installed', files('installed.py'), suite: 'integration', env: {'COTERIE': coterie_command.full_path()},
       depends: [coterie_command, libcoterie, pages], timeout: 600, priority: 1)
