@@ -106,8 +106,8 @@ class site:
                 p.wait()
 
 
-def ask(address, port, path="/", method="GET", headers=None):
-    c = http.client.HTTPConnection(address, port, timeout=PATIENCE)
+def ask(address, port, path="/", method="GET", headers=None, timeout=2):
+    c = http.client.HTTPConnection(address, port, timeout=timeout)
     try:
         c.request(method, path, headers=headers or {})
         r = c.getresponse()
@@ -256,7 +256,7 @@ def same_counters(users):
 def stale_reads(s):
     """A `count` cookie that is ahead of a host stands for a write that the host has not received."""
     def visit(seen, method="GET"):
-        return ask(HOSTS["a"], 8080, method=method, headers={"Cookie": f"session={'0' * 32}; count={seen}"})
+        return ask(HOSTS["a"], 8080, method=method, headers={"Cookie": f"session={'0' * 32}; count={seen}"}, timeout=PATIENCE)
 
     same("a new session counts from 1", visit(0, "POST"), (200, "1\n"))
     check("a host that is up to date corrects a wrong cookie", eventually(lambda: visit(2) == (200, "1\n"), 20), visit(2))
