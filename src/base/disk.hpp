@@ -21,7 +21,7 @@ inline constexpr std::size_t spaces = 4;
 
 /// Stored formats (docs/internals/storage.md, Formats): the one that a new directory has, and the newest that this
 /// version reads.
-inline constexpr std::uint64_t first_format = 5, newest_format = 8;
+inline constexpr std::uint64_t first_format = 5, newest_format = 9;
 
 struct op {
   /// need_format: versions that don't know the format `value` (u64, big endian) refuse the directory from then on.

@@ -11,7 +11,7 @@ namespace coterie {
 /// Also the protocol version that nodes tell each other (docs/internals/protocol.md, Versions).
 using feature_level = std::uint16_t;
 
-inline constexpr feature_level first_level = 1, newest_level = 5;
+inline constexpr feature_level first_level = 1, newest_level = 6;
 
 /// The first level that has each feature. Code compares with these names, never with a number.
 namespace level_with {
@@ -94,6 +94,11 @@ inline constexpr feature_level queue_hyphens = 5;
 inline constexpr feature_level queue_control = 5;
 /// A transaction may also change queues and journals.
 inline constexpr feature_level cross_service_transactions = 5;
+
+/// Data directories have stored format 9.
+inline constexpr feature_level format_9 = 6;
+/// Narrowing a token, or its expiry, revokes the client sessions that were opened with it.
+inline constexpr feature_level token_revocation = 6;
 }  // namespace level_with
 
 }  // namespace coterie

@@ -61,12 +61,12 @@ def need_tools() -> None:
 
 
 def build(folder: pathlib.Path) -> pathlib.Path:
-    jar = folder / "coterie-client-0.4.0.jar"
+    jar = folder / "coterie-client-0.5.0.jar"
     if not check("the jar is built without a warning", *run(SOURCE / "build.sh", folder)):
         finish()
     with zipfile.ZipFile(jar) as made:
         check("it has the licence, and the pom its version", "META-INF/LICENSE" in made.namelist()
-              and "<version>0.4.0</version>" in (SOURCE / "pom.xml").read_text(), made.namelist())
+              and "<version>0.5.0</version>" in (SOURCE / "pom.xml").read_text(), made.namelist())
     whole, *parts = re.findall(r"```java\n(.*?)```", (SOURCE / "README.md").read_text(), re.S)
     (folder / "Hello.java").write_text(whole)
     (folder / "Examples.java").write_text(FRAME.format("".join(f"try (var cluster = Coterie.connect()) {{\n{p}}}\n" for p in parts)))

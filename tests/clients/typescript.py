@@ -108,7 +108,7 @@ def install(build: pathlib.Path, user: pathlib.Path) -> bool:
     if not say("tsc makes the package", *run(build, "npm", "pack", "--ignore-scripts=false", *NPM)):
         return False
     (user / "package.json").write_text('{"private": true, "type": "module"}\n')
-    if not say("it installs", *run(user, "npm", "install", "--offline", *NPM, build / "coterie-0.4.0.tgz")):
+    if not say("it installs", *run(user, "npm", "install", "--offline", *NPM, build / "coterie-0.5.0.tgz")):
         return False
     installed = sorted(p.name for p in (user / "node_modules").glob("[!.]*"))
     files = sorted(p.name for p in (user / "node_modules/coterie").iterdir())

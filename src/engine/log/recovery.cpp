@@ -281,6 +281,7 @@ bytes state_memory_end() { return machine::memory_end(); }
 
 std::optional<disk::op> format_of(feature_level level) {
   if (level == first_level) return std::nullopt;
+  if (level >= level_with::format_9) return disk::need_format(9);
   if (level >= level_with::format_8) return disk::need_format(8);
   return disk::need_format(level >= level_with::format_7 ? 7 : 6);
 }

@@ -22,7 +22,7 @@ from .records import (
     QueueOptions, Remove, RemovePrefix, Removed, Reset, RunOutput, Scheduled, Status, Step, Token,
     Touch, Value, Verified, WorkerInfo)
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
 __all__ = [
     "Add", "Admin", "Answer", "Append", "Asked", "BadArgument", "Batch", "Busy", "Cache",
     "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster", "Committed",
