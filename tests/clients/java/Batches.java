@@ -48,7 +48,7 @@ final class Batches {
       transport = new Transport(null, null, timeout,
           new SessionOptions(true, "", "", false, LONG, false, Map.of()));
       transport.use(List.of(Address.parse(node.toString())));
-      client = new Client(transport, LONG);
+      client = new Client(transport, LONG, false);
       queue = new WorkQueue(client, name);
       transport.onLoop(opened -> transport.sessions().open(System.nanoTime() + LONG.toNanos(),
           (session, failure) -> opened.complete(session)));
@@ -182,6 +182,7 @@ final class Batches {
         var retry = retries.get(i);
         same(field(retry, "key"), List.of(batch.first().header("Idempotency-Key") + "/" + i));
         same(retry.first().header("Traceparent"), TRACE);
+        same(retry.first().option("resent_after"), "1");
         holds(retry.sequence().endsWith(" 2"));
       }
       retries.get(0).commit(3, "{'ids':[2]}");

@@ -3,22 +3,52 @@ package coterie;
 import java.time.Duration;
 import java.util.concurrent.Semaphore;
 
-/** A program that exits with a lock and an ephemeral key, and without closing its client. */
+/** A program that exits with an ephemeral key, and without closing its client. */
 public final class Exiting {
   private Exiting() { }
 
   public static void main(String[] arguments) throws Exception {
-    var cluster = Coterie.builder().sessionTtl(Duration.ofMinutes(10)).connect();
+    var mode = arguments[0];
+    var cluster = Coterie.builder().instance(mode).sessionTtl(Duration.ofMinutes(10))
+        .drain(Duration.ofMinutes(1)).shutdownHook(!mode.equals("unhooked")).connect();
+    cluster.values().put("exiting/" + mode, "", new WriteOptions().ephemeral());
+    if (mode.equals("flush")) {
+      flushInHook(cluster);
+    } else {
+      exitWithLock(cluster, mode);
+    }
+  }
+
+  /** The hook holds nothing that would show the client that it is still in use. */
+  private static void flushInHook(Coterie cluster) {
+    cluster.journals().enqueue("exiting", "t", "m");
+    cluster.journals().processEntries("exiting", "c", 9, Duration.ofMinutes(1), e -> Result.done());
+    var worker = cluster.queue("exiting").work(1, work -> Result.done());
+    Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+      var drained = new Semaphore(0);
+      worker.ended().onSet(drained::release);
+      drained.acquireUninterruptibly();
+      int again = cluster.journals().processEntries("exiting", "c", 9, Duration.ofMillis(500),
+          entries -> Result.done());
+      again += (int) cluster.journal("exiting").count("c");
+      cluster.values().put("exiting/flushed",
+          again + " again, " + cluster.values().get("exiting/flush").isPresent());
+    }));
+    new Thread(() -> System.exit(0)).start();
+    // The main thread never ends, and must not be mistaken for a hook.
+    new Semaphore(0).acquireUninterruptibly();
+  }
+
+  private static void exitWithLock(Coterie cluster, String mode) throws Exception {
     var held = cluster.lock("exiting");
-    cluster.values().put("exiting/ephemeral", "", new WriteOptions().ephemeral());
-    if (arguments[0].equals("hook")) {
+    if (mode.equals("hook")) {
       var worker = cluster.queue("exiting").work(1, work -> Result.done());
       Runtime.getRuntime().addShutdownHook(new Thread(() -> {
         // The worker's end shows that the client's own hook is running.
         var drained = new Semaphore(0);
         worker.ended().onSet(drained::release);
         drained.acquireUninterruptibly();
-        cluster.values().put("exiting/hook", "ran", new WriteOptions().guard(held.guard()));
+        cluster.values().put("exiting/guarded", "ran", new WriteOptions().guard(held.guard()));
         held.close();
         cluster.close();
       }) {
@@ -33,7 +63,7 @@ public final class Exiting {
           super.start();
         }
       });
-    } else if (arguments[0].equals("handler")) {
+    } else if (mode.equals("handler")) {
       cluster.queue("exiting").add("entry");
       var registered = new Semaphore(0);
       var exiting = new Semaphore(0);

@@ -3,12 +3,10 @@ package coterie;
 import static coterie.Kit.FOLDER;
 import static coterie.Kit.LONG;
 import static coterie.Kit.at;
-import static coterie.Kit.done;
 import static coterie.Kit.eventually;
 import static coterie.Kit.fails;
 import static coterie.Kit.holds;
 import static coterie.Kit.next;
-import static coterie.Kit.order;
 import static coterie.Kit.same;
 import static coterie.Kit.test;
 
@@ -39,28 +37,6 @@ final class Instances {
       lifecycle(other);
       passiveNodes(other);
       cursors(other);
-      test("an exit closes the session, but not under the application's own hook", () -> {
-        var token = order("token exiting");
-        for (var mode : List.of("plain", "hook", "handler")) {
-          exit(mode, token);
-          holds(other.values().get("exiting/ephemeral").isEmpty());
-          other.tryLock("exiting").orElseThrow().close();
-        }
-        same(other.values().get("exiting/hook").orElseThrow().text(), "ran");
-      });
-    }
-  }
-
-  private static void exit(String mode, String token) throws Exception {
-    var builder = new ProcessBuilder("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp",
-        System.getProperty("java.class.path"), "coterie.Exiting", mode);
-    builder.environment()
-        .putAll(Map.of("COTERIE_API", System.getenv("PLAIN"), "COTERIE_TOKEN", token));
-    var process = builder.redirectError(ProcessBuilder.Redirect.INHERIT).start();
-    try {
-      same(done(process.onExit()).exitValue(), 0);
-    } finally {
-      process.destroyForcibly();
     }
   }
 

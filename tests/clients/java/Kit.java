@@ -111,6 +111,17 @@ final class Kit {
         .map(node -> FOLDER.resolve(node).toString()).toArray(String[]::new));
   }
 
+  /** Makes the client check its fallbacks now, as it does by itself after 30 s. */
+  static void checkFallbacks(Coterie cluster) throws ReflectiveOperationException {
+    var field = Coterie.class.getDeclaredField("client");
+    field.setAccessible(true);
+    var transport = ((Client) field.get(cluster)).transport();
+    transport.onLoop(checked -> {
+      transport.fallbacks().checkNow();
+      checked.complete(null);
+    });
+  }
+
   static List<String> threads() {
     return Thread.getAllStackTraces().keySet().stream().map(Thread::getName)
         .filter(name -> name.startsWith("coterie")).toList();

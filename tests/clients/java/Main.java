@@ -13,13 +13,16 @@ public final class Main {
     var last = new ArrayList<Kit.Body>();
     groups.put("unloading", Unloading::run);
     groups.put("silence", () -> last.add(Silence.begin()));
-    groups.put("upgrade", () -> last.add(Protocol.beginUpgrade()));
+    groups.put("upgrade", () -> last.add(Fallbacks.beginUpgrade()));
     groups.put("protocol", Protocol::run);
+    groups.put("fallbacks", Fallbacks::run);
+    groups.put("quorum", Quorum::run);
     groups.put("mocks", Mocks::run);
     groups.put("queues", Queues::run);
     groups.put("services", Services::run);
     groups.put("management", Management::run);
     groups.put("instances", Instances::run);
+    groups.put("exits", Exits::run);
     groups.put("doors", Doors::run);
     groups.put("batches", Batches::run);
     groups.put("failures", Failures::run);

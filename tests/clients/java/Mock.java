@@ -66,6 +66,12 @@ final class Mock implements AutoCloseable {
           .map(line -> line.substring(name.length() + 2)).findAny().orElse("");
     }
 
+    /** Returns a query parameter, or an empty string. */
+    String option(String name) {
+      var found = Pattern.compile("[?&]" + name + "=([^& ]*)").matcher(head.split("\r")[0]);
+      return found.find() ? found.group(1) : "";
+    }
+
     Json json() {
       return Json.parse(body.getBytes(StandardCharsets.ISO_8859_1));
     }

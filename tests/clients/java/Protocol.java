@@ -11,6 +11,7 @@ import static coterie.Kit.same;
 import static coterie.Kit.test;
 
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -30,6 +31,8 @@ final class Protocol {
   static void run() {
     writes();
     windows();
+    resends();
+    passivation();
     locks();
     lapses();
     refusals();
@@ -101,23 +104,84 @@ final class Protocol {
       second.commit(9, "{'revision':9}");
       same(next(revisions), 9L);
     });
-    scripted("an add continues in the next session with its idempotency key", (mock, c) -> {
+  }
+
+  private static void resends() {
+    scripted("an add is resent with its key and the index before its first attempt", (mock, c) -> {
+      var put = beside(() -> c.values().put("k", "v"));
+      mock.expect("PUT", "values").commit(7, "{'revision':7}");
+      done(put);
       var add = beside(() -> c.queue("q").add("m"));
       var first = mock.expect("POST", "queues");
+      same(first.first().option("resent_after"), "");
+      c.instance().register();
+      mock.awaitState(8, "'locks':[]");
       mock.ended.add(first.session());
       var second = mock.expect("POST", "queues");
       same(List.of(second.first().key(), second.sequence()), List.of(first.first().key(), "1 0 0"));
-      same(next(mock.closes).header("Coterie-Sequence"), "0 1 1");
-      second.commit(9, "{'ids':[4]}");
+      same(next(mock.closes).header("Coterie-Sequence"), "0 2 2");
+      mock.ended.add(second.session());
+      var third = mock.expect("POST", "queues");
+      same(second.first().option("resent_after") + third.first().option("resent_after"), "77");
+      third.commit(9, "{'ids':[4]}");
       same(done(add), 4L);
     });
-    scripted("a refusal in the next session leaves an append indeterminate", (mock, c) -> {
-      var append = beside(() -> fails("indeterminate", () -> c.journal("j").append("t", "m")));
-      mock.ended.add(mock.expect("POST", "journals").session());
-      mock.expect("POST", "journals")
-          .reply(a -> a.refuse(409, "lock_lost", "no", "Coterie-Index: 5\r\n"));
-      done(append);
+    var committed = "Coterie-Index: 5\r\n";
+    Map.<String, SessionMock.Reply>of(
+        "a lost lock", a -> a.refuse(409, "lock_lost", "no", committed),
+        "a forgotten key", a -> a.refuse(504, "indeterminate", "same_key", committed),
+        "an older node", a -> a.refuse(400, "bad_argument", "no", ""),
+        "an older cluster", a -> a.refuse(404, "not_found", "no", "")
+    ).forEach((cause, refusal) ->
+        scripted("a resent append is indeterminate after " + cause, (mock, c) -> {
+          var append = beside(() -> fails("indeterminate", () -> c.journal("j").append("t", "m")));
+          mock.ended.add(mock.expect("POST", "journals").session());
+          var resent = mock.expect("POST", "journals");
+          same(resent.first().option("resent_after"), "1");
+          resent.reply(refusal);
+          done(append);
+          holds(mock.calls.isEmpty());
+        }));
+  }
+
+  private static void passivation() {
+    scripted("a held lock gets the whole drain time of a passivation", (mock, c) -> {
+      var lock = beside(() -> c.lock("x"));
+      mock.expect("POST", "session/locks").commit(5, "{'fence':'7'}");
+      var held = done(lock);
+      var passivated = beside(() -> {
+        c.instance().passivate(LONG.multipliedBy(2));
+        return true;
+      });
+      mock.expect("PATCH", "session").commit(6, "{}");
+      mock.setState(6, HELD + ",'active':false");
+      holds(held.ending().await(LONG));
+      holds(!held.lost().await(Duration.ofNanos(Lifecycle.GRACE).plusMillis(300)));
+      beside(() -> {
+        held.close();
+        return true;
+      });
+      mock.expect("DELETE", "session/locks").commit(7, "{'released':true}");
+      done(passivated);
     });
+    for (boolean active : List.of(false, true)) {
+      scripted("a due local job waits for the instance's state: active=" + active, (mock, c) -> {
+        mock.available = false;
+        mock.active = active;
+        mock.setState(1, "'active':" + active);
+        var runs = new Semaphore(0);
+        var due = Instant.now();
+        var job = beside(() -> c.scheduler().scheduleLocal("j", JobConfig.local().at(due), run -> {
+          runs.release();
+          return Result.done();
+        }));
+        mock.expect("POST", "schedule").reply(a -> a.answer("{'times':['" + due + "']}"));
+        var ended = done(job).ended();
+        mock.available = true;
+        holds(ended.await(LONG));
+        same(runs.availablePermits(), active ? 1 : 0);
+      });
+    }
   }
 
   private static void locks() {
@@ -355,20 +419,5 @@ final class Protocol {
         same(first.opens.get() + second.opens.get(), 0);
       }
     });
-  }
-
-  /** Starts a test that outlasts the 30 s between checks for sessions, and returns its end. */
-  static Kit.Body beginUpgrade() {
-    var upgraded = beside(() -> {
-      try (var mock = new SessionMock(); var c = mock.builder().drain(Duration.ZERO).connect()) {
-        mock.supported = false;
-        var worker = beside(() -> c.queue("q").work(1, work -> Result.done()));
-        mock.expect("POST", "work/queues").reply(a -> a.stream("'type':'beat'").cut());
-        done(worker);
-        mock.supported = true;
-        return mock.expect("PUT", "session/queues/?name=q&concurrency=1");
-      }
-    });
-    return () -> test("a worker moves to a session after an upgrade", () -> done(upgraded));
   }
 }

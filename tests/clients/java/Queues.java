@@ -13,6 +13,7 @@ import static coterie.Protocol.scripted;
 
 import java.time.Duration;
 import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -35,6 +36,7 @@ final class Queues {
 
   static void run() {
     compatibility();
+    times();
     calls();
     deliveries();
     outcomes();
@@ -79,6 +81,45 @@ final class Queues {
       node.next().refuse(503, "unavailable", "safe", "",
           "this operation is unavailable until all nodes run a version that supports it");
       done(purge);
+    });
+  }
+
+  private static void times() {
+    var time = Instant.now().plus(Duration.ofDays(1)).truncatedTo(ChronoUnit.SECONDS);
+    var item = new QueueItem("m").delay(LONG).notBefore(time.minusNanos(1));
+    var absolute = List.of(Map.of("message", "m", "not_before", time.toString()));
+    withoutSession("an absolute time becomes a delay only while it is refused", (node, c, q) -> {
+      var add = beside(() -> List.of(q.add(item), q.addAll(List.of(item)).get(0)));
+      var first = node.next();
+      same(first.json().list("entries"), absolute);
+      first.refuse(400, "bad_argument", "no", "", "unknown parameter or field not_before");
+      for (int id = 1; id <= 2; id++) {
+        var delayed = node.next();
+        long delay = delayed.json().objects("entries", entry -> entry.number("delay_ms")).get(0);
+        holds(!Instant.now().plusMillis(delay).isBefore(time) && delay <= 86_400_000);
+        delayed.answer("{'ids':[" + id + "]}");
+      }
+      same(done(add), List.of(1L, 2L));
+      Kit.checkFallbacks(c);
+      beside(() -> q.add(item));
+      same(node.next().json().list("entries"), absolute);
+    });
+    withoutSession("a transaction sends a delay to an older cluster", (node, c, q) -> {
+      var past = new QueueItem("m").notBefore(Instant.MIN);
+      var commit = beside(c.values().transaction().enqueue("q", past)::commit);
+      var first = node.next();
+      holds(first.body().contains("not_before"));
+      first.refuse(404, "not_found", "no", "");
+      var second = node.next();
+      same(second.json().list("enqueue"),
+          List.of(Map.of("queue", "q", "message", "m", "delay_ms", 0L)));
+      second.answer("{'revision':3}");
+      same(done(commit).revision(), 3L);
+      fails(IllegalArgumentException.class, () -> past.notBefore(Instant.MAX));
+    });
+    withoutSession("a maximum that would cut the backoff is refused", (node, c, q) -> {
+      var cut = new QueueOptions().backoff(Duration.ofDays(1), Duration.ofHours(1));
+      fails("bad_argument", () -> q.configure(cut));
     });
   }
 

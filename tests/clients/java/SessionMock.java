@@ -32,6 +32,8 @@ final class SessionMock implements AutoCloseable {
   final Set<String> ended = ConcurrentHashMap.newKeySet();
   final AtomicInteger opens = new AtomicInteger();
   volatile boolean supported = true;
+  volatile boolean available = true;
+  volatile boolean active = true;
   volatile boolean holdsRenewals;
   volatile int validMs = 600_000;
   volatile int window = 64;
@@ -171,9 +173,11 @@ final class SessionMock implements AutoCloseable {
   private void open(Mock.Asked asked) throws IOException {
     opens.incrementAndGet();
     work.clear();
-    if (supported) {
-      asked.answer("{'handle':'" + asked.json().text("key") + "','ttl_ms':600,'active':true,"
-          + "'valid_ms':" + validMs + ",'window':" + window + "}");
+    if (!available) {
+      asked.refuse(503, "no_quorum", "safe", "");
+    } else if (supported) {
+      asked.answer("{'id':1,'handle':'" + asked.json().text("key") + "','ttl_ms':600,'active':"
+          + active + ",'valid_ms':" + validMs + ",'window':" + window + "}");
     } else {
       asked.refuse(404, "not_found", "no", "");
     }

@@ -135,6 +135,8 @@ public final class Driver {
     long entry = r.number("entry");
     return switch (op) {
       case "add" -> c.queue(name).add(queueItem());
+      case "add_all" -> c.queue(name)
+          .addAll(r.texts("messages").stream().map(this::scheduled).toList());
       case "dead_letters" -> c.queue(name).deadLetters()
           .map(dead -> List.of(dead.message(), orNull(dead.error()))).toList();
       case "work" -> keep(c.queue(name).work((int) r.number("concurrency"), this::handleEntry));
@@ -201,7 +203,8 @@ public final class Driver {
       case "invalidate_and_wait" -> c.caches().invalidateAndWait(name, key);
       case "register" -> c.instance().register();
       case "activate" -> c.instance().activate();
-      case "passivate" -> c.instance().passivate();
+      case "passivate" -> seconds("drain")
+          .ifPresentOrElse(c.instance()::passivate, c.instance()::passivate);
       case "break_lock" -> c.admin().breakLock(name, r.number("fence"));
       case "revoke_session" -> c.admin().revokeSession(r.text("session"));
       case "activate_instance" ->
@@ -244,7 +247,7 @@ public final class Driver {
   private Object commit() {
     var transaction = c.values().transaction();
     r.object("puts").asTexts().forEach(transaction::put);
-    forEachPair("enqueue", transaction::enqueue);
+    forEachPair("enqueue", (queue, message) -> transaction.enqueue(queue, scheduled(message)));
     forEachPair("append", (journal, message) -> transaction.append(journal, "entry", message));
     delivery("if_current").ifPresent(transaction::ifCurrent);
     delivery("complete").ifPresent(work -> transaction.complete(work, r.text("result")));
@@ -267,8 +270,14 @@ public final class Driver {
     r.optionalText("group").ifPresent(item::group);
     r.optionalText("traceparent").ifPresent(item::traceparent);
     seconds("delay").ifPresent(item::delay);
+    r.time("not_before").ifPresent(item::notBefore);
     seconds("handler_timeout").ifPresent(item::handlerTimeout);
     return item;
+  }
+
+  private QueueItem scheduled(String message) {
+    var item = new QueueItem(message);
+    return r.time("not_before").map(item::notBefore).orElse(item);
   }
 
   private QueueControls controls() {

@@ -28,13 +28,23 @@ record Acquisition(Client client, String name, LockOptions options, Request requ
     } catch (ExecutionException e) {
       throw Transport.rethrown(e);
     }
-    return hold != null ? hold : new Holding(client, requestBound, lock.remaining()).acquire();
+    if (hold == null) {
+      hold = new Holding(client, requestBound, lock.remaining()).acquire();
+    }
+    return hold != null ? hold : restOf(lock).acquire();
   }
 
   Hold acquireUninterruptibly() {
     var lock = new SessionLock(client, name, options, patience);
     var hold = Transport.await(lock.start());
-    return hold != null ? hold
-        : new Holding(client, requestBound, lock.remaining()).acquireUninterruptibly();
+    if (hold == null) {
+      hold = new Holding(client, requestBound, lock.remaining()).acquireUninterruptibly();
+    }
+    return hold != null ? hold : restOf(lock).acquireUninterruptibly();
+  }
+
+  /** Returns the rest of a wait that began before the cluster supported sessions. */
+  private Acquisition restOf(SessionLock first) {
+    return new Acquisition(client, name, options, requestBound, first.remaining());
   }
 }

@@ -100,6 +100,9 @@ public final class Caches {
    * Invalidates a key and blocks until all live nodes and the caches of their clients have applied
    * the invalidation. Watches, and clients that have sessions disabled or predate 0.4.0, may apply
    * it slightly later.
+   *
+   * @throws CoterieException with the code {@code no_quorum} if none of the client's nodes has a
+   *     quorum before the timeout
    */
   public void invalidateAndWait(String cache, String key) {
     tell(cache, Objects.requireNonNull(key, "key"), null, true);
@@ -141,7 +144,7 @@ public final class Caches {
       here.cache().forget(key);
     }
     client.transport().call(new Request("DELETE", "caches", cache).option("key", key)
-        .option("mark", mark).option("wait", wait).repeatable()
+        .option("mark", mark).option("wait", wait).requiringQuorum(wait).repeatable()
         .taking(Duration.ofSeconds(wait ? 5 : 0)));
   }
 }

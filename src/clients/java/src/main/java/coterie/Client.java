@@ -6,7 +6,10 @@ import coterie.internal.Transport;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 
 /** What the services share, and what is open and has to be ended by close(). */
 final class Client {
@@ -14,8 +17,9 @@ final class Client {
   private final Duration drain;
   private final Producer producer;
   private final Set<Part> parts = new HashSet<>();
-  private final ExitHook exitHook = new ExitHook(this);
   private final Set<CursorTurn.Cursor> claimedCursors = new HashSet<>();
+  private final Map<CursorTurn.Cursor, NodeProgress> nodeProgress = new ConcurrentHashMap<>();
+  private final ExitHook exitHook;
   private Dispatcher dispatcher;
   private boolean closing;
   private boolean closed;
@@ -34,11 +38,12 @@ final class Client {
     }
   }
 
-  Client(Transport transport, Duration drain) {
+  Client(Transport transport, Duration drain, boolean hasExitHook) {
     this.transport = transport;
     this.drain = drain;
     producer = new Producer(transport);
-    exitHook.setInstalled(transport.options().enabled());
+    exitHook = hasExitHook ? new ExitHook(this) : null;
+    setExitHookInstalled(true);
   }
 
   Transport transport() {
@@ -64,6 +69,22 @@ final class Client {
   /** Returns the modifiable set of cursors that are in use. Only the loop may call this. */
   Set<CursorTurn.Cursor> claimedCursors() {
     return claimedCursors;
+  }
+
+  /** Returns the modifiable records of the cursors for which a node's cursor has stood in. */
+  Map<CursorTurn.Cursor, NodeProgress> nodeProgress() {
+    return nodeProgress;
+  }
+
+  /**
+   * Notes that a consumer uses its node's cursor, and returns the record for its batches. That is
+   * empty unless the consumer will change to its instance's cursor once the cluster supports it.
+   */
+  Optional<NodeProgress> useNodeCursor(CursorTurn.Cursor cursor) {
+    if (!transport.options().named() || !transport.options().enabled()) {
+      return Optional.empty();
+    }
+    return Optional.of(nodeProgress.computeIfAbsent(cursor, first -> new NodeProgress()));
   }
 
   synchronized <T> List<T> parts(Class<T> type) {
@@ -96,17 +117,21 @@ final class Client {
       some = parts.stream().filter(Part::endsLast).toList();
     }
     end(some);
-    closeSessions(true);
-    exitHook.setInstalled(false);
+    transport.loop().post(transport.sessions()::end);
+    closeEndedSessions();
+    setExitHookInstalled(false);
     transport.close(drain);
   }
 
-  /** Blocks until the sessions are closed. Unless `isFinal`, the client continues without them. */
-  void closeSessions(boolean isFinal) {
-    transport.onLoop(result -> {
-      transport.sessions().end(isFinal);
-      transport.sessions().close().thenRun(() -> result.complete(null));
-    });
+  /** Blocks until the sessions that have ended are closed in the cluster. */
+  void closeEndedSessions() {
+    transport.onLoop(result -> transport.sessions().close().thenRun(() -> result.complete(null)));
+  }
+
+  private void setExitHookInstalled(boolean installed) {
+    if (exitHook != null) {
+      exitHook.setInstalled(installed);
+    }
   }
 
   private static void end(List<Part> some) {

@@ -183,7 +183,8 @@ public final class Coterie implements AutoCloseable {
     return new Watch<>(client, () -> new Source<>() {
       @Override
       public Request request() {
-        return Request.get("instances").option("application", application).option("watch", true);
+        return Request.get("instances").option("application", application).option("watch", true)
+            .followingState();
       }
 
       @Override
@@ -261,6 +262,7 @@ public final class Coterie implements AutoCloseable {
     private Duration sessionTtl = Duration.ofSeconds(15);
     private Boolean sessions;
     private boolean followNode;
+    private boolean shutdownHook = true;
 
     private Builder() { }
 
@@ -304,7 +306,7 @@ public final class Coterie implements AutoCloseable {
 
     /**
      * Sets how long {@code close()} and passivation wait for running callbacks before they
-     * interrupt them. The default is 10 s.
+     * interrupt them, and how long passivation waits for locks to be released (default: 10 s).
      */
     public Builder drain(Duration span) {
       toFinish = span;
@@ -378,6 +380,17 @@ public final class Coterie implements AutoCloseable {
     }
 
     /**
+     * Sets whether the client installs a JVM shutdown hook (default: true). The hook drains the
+     * workers, and closes the session after the application's own hooks have finished. Disable it
+     * if a framework closes the client, so that workers run until then. A client without sessions
+     * never has a hook.
+     */
+    public Builder shutdownHook(boolean install) {
+      shutdownHook = install;
+      return this;
+    }
+
+    /**
      * Creates the client. Configured addresses are not contacted until the first call. If no
      * addresses are configured, this method discovers the nodes running on this machine.
      *
@@ -412,7 +425,8 @@ public final class Coterie implements AutoCloseable {
         transport.close(toFinish);
         throw e;
       }
-      return new Coterie(new Client(transport, toFinish));
+      return new Coterie(
+          new Client(transport, toFinish, shutdownHook && transport.options().enabled()));
     }
 
     private SessionOptions sessionOptions(Map<String, String> environment) {

@@ -4,11 +4,14 @@ import coterie.internal.Failure;
 import coterie.internal.Json;
 import coterie.internal.Session;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
 
 /** Supplies a journal consumer with the batches at its named instance's cursor. */
 final class CursorSupply extends SessionSupply implements WorkItem.Origin {
   /** An idle consumer takes its cursor this often, so that the cursor does not expire. */
   private static final Duration REFRESH = Duration.ofMinutes(10);
+  private static final Duration HANDOVER_CHECK = Duration.ofMillis(50);
 
   private final CursorTurn.Cursor cursor;
   private final int batchSize;
@@ -24,11 +27,21 @@ final class CursorSupply extends SessionSupply implements WorkItem.Origin {
 
   @Override
   void attach(Session session) {
+    // A batch that is still in progress at the node's cursor would be delivered again.
+    if (!areStreamsStopped()) {
+      reconnectIn(HANDOVER_CHECK);
+      return;
+    }
     var knownEnd = end;
     end = null;
     turn = new CursorTurn(worker.client(), session, cursor, batchSize);
     // The first turn does not wait, so that the caller of process() learns of errors.
     turn.start(worker.isReady() ? REFRESH : Duration.ZERO, knownEnd, this::onOutcome);
+  }
+
+  @Override
+  void onFallback() {
+    worker.client().useNodeCursor(cursor);
   }
 
   @Override
@@ -54,7 +67,7 @@ final class CursorSupply extends SessionSupply implements WorkItem.Origin {
       } else {
         transport.threads().warn("cannot save the position in journal " + cursor.journal()
             + "; the batch may be redelivered", failure.error());
-        reconnectIn(Duration.ofSeconds(1));
+        reconnectIn(Collections.max(List.of(result.journalBackoff(), Duration.ofSeconds(1))));
       }
       then.run();
     });

@@ -72,7 +72,7 @@ public final class Election {
 
       @Override
       public Request request() {
-        return Request.get("elections", name).option("watch", true);
+        return Request.get("elections", name).option("watch", true).followingState();
       }
 
       @Override

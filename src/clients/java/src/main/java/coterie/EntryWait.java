@@ -55,7 +55,7 @@ final class EntryWait {
     var poll = remaining.compareTo(LONGEST_POLL) < 0 ? remaining : LONGEST_POLL;
     return Request.get("entry", queue).requiring("waiting for queue entries").option("id", id)
         .option("wait_ms", poll).taking(poll).within(remaining.minus(poll).plus(MARGIN))
-        .repeatedWhile(() -> !abandoned);
+        .repeatedWhile(() -> !abandoned).followingState();
   }
 
   private Duration remaining() {

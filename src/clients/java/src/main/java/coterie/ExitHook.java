@@ -5,24 +5,28 @@ import java.util.Arrays;
 import java.util.function.BooleanSupplier;
 
 /**
- * Drains the workers and closes the session when the JVM exits without closing the client.
+ * Drains the workers when the JVM exits without closing the client, and closes the session after
+ * the application's own shutdown hooks have finished.
  *
- * <p>The application's own shutdown hooks and threads run at the same time. The client therefore
- * stays usable without a session, and a lock that such a thread may still rely on is not freed. It
- * is then freed when a node sees the process exit, or when the session expires.
+ * <p>If those hooks take too long, or another thread may still rely on a lock, the session stays
+ * open and is renewed until the JVM halts. It then ends when a node sees the process exit, or when
+ * it expires.
  */
 final class ExitHook {
   private final Client client;
+  private final OtherHooks otherHooks;
   private final Thread thread = new Thread(null, this::run, "coterie-exit", 0, false);
 
   ExitHook(Client client) {
     this.client = client;
+    otherHooks = new OtherHooks(client.transport().loop());
     thread.setDaemon(true);
   }
 
-  /** Returns whether a thread with this stack is waiting for the shutdown hooks. */
-  static boolean isExiting(StackTraceElement[] stack) {
-    return Arrays.stream(stack).anyMatch(at -> at.getClassName().equals("java.lang.Shutdown"));
+  /** Returns whether the thread, which has this stack, is waiting for the shutdown hooks. */
+  static boolean isExiting(Thread thread, StackTraceElement[] stack) {
+    return thread.getName().equals("DestroyJavaVM")
+        || Arrays.stream(stack).anyMatch(at -> at.getClassName().equals("java.lang.Shutdown"));
   }
 
   /** Adds or removes the hook. This has no effect once the JVM is shutting down. */
@@ -39,13 +43,17 @@ final class ExitHook {
   }
 
   private void run() {
+    long idLimit = OtherHooks.idLimit();
+    long deadline = System.nanoTime() + Threads.nanos(client.drain()) + Lifecycle.GRACE;
     var workers = client.parts(Worker.class);
     workers.forEach(Worker::beginToEnd);
     try {
-      if (await(Threads.nanos(client.drain()) + Lifecycle.GRACE,
-          () -> workers.stream().noneMatch(Worker::isBusy))
-          && await(Lifecycle.GRACE, this::closeIfUnused)) {
-        client.closeSessions(false);
+      // A new daemon thread is rarely a hook, so it delays the exit only briefly.
+      if (await(deadline, () -> onLoop(() -> workers.stream().noneMatch(Worker::isBusy))
+              && otherHooks.haveFinished(idLimit, other -> !other.isDaemon()))
+          && await(System.nanoTime() + Lifecycle.GRACE,
+              () -> otherHooks.haveFinished(idLimit, other -> true) && onLoop(this::endIfUnused))) {
+        client.closeEndedSessions();
       }
     } catch (CoterieException e) {
       // The application has closed the client meanwhile.
@@ -53,33 +61,24 @@ final class ExitHook {
     }
   }
 
-  // Checking and closing are one step of the loop, so that no lock is granted between them.
-  private boolean closeIfUnused() {
+  // Checking and ending are one step of the loop, so that no lock is granted between them.
+  private boolean endIfUnused() {
     var sessions = client.transport().sessions();
     boolean isInUse = sessions.hasPendingWrites() || !client.claimedCursors().isEmpty()
         || client.parts(SessionLock.class).stream().anyMatch(SessionLock::isHeld);
-    if (isInUse && Thread.getAllStackTraces().entrySet().stream()
-        .anyMatch(other -> mayUseClient(other.getKey(), other.getValue()))) {
+    if (isInUse && Thread.getAllStackTraces().entrySet().stream().anyMatch(
+        other -> !other.getKey().isDaemon() && !isExiting(other.getKey(), other.getValue()))) {
       return false;
     }
-    sessions.end(false);
+    sessions.endForExit();
     return true;
   }
 
-  private static boolean mayUseClient(Thread other, StackTraceElement[] stack) {
-    if (Arrays.stream(stack)
-        .anyMatch(at -> at.getClassName().equals("java.lang.ApplicationShutdownHooks"))) {
-      // The JVM starts all hooks, in any order, before it joins the first one.
-      return Arrays.stream(stack).noneMatch(at -> at.getClassName().equals("java.lang.Thread")
-          && at.getMethodName().equals("join"));
-    }
-    return !other.isDaemon() && !isExiting(stack) && !other.getName().equals("DestroyJavaVM");
+  private boolean onLoop(BooleanSupplier condition) {
+    return client.transport().<Boolean>onLoop(met -> met.complete(condition.getAsBoolean()));
   }
 
-  /** Evaluates the condition on the loop until it is true or the time has passed. */
-  private boolean await(long nanos, BooleanSupplier condition) {
-    return Threads.waitUntil(System.nanoTime() + nanos,
-        () -> client.transport().<Boolean>onLoop(met -> met.complete(condition.getAsBoolean())),
-        remaining -> Thread.sleep(20));
+  private static boolean await(long deadline, BooleanSupplier condition) {
+    return Threads.waitUntil(deadline, condition, remaining -> Thread.sleep(20));
   }
 }

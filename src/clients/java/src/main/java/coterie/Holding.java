@@ -16,7 +16,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /** A {@link Hold} without a session: it waits at one node after another, holds, and gives back. */
-final class Holding implements Exchange.Receiver, Client.Part {
+final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
   private static final Duration TIME_TO_RELEASE = Duration.ofSeconds(10);
   /** A limited wait may last this much longer while the cluster elects a leader. */
   private static final Duration ELECTION_TIME = Duration.ofSeconds(2);
@@ -28,8 +28,10 @@ final class Holding implements Exchange.Receiver, Client.Part {
   private final long began = System.nanoTime();
   private final Attempts attempts;
   private final Loop.Timer again;
+  private final Runnable recheck = this::yieldToSession;
   private final Lease lease;
   private final Signal ending;
+  /** Completes with null if the caller has to continue its wait in a session. */
   private final CompletableFuture<Hold> granted;
   /** Has what the release has shown: a loss, or null. */
   private final CompletableFuture<CoterieException> released;
@@ -114,9 +116,50 @@ final class Holding implements Exchange.Receiver, Client.Part {
     released.exceptionally(gone -> null).join();
   }
 
+  @Override
+  public boolean isOutstanding() {
+    return hold != null && (lease.isValid() || releasing && !released.isDone());
+  }
+
+  @Override
+  public void signalEnding() {
+    if (hold != null) {
+      ending.set();
+    }
+  }
+
+  // The node applies the lock delay when the connection closes without a release.
+  @Override
+  public void revoke(CoterieException cause) {
+    if (hold != null && lease.isValid()) {
+      lose(cause);
+      exchange.close();
+      streamEnded.complete(null);
+    }
+  }
+
   private void start() {
     client.add(this);
-    transport.loop().post(this::open);
+    transport.loop().post(() -> {
+      open();
+      awaitSessions();
+    });
+  }
+
+  private void awaitSessions() {
+    if (transport.options().enabled() && !granted.isDone()) {
+      transport.fallbacks().atNextCheck(recheck);
+    }
+  }
+
+  private void yieldToSession() {
+    transport.sessions().open(transport.deadline(), (session, failure) -> {
+      if (session == null) {
+        awaitSessions();
+      } else if (granted.complete(null)) {
+        release();
+      }
+    });
   }
 
   private void open() {
@@ -210,6 +253,7 @@ final class Holding implements Exchange.Receiver, Client.Part {
     }
     releasing = true;
     again.cancel();
+    transport.fallbacks().cancel(recheck);
     lease.giveBack();
     granted.completeExceptionally(Failure.closed());
     // A node whose lines were too late would hardly answer.

@@ -3,6 +3,7 @@ package coterie;
 import coterie.internal.Request;
 import coterie.internal.Sessions;
 import coterie.internal.Transport;
+import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
@@ -38,8 +39,8 @@ public final class Instance {
     transport = client.transport();
     lifecycle = new Lifecycle(client, caches,
         state -> client.parts(StateListener.class).forEach(listener -> listener.offer(state)));
-    presence = new Presence(transport);
-    transport.sessions().observe(lifecycle::onState);
+    presence = new Presence(transport, lifecycle);
+    transport.sessions().observe(lifecycle);
     if (transport.options().followNode()) {
       presence.start();
     }
@@ -88,12 +89,22 @@ public final class Instance {
 
   /**
    * Passivates all processes of this instance, and blocks until this client has drained. Running
-   * handlers have up to {@link Coterie.Builder#drain} to finish. The client then stops them and
-   * gives up its locks. A named instance stays passive across restarts. This method calls
-   * {@link #register} and can fail in the same way.
+   * handlers and the holders of locks have up to {@link Coterie.Builder#drain} to finish. The
+   * client then stops the handlers and gives up its locks. A named instance stays passive across
+   * restarts. This method calls {@link #register} and can fail in the same way.
    */
   public void passivate() {
-    setPassive(true);
+    passivate(client.drain());
+  }
+
+  /** Passivates like {@link #passivate()}, with another drain time for this client and call. */
+  public void passivate(Duration drain) {
+    lifecycle.setDrainTime(Objects.requireNonNull(drain, "drain"));
+    try {
+      setPassive(true);
+    } finally {
+      lifecycle.setDrainTime(client.drain());
+    }
   }
 
   /**
@@ -105,6 +116,11 @@ public final class Instance {
     client.add(subscription);
     presence.start();
     return subscription;
+  }
+
+  /** Runs the action once {@link #active} is no longer an assumption. It runs on the loop. */
+  void whenStateIsKnown(Runnable action) {
+    lifecycle.whenKnown(action);
   }
 
   void registerInBackground() {

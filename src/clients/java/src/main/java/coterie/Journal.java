@@ -139,10 +139,11 @@ public final class Journal {
    */
   public Subscription process(String consumer, int batchSize, Processor processor) {
     Objects.requireNonNull(processor);
+    var cursor = new CursorTurn.Cursor(name, consumer);
     return Worker.start(client, processing(consumer, batchSize), 1,
         worker -> transport.options().named()
-            ? new CursorSupply(worker, new CursorTurn.Cursor(name, consumer), batchSize)
-            : new StreamSupply(worker, transport.nodes().get(0), worker.request(), () -> { }),
+            ? new CursorSupply(worker, cursor, batchSize)
+            : new StreamSupply(worker, transport.nodes().get(0), worker.request()),
         (line, stop) -> {
           if (line.text("type").equals("gap")) {
             processor.onGap(Gap.of(line));
@@ -150,7 +151,11 @@ public final class Journal {
           }
           var entries = line.objects("entries", Entry::of);
           var result = processor.handle(entries).forBatch(entries);
-          countDone(entries, result);
+          int count = countDone(entries, result);
+          // Only the batches of a node's cursor have tickets.
+          if (line.has("ticket")) {
+            client.useNodeCursor(cursor).ifPresent(progress -> progress.add(entries, count));
+          }
           return result;
         });
   }
@@ -231,7 +236,8 @@ public final class Journal {
 
       @Override
       public Request request() {
-        return Request.get("journals", name).option("watch", true).option("after", after);
+        return Request.get("journals", name).option("watch", true).option("after", after)
+            .followingState();
       }
 
       @Override

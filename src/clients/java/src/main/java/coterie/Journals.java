@@ -58,6 +58,7 @@ public final class Journals {
     if (cursor.isPresent()) {
       return cursor.get().process(most, wait, processor);
     }
+    var progress = client.useNodeCursor(new CursorTurn.Cursor(journal, consumer));
     var turn = new Turn(client.transport(), request);
     try {
       var line = turn.take(wait);
@@ -70,6 +71,7 @@ public final class Journals {
       var entries = line.objects("entries", Journal.Entry::of);
       var result = processor.apply(entries).forBatch(entries);
       int count = Journal.countDone(entries, result);
+      progress.ifPresent(batches -> batches.add(entries, count));
       turn.tell(result, line.text("ticket"));
       return count;
     } finally {

@@ -3,7 +3,9 @@ package coterie;
 import coterie.internal.Failure;
 import coterie.internal.Loop;
 import coterie.internal.Session;
+import coterie.internal.Sessions;
 import coterie.internal.Threads;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -12,8 +14,8 @@ import java.util.function.Consumer;
 import java.util.stream.Stream;
 
 /** Drains and reactivates a client as its session's state changes. It runs on the loop. */
-final class Lifecycle {
-  /** How long holders have to release their locks, and stopped handlers to return. */
+final class Lifecycle implements Sessions.Observer {
+  /** How long stopped handlers have to return, and revoked locks to be released. */
   static final long GRACE = TimeUnit.SECONDS.toNanos(2);
   private static final long CHECK_INTERVAL = TimeUnit.MILLISECONDS.toNanos(50);
 
@@ -22,6 +24,8 @@ final class Lifecycle {
   private final Consumer<Instance.State> listener;
   private final Loop.Timer timer;
   private final Map<CompletableFuture<Void>, Long> waiters = new HashMap<>();
+  private final CompletableFuture<Void> known = new CompletableFuture<>();
+  private volatile Duration drainTime;
   private volatile Instance.State state = Instance.State.ACTIVE;
   private long index;
   private long stepStartedAt;
@@ -32,11 +36,27 @@ final class Lifecycle {
     this.caches = caches;
     this.listener = listener;
     timer = client.transport().loop().timer(this::drain);
+    drainTime = client.drain();
+    var options = client.transport().options();
+    // Other instances always start active.
+    if (!options.enabled() || !options.named() && !options.followNode()) {
+      known.complete(null);
+    }
   }
 
   /** Returns the state. Any thread may call this. */
   Instance.State state() {
     return state;
+  }
+
+  /** Runs the action as soon as state() is no longer an assumption, possibly before returning. */
+  void whenKnown(Runnable action) {
+    known.thenRun(action);
+  }
+
+  /** Sets how long a passivation waits for handlers and locks. Any thread may call this. */
+  void setDrainTime(Duration time) {
+    drainTime = time;
   }
 
   /** Completes the future once a state with this log index has been processed. */
@@ -51,7 +71,8 @@ final class Lifecycle {
     wakeWaiters();
   }
 
-  void onState(Session.State next) {
+  @Override
+  public void onState(Session.State next) {
     index = next.index();
     if (next.active() && state != Instance.State.ACTIVE) {
       timer.cancel();
@@ -65,16 +86,22 @@ final class Lifecycle {
       revoked = false;
       timer.setIn(0);
     }
+    known.complete(null);
     wakeWaiters();
   }
 
+  @Override
+  public void onUnavailable() {
+    known.complete(null);
+  }
+
   private void drain() {
-    var locks = client.parts(SessionLock.class);
-    locks.forEach(SessionLock::signalEnding);
+    var locks = client.parts(HeldLock.class);
+    locks.forEach(HeldLock::signalEnding);
     long elapsed = System.nanoTime() - stepStartedAt;
-    long limit = revoked ? GRACE : Threads.nanos(client.drain());
+    long limit = revoked ? GRACE : Threads.nanos(drainTime);
     if (elapsed < limit && (workers().anyMatch(Worker::isBusy)
-        || elapsed < GRACE && locks.stream().anyMatch(SessionLock::isOutstanding))) {
+        || locks.stream().anyMatch(HeldLock::isOutstanding))) {
       timer.setIn(CHECK_INTERVAL);
       return;
     }

@@ -152,6 +152,6 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
     times.clear();
     page.stream().map(Instant::parse).filter(lastDue::isBefore).forEach(times::add);
     worker.onReady();
-    tick();
+    instance.whenStateIsKnown(this::tick);
   }
 }

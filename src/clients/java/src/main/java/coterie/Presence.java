@@ -10,10 +10,12 @@ import java.util.concurrent.TimeUnit;
 final class Presence implements Session.Participant {
   private final Transport transport;
   private final Loop.Timer timer;
+  private final Lifecycle lifecycle;
   private boolean started;
 
-  Presence(Transport transport) {
+  Presence(Transport transport, Lifecycle lifecycle) {
     this.transport = transport;
+    this.lifecycle = lifecycle;
     timer = transport.loop().timer(this::open);
   }
 
@@ -36,11 +38,18 @@ final class Presence implements Session.Participant {
     transport.sessions().open(transport.deadline(), (session, failure) -> {
       if (session != null) {
         session.join(this);
-      } else if (failure == null || failure.kind() != Failure.Kind.FINAL) {
+      } else if (failure == null) {
+        transport.fallbacks().atNextCheck(this::open);
+      } else if (failure.kind() != Failure.Kind.FINAL) {
         timer.setIn(TimeUnit.SECONDS.toNanos(2));
-      } else if (!failure.is("client_closed")) {
+      } else if (failure.is("not_allowed")) {
         started = false;
-        transport.threads().warn("cannot keep this instance registered", failure.error());
+        transport.threads().warn("this instance's token cannot open a session, so the instance is"
+            + " not registered and does not follow passivations", failure.error());
+        lifecycle.onUnavailable();
+      } else if (!failure.is("client_closed")) {
+        transport.threads().warn("cannot register this instance; retrying", failure.error());
+        transport.fallbacks().atNextCheck(this::open);
       }
     });
   }

@@ -15,6 +15,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.UnaryOperator;
 
 /**
  * Adds entries to queues. A lone add is sent at once, and the adds that arrive while it is in
@@ -39,8 +40,8 @@ final class Producer {
   /** The cluster forgets automatic keys early only if no entry of the batch has its own key. */
   private record Target(String queue, boolean hasOwnKeys) { }
 
-  /** A request that has been sent with this idempotency key and this number of entries. */
-  private record Batch(String key, int size, CompletableFuture<Response> response,
+  /** A request with this idempotency key and number of entries, first sent after this log index. */
+  private record Batch(String key, int size, long sentAfter, CompletableFuture<Response> response,
       CompletableFuture<List<Long>> ids) { }
 
   Producer(Transport transport) {
@@ -52,7 +53,8 @@ final class Producer {
 
   /** Adds the entries in a request of their own, and returns their ids. */
   List<Long> addAll(String queue, List<QueueItem> items) {
-    return call(queue, items.stream().map(QueueItem::members).toList(), transport.deadline());
+    var entries = items.stream().map(QueueItem::members).toList();
+    return call(queue, entries, transport.deadline(), request -> request);
   }
 
   /** Adds the entry, possibly together with those of other threads, and returns its id. */
@@ -78,7 +80,7 @@ final class Producer {
   private long retryAlone(String queue, Add add, Batch batch, RuntimeException batchError) {
     boolean mayBeAdded = batchError instanceof IndeterminateException;
     if (mayBeAdded) {
-      // The node derived this key for the entry, so the retry cannot add a duplicate.
+      // The node derived this key for the entry, and refuses the retry if it may have forgotten it.
       add.entry.putIfAbsent("key", batch.key() + "/" + add.position);
     }
     try {
@@ -87,7 +89,8 @@ final class Producer {
             ? new CoterieException(e.code(), e.getMessage(), e.getCause())
             : Failure.timedOut("adding an entry to the queue '" + queue + "'").error();
       }
-      return call(queue, List.of(add.entry), add.deadline).get(0);
+      return call(queue, List.of(add.entry), add.deadline,
+          request -> mayBeAdded ? request.resentAfter(batch.sentAfter()) : request).get(0);
     } catch (CoterieException e) {
       throw mayBeAdded ? new IndeterminateException(batchError.getMessage(), e) : e;
     }
@@ -95,17 +98,18 @@ final class Producer {
 
   /** Returns the future response. The future also fails if an entry cannot be encoded. */
   private CompletableFuture<Response> send(String queue, List<Map<String, Object>> entries,
-      String key, long deadline, boolean isShared) {
+      String key, long deadline, UnaryOperator<Request> options) {
     try {
-      var request = request(queue, entries).key(key).divisible(isShared);
-      return transport.send(request.within(Duration.ofNanos(deadline - System.nanoTime())));
+      return NotBefore.send(transport, entries, sent -> options.apply(request(queue, sent)).key(key)
+          .within(Duration.ofNanos(deadline - System.nanoTime())));
     } catch (RuntimeException e) {
       return CompletableFuture.failedFuture(e);
     }
   }
 
-  private List<Long> call(String queue, List<Map<String, Object>> entries, long deadline) {
-    return idsIn(Transport.await(send(queue, entries, newKey(), deadline, false)));
+  private List<Long> call(String queue, List<Map<String, Object>> entries, long deadline,
+      UnaryOperator<Request> options) {
+    return idsIn(Transport.await(send(queue, entries, newKey(), deadline, options)));
   }
 
   private static List<Long> idsIn(Response response) {
@@ -178,8 +182,10 @@ final class Producer {
       var key = newKey();
       var entries = waiting.stream().map(add -> add.entry).toList();
       long earliestDeadline = waiting.get(0).deadline;
-      var response = send(target.queue(), entries, key, earliestDeadline, entries.size() > 1);
-      var batch = new Batch(key, entries.size(), response, response.thenApply(Producer::idsIn));
+      var response = send(target.queue(), entries, key, earliestDeadline,
+          request -> request.divisible(entries.size() > 1));
+      var batch = new Batch(key, entries.size(), transport.sessions().highestIndex(), response,
+          response.thenApply(Producer::idsIn));
       for (int i = 0; i < waiting.size(); i++) {
         waiting.get(i).position = i;
         waiting.get(i).sent.complete(batch);

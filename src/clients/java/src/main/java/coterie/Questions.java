@@ -120,7 +120,7 @@ public final class Questions {
     var request = new Request("POST", "work/questions", channel)
         .identifiedAs(options.application() + "/" + options.instance());
     return Worker.start(client, request, 1,
-        worker -> new StreamSupply(worker, null, worker.request(), () -> { }),
+        worker -> new StreamSupply(worker, null, worker.request()),
         (line, stop) -> {
           var j = line.object("question");
           return Result.answer(answerer.answer(new Question(j.text("sender"),

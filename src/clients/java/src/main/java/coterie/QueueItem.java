@@ -2,6 +2,8 @@ package coterie;
 
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.HexFormat;
@@ -12,6 +14,7 @@ import java.util.regex.Pattern;
 public final class QueueItem {
   private static final Pattern TRACEPARENT =
       Pattern.compile("(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}");
+  private static final Instant LATEST = Instant.parse("9999-12-31T23:59:59Z");
 
   private final Map<String, Object> members = new HashMap<>();
 
@@ -52,9 +55,30 @@ public final class QueueItem {
     return with("priority", priority);
   }
 
-  /** Sets how long to wait before the entry becomes ready for delivery. */
+  /**
+   * Sets how long to wait before the entry becomes ready for delivery. Time in which the cluster is
+   * down does not count. This replaces {@link #notBefore}.
+   */
   public QueueItem delay(Duration span) {
+    members.remove(NotBefore.FIELD);
     return with("delay_ms", span);
+  }
+
+  /**
+   * Sets the time at which the entry becomes ready for delivery, however long the cluster is down
+   * meanwhile. A time in the past means now. This replaces {@link #delay}. A cluster with nodes
+   * before 0.5.0 receives the equivalent delay instead.
+   *
+   * @throws IllegalArgumentException if the time is after the year 9999
+   */
+  public QueueItem notBefore(Instant time) {
+    if (time.isAfter(LATEST)) {
+      throw new IllegalArgumentException("notBefore must be at most " + LATEST + ": " + time);
+    }
+    members.remove("delay_ms");
+    // The cluster counts milliseconds, and rounding down would deliver the entry early.
+    return with(NotBefore.FIELD, time.isBefore(Instant.EPOCH) ? Instant.EPOCH
+        : time.plusNanos(999_999).truncatedTo(ChronoUnit.MILLIS));
   }
 
   /**

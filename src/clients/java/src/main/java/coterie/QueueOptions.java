@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.Failure;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -18,7 +19,7 @@ public final class QueueOptions {
 
   /**
    * Sets the retry backoff, which doubles from {@code first} (default: 10 s) up to {@code longest}
-   * (default: 1 h).
+   * (default: 1 h). {@code longest} must be at least {@code first}.
    */
   public QueueOptions backoff(Duration first, Duration longest) {
     return with("pause_ms", first).with("longest_pause_ms", longest);
@@ -68,6 +69,13 @@ public final class QueueOptions {
   }
 
   Map<String, Object> members() {
+    // Nodes before 0.5.0 would shorten the first backoff instead of refusing it.
+    if (members.get("pause_ms") instanceof Duration first
+        && members.get("longest_pause_ms") instanceof Duration longest
+        && longest.compareTo(first) < 0) {
+      throw Failure.error("bad_argument", "the longest backoff (" + longest
+          + ") is shorter than the first (" + first + "): raise it to at least the first");
+    }
     return members;
   }
 

@@ -97,7 +97,7 @@ final class Registration extends SessionSupply {
   /** Receives a node's local jobs, which need a stream, while the instance is active. */
   void setActive(boolean active) {
     if (active && localJobs == null && !target.isQueue() && !isStopping()) {
-      localJobs = addStream(worker.request().copy().option("local", true), () -> { });
+      localJobs = addStream(worker.request().copy().option("local", true));
       localJobs.startInBackground();
     } else if (!active && localJobs != null) {
       localJobs.stop();

@@ -97,7 +97,8 @@ public final class Scheduler {
    * history and no retries, so the handler's result is ignored, and its fencing token is 0.
    *
    * <p>A run is skipped while the previous one is in progress or the instance is passive. Runs that
-   * were missed during a pause of the JVM are combined into one.
+   * were missed during a pause of the JVM are combined into one. A named instance, and one that
+   * follows its node, delays the first run until it has learned from a quorum whether it is active.
    *
    * @throws IllegalArgumentException if {@code config} has more than a schedule and parameters
    * @throws CoterieException with the code {@code exists} if this client already has a local job

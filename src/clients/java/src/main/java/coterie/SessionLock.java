@@ -14,7 +14,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /** Waits for, holds and releases a lock of the client's session. Its state belongs to the loop. */
-final class SessionLock implements Session.Participant, Client.Part {
+final class SessionLock implements Session.Participant, Client.Part, HeldLock {
   private static final long TIME_TO_RELEASE = TimeUnit.SECONDS.toNanos(10);
   /** How long a node may take to return an unused cached grant. */
   private static final long TIME_TO_RECALL = TimeUnit.SECONDS.toNanos(2);
@@ -84,19 +84,21 @@ final class SessionLock implements Session.Participant, Client.Part {
     return lease != null && lease.isValid();
   }
 
-  /** Returns whether the lock was granted and its release is neither confirmed nor delayed. */
-  boolean isOutstanding() {
+  @Override
+  public boolean isOutstanding() {
     return isHeld() || lease != null && releasing && !released.isDone();
   }
 
-  void signalEnding() {
+  @Override
+  public void signalEnding() {
     if (isHeld()) {
       ending.set();
     }
   }
 
-  /** Takes the lock from its holder. The lock delay applies until the holder closes its hold. */
-  void revoke(CoterieException why) {
+  // The lock delay ends early if the holder closes its hold.
+  @Override
+  public void revoke(CoterieException why) {
     if (isHeld()) {
       lose(why);
       delayedRelease.setIn(Threads.nanos(delay));

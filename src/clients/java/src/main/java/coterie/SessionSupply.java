@@ -17,6 +17,7 @@ abstract class SessionSupply implements Worker.Supply {
   final Transport transport;
   private final Address fallbackNode;
   private final Loop.Timer reconnect;
+  private final Runnable recheck = this::start;
   private final long firstDeadline;
   private final List<StreamSupply> streams = new ArrayList<>();
   private StreamSupply fallback;
@@ -40,6 +41,9 @@ abstract class SessionSupply implements Worker.Supply {
 
   abstract boolean isDetached();
 
+  /** Reports that the worker starts on a stream, because there are no sessions. */
+  void onFallback() { }
+
   @Override
   public final void start() {
     if (!stopping && !connecting) {
@@ -52,18 +56,23 @@ abstract class SessionSupply implements Worker.Supply {
   public final void stop() {
     stopping = true;
     reconnect.cancel();
+    transport.fallbacks().cancel(recheck);
     detach();
     streams.forEach(StreamSupply::stop);
   }
 
   @Override
   public final boolean isStopped() {
-    return isDetached() && streams.stream().allMatch(StreamSupply::isStopped);
+    return isDetached() && areStreamsStopped();
   }
 
   @Override
   public final void close() {
     streams.forEach(StreamSupply::close);
+  }
+
+  final boolean areStreamsStopped() {
+    return streams.stream().allMatch(StreamSupply::isStopped);
   }
 
   final boolean isStopping() {
@@ -91,8 +100,8 @@ abstract class SessionSupply implements Worker.Supply {
   }
 
   /** Returns a stream that stops and closes with this supply. */
-  final StreamSupply addStream(Request request, Runnable onConnected) {
-    var stream = new StreamSupply(worker, fallbackNode, request, onConnected);
+  final StreamSupply addStream(Request request) {
+    var stream = new StreamSupply(worker, fallbackNode, request);
     streams.removeIf(StreamSupply::isStopped);
     streams.add(stream);
     return stream;
@@ -103,25 +112,22 @@ abstract class SessionSupply implements Worker.Supply {
     if (stopping) {
       return;
     }
-    if (failure != null) {
-      onFailure(failure);
-    } else if (session != null) {
+    if (session != null) {
       reconnect.cancel();
       if (fallback != null) {
         fallback.stop();
         fallback = null;
       }
       attach(session);
-    } else if (fallback == null) {
-      fallback = addStream(worker.request(), this::onFallbackConnected);
-      fallback.start();
-    }
-  }
-
-  // A stream reconnects when its node restarts, which may have completed an upgrade.
-  private void onFallbackConnected() {
-    if (fallback != null) {
-      start();
+    } else if (failure != null && (fallback == null || failure.kind() != Failure.Kind.FINAL)) {
+      onFailure(failure);
+    } else {
+      transport.fallbacks().atNextCheck(recheck);
+      if (fallback == null) {
+        onFallback();
+        fallback = addStream(worker.request());
+        fallback.start();
+      }
     }
   }
 }

@@ -17,7 +17,6 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
   private final Worker worker;
   private final Transport transport;
   private final Request request;
-  private final Runnable onConnected;
   private final Feed feed;
   private final Set<Shift> shifts = new HashSet<>();
   private Shift current;
@@ -58,11 +57,10 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
     }
   }
 
-  /** With an address no other node is asked. `onConnected` runs for each new stream. */
-  StreamSupply(Worker worker, Address only, Request request, Runnable onConnected) {
+  /** With an address no other node is asked. */
+  StreamSupply(Worker worker, Address only, Request request) {
     this.worker = worker;
     this.request = request;
-    this.onConnected = onConnected;
     transport = worker.client().transport();
     feed = new Feed(transport, only, this);
   }
@@ -116,7 +114,6 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
       from.keep();
       current = new Shift(from);
       shifts.add(current);
-      transport.loop().post(onConnected);
     }
     var shift = current;
     var type = line.text("type");
@@ -156,6 +153,11 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
   @Override
   public void onFailed(CoterieException why) {
     worker.onFailed(why);
+  }
+
+  @Override
+  public boolean canMove() {
+    return current == null || current.items.isEmpty();
   }
 
   // Work whose result does not arrive would stay out for as long as its stream is open.

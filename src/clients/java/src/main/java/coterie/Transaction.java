@@ -17,7 +17,7 @@ public final class Transaction {
   private final Transport transport;
   private final List<Map<String, ?>> conditions = new ArrayList<>();
   private final List<Map<String, ?>> changes = new ArrayList<>();
-  private final List<Map<String, ?>> entries = new ArrayList<>();
+  private final List<Map<String, Object>> entries = new ArrayList<>();
   private final List<Map<String, ?>> appends = new ArrayList<>();
   private final Map<String, Object> delivery = new HashMap<>();
   private Guard guard;
@@ -169,18 +169,22 @@ public final class Transaction {
 
   /** Commits like {@link #commit()}, and also returns the ids of the new entries. */
   public Outcome commitWithIds() {
+    var done = Transport.await(NotBefore.send(transport, entries, this::request)).json();
+    return new Outcome(done.number("revision"), done.number("result"), done.numbers("enqueued"),
+        done.numbers("appended"));
+  }
+
+  private Request request(List<Map<String, Object>> enqueued) {
     var request = new Request("POST", "transactions").guard(guard).exactlyOnce();
     var body = new HashMap<String, Object>(Map.of("if", conditions, "then", changes));
     if (!entries.isEmpty() || !appends.isEmpty() || !delivery.isEmpty()) {
       request.requiring("transactions with queues or journals");
-      body.putAll(Map.of("enqueue", entries, "append", appends));
+      body.putAll(Map.of("enqueue", enqueued, "append", appends));
     }
     if (!delivery.isEmpty()) {
       body.put("delivery", delivery);
     }
-    var done = transport.json(request.json(body));
-    return new Outcome(done.number("revision"), done.number("result"), done.numbers("enqueued"),
-        done.numbers("appended"));
+    return request.json(body);
   }
 
   private Transaction then(Map<String, ?> change) {

@@ -25,7 +25,7 @@ final class ValueSource implements Source<ValueEvent> {
 
   @Override
   public Request request() {
-    return requests.get().option("watch", true).option("after", after);
+    return requests.get().option("watch", true).option("after", after).followingState();
   }
 
   @Override

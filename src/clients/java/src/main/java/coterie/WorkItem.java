@@ -101,7 +101,7 @@ final class WorkItem {
 
   /** Whether the handler waits for close() itself, directly or through a shutdown hook. */
   synchronized boolean waitsForClose() {
-    return closesClient || thread != null && ExitHook.isExiting(thread.getStackTrace());
+    return closesClient || thread != null && ExitHook.isExiting(thread, thread.getStackTrace());
   }
 
   synchronized void interrupt() {

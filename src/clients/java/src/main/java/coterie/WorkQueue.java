@@ -144,7 +144,8 @@ public final class WorkQueue {
     if (concurrency < 1) {
       throw Failure.error("bad_argument", "concurrency must be at least 1, but is " + concurrency);
     }
-    var request = new Request("POST", "work/queues", name).option("at_a_time", concurrency);
+    var request = new Request("POST", "work/queues", name).option("at_a_time", concurrency)
+        .followingState();
     return Worker.start(client, request, concurrency,
         worker -> new Registration(worker, new Registration.Target(true, name)),
         new QueueTask(transport, name, handler));
@@ -164,7 +165,12 @@ public final class WorkQueue {
     return found.map(QueueDetails::of);
   }
 
-  /** Replaces the queue's options cluster-wide. Unset options are reset to their defaults. */
+  /**
+   * Replaces the queue's options cluster-wide. Unset options are reset to their defaults.
+   *
+   * @throws CoterieException with the code {@code bad_argument} if the longest backoff is shorter
+   *     than the first
+   */
   public void configure(QueueOptions options) {
     transport.call(new Request("PUT", "queues", name).json(options.members()).exactlyOnce());
   }

@@ -2,6 +2,7 @@ package coterie.internal;
 
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongConsumer;
 
 /** Which node is asked next, and after which pause. */
 public final class Attempts {
@@ -15,6 +16,10 @@ public final class Attempts {
   private int refusals;
   private int slowFailures;
   private long startedAt;
+  /** Whether the latest attempt required a quorum that it could do without. */
+  private boolean prefersQuorum;
+  /** Whether the next attempt does without a quorum, because no address has one. */
+  private boolean nextIsLocal;
 
   /** With an address no other node is asked. */
   public Attempts(Transport transport, Address only) {
@@ -63,6 +68,37 @@ public final class Attempts {
   public void reset() {
     failures = 0;
     refusals = 0;
+  }
+
+  /** Returns the request for the next attempt, which requires a quorum if it should. */
+  Request prepare(Request request) {
+    prefersQuorum = request.followsState() && !nextIsLocal;
+    nextIsLocal = false;
+    return request.followsState() ? request.requiringQuorum(prefersQuorum) : request;
+  }
+
+  /** Returns whether the latest attempt would have continued if it had not required a quorum. */
+  boolean lacksQuorum(Failure failure) {
+    return prefersQuorum && failure.is("no_quorum");
+  }
+
+  /**
+   * Chooses a node with a quorum for the next attempt. If there is none, that attempt continues at
+   * the same node without one. The callback receives the nanoseconds to wait before it.
+   */
+  void seekQuorum(Failure failure, LongConsumer then) {
+    var refusing = node();
+    var refusal = new Failure(failure.error(), Failure.Kind.SAFE, 0);
+    moveOn(refusal);
+    transport.quorum().find(found -> {
+      nextIsLocal = found == null;
+      node = nextIsLocal ? refusing : found;
+      then.accept(nextIsLocal ? 0 : pause(refusal));
+    });
+  }
+
+  void moveTo(Address next) {
+    node = next;
   }
 
   /** Starts an attempt and returns its timeout, which doubles after every three slow failures. */

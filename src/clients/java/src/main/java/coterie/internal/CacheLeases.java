@@ -11,13 +11,13 @@ import java.util.function.Function;
 /** Polls one cache's invalidations, and tracks the leases under which the cache may be used. */
 public final class CacheLeases extends Retrier {
   private static final int MAX_LEASES = 64;
-  private static final long RECHECK_SUPPORT = TimeUnit.SECONDS.toNanos(30);
 
   private final String cache;
   private final Duration maxStaleness;
   private final Listener listener;
   private final long firstDeadline;
   private final Map<String, Grant> grants = new LinkedHashMap<>();
+  private final Runnable recheck = this::start;
   private volatile long validUntil = Clock.now();
   private long sentAt;
   private int refusals;
@@ -59,6 +59,7 @@ public final class CacheLeases extends Retrier {
     boolean wasValid = isValid();
     validUntil = Clock.now();
     cancel();
+    transport.fallbacks().cancel(recheck);
     if (wasValid) {
       transport.probe(attempts().node(), request(true), response -> then.run());
     } else {
@@ -95,7 +96,9 @@ public final class CacheLeases extends Retrier {
     boolean isRefused = kind == Failure.Kind.ELSEWHERE || kind == Failure.Kind.FULL;
     if (failure.is("not_found")) {
       established = true;
-      startIn(RECHECK_SUPPORT);
+      transport.fallbacks().atNextCheck(recheck);
+      transport.fallbacks().announce(
+          "until the cluster supports cache leases, invalidations do not wait for this client");
       listener.onContact(false);
     } else if (kind == Failure.Kind.FINAL || !established && (System.nanoTime() - firstDeadline > 0
         || isRefused && ++refusals >= transport.nodes().size())) {

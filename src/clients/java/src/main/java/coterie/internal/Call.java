@@ -13,6 +13,7 @@ final class Call implements Exchange.Receiver {
   private final CompletableFuture<Response> answer;
   /** Of the first attempt that may have changed something. */
   private volatile CoterieException unsure;
+  private CoterieException noQuorum;
 
   Call(Transport transport, Request request) {
     this.transport = transport;
@@ -43,7 +44,7 @@ final class Call implements Exchange.Receiver {
     if (request.feature() != null && patience < Exchange.PATIENCE) {
       request.respondWithin(patience);
     }
-    new Exchange(transport, attempts.node(), request, false, patience, this)
+    new Exchange(transport, attempts.node(), attempts.prepare(request), false, patience, this)
         .connectWithin(attempts.connectTimeout());
   }
 
@@ -58,15 +59,27 @@ final class Call implements Exchange.Receiver {
     if (isUnsure && !request.onlyReads() && unsure == null) {
       unsure = failure.error();
     }
-    if (attempts.moveOn(failure) && request.isWanted() && (!isUnsure || request.isRepeatable())
-        && !request.shouldSplitAfter(failure)) {
-      long next = System.nanoTime() + attempts.pause(failure);
-      if (deadline - next > 0) {
-        transport.loop().timer(this::attempt).setAt(next);
-        return;
-      }
+    if (request.requiresQuorum() && failure.is("no_quorum")) {
+      noQuorum = failure.error();
     }
-    answer.completeExceptionally(verdict(failure.error()));
+    if (attempts.lacksQuorum(failure)) {
+      attempts.seekQuorum(failure, pause -> retry(failure, pause));
+    } else if (attempts.moveOn(failure) && (!isUnsure || request.isRepeatable())
+        && !request.shouldSplitAfter(failure)) {
+      retry(failure, attempts.pause(failure));
+    } else {
+      answer.completeExceptionally(verdict(failure.error()));
+    }
+  }
+
+  private void retry(Failure failure, long pause) {
+    long next = System.nanoTime() + pause;
+    if (request.isWanted() && deadline - next > 0) {
+      transport.loop().timer(this::attempt).setAt(next);
+    } else {
+      // The nodes that did not respond are the reason why the others have no quorum.
+      answer.completeExceptionally(noQuorum != null ? noQuorum : verdict(failure.error()));
+    }
   }
 
   // A later refusal says nothing of an earlier attempt.

@@ -5,7 +5,8 @@ import java.util.concurrent.CompletableFuture;
 
 /**
  * A stream that is opened again when it ends. Its first line has to come within the client's
- * timeout; after that it tries for ever, unless a node refuses it for good.
+ * timeout; after that it tries for ever, unless a node refuses it for good. A stream that follows
+ * replicated state moves to a node with a quorum whenever there is one.
  */
 public final class Feed implements Exchange.Receiver {
   private final Transport transport;
@@ -14,6 +15,7 @@ public final class Feed implements Exchange.Receiver {
   private final Loop.Timer again;
   private final CompletableFuture<Void> started;
   private final long deadline;
+  private final Runnable recheck = this::leaveIfQuorumIsBack;
   private Exchange exchange;
   private long openedAt;
   private boolean hasLines;
@@ -30,6 +32,11 @@ public final class Feed implements Exchange.Receiver {
 
     /** No other will follow. */
     void onFailed(CoterieException why);
+
+    /** Returns whether the open stream can be replaced now without any loss. */
+    default boolean canMove() {
+      return true;
+    }
   }
 
   /** With an address no other node is asked. */
@@ -64,6 +71,7 @@ public final class Feed implements Exchange.Receiver {
   public void stopOpening() {
     stopped = true;
     again.cancel();
+    transport.fallbacks().cancel(recheck);
     started.completeExceptionally(Failure.closed());
   }
 
@@ -84,8 +92,31 @@ public final class Feed implements Exchange.Receiver {
       openedAt = System.nanoTime();
       hasLines = false;
       long left = started.isDone() ? Long.MAX_VALUE : deadline - openedAt;
-      exchange = transport.stream(attempts, reader.request(), left, this);
+      var request = reader.request();
+      exchange = transport.stream(attempts, request, left, this);
+      if (request.followsState() && !request.requiresQuorum()) {
+        transport.fallbacks().announce(
+            "until an address has a quorum, watches continue locally and may miss recent changes");
+        transport.fallbacks().atNextCheck(recheck);
+      }
     }
+  }
+
+  private void leaveIfQuorumIsBack() {
+    var local = exchange;
+    transport.quorum().find(found -> {
+      if (stopped || exchange != local) {
+        return;
+      }
+      if (found == null || !reader.canMove()) {
+        transport.fallbacks().atNextCheck(recheck);
+        return;
+      }
+      local.close();
+      reader.onDown();
+      attempts.moveTo(found);
+      open();
+    });
   }
 
   @Override
@@ -103,12 +134,17 @@ public final class Feed implements Exchange.Receiver {
   @Override
   public void onFailure(Failure told) {
     exchange = null;
+    transport.fallbacks().cancel(recheck);
     reader.onDown();
     if (stopped) {
       return;
     }
     if (hasLines && System.nanoTime() - openedAt > Exchange.PATIENCE) {
       attempts.reset();
+    }
+    if (attempts.lacksQuorum(told) && (started.isDone() || deadline - System.nanoTime() > 0)) {
+      attempts.seekQuorum(told, again::setIn);
+      return;
     }
     // A node has one runner of a name, which may be this one's last stream.
     boolean passes = told.is("exists") || started.isDone() && told.kind() == Failure.Kind.FULL;

@@ -22,6 +22,9 @@ public final class Request {
   private boolean automaticKey;
   private boolean divisible;
   private boolean identified;
+  private boolean followsState;
+  private boolean requiresQuorum;
+  private Long resentAfter;
   private String instance;
   private String sessionFeature;
   private String feature;
@@ -171,6 +174,32 @@ public final class Request {
     return this;
   }
 
+  /**
+   * Marks a keyed write as one that may have been applied after this log index. The cluster refuses
+   * it unless it would still know the keys. The first index that is set stays.
+   */
+  public Request resentAfter(long index) {
+    if (resentAfter == null) {
+      resentAfter = index;
+    }
+    return option("resent_after", resentAfter);
+  }
+
+  /** Sets whether a node without a quorum has to refuse or end the request. */
+  public Request requiringQuorum(boolean isRequired) {
+    requiresQuorum = isRequired;
+    return this;
+  }
+
+  /**
+   * Marks a stream or long poll that follows replicated state. It moves to a node with a quorum,
+   * and continues without one if no address has a quorum.
+   */
+  public Request followingState() {
+    followsState = true;
+    return this;
+  }
+
   /** Sends the client's id to nodes that accept it. */
   public Request identified() {
     identified = true;
@@ -191,6 +220,7 @@ public final class Request {
     copy.body = body;
     copy.automaticKey = automaticKey;
     copy.feature = feature;
+    copy.requiresQuorum = requiresQuorum;
     return copy;
   }
 
@@ -218,6 +248,14 @@ public final class Request {
 
   boolean isIdentified() {
     return identified;
+  }
+
+  boolean followsState() {
+    return followsState;
+  }
+
+  boolean requiresQuorum() {
+    return requiresQuorum;
   }
 
   String instance() {
@@ -264,6 +302,9 @@ public final class Request {
       between = '&';
     }
     head.append(" HTTP/1.1\r\nHost: ").append(to.authority()).append("\r\n").append(headers);
+    if (requiresQuorum) {
+      head.append("Coterie-Require-Quorum: true\r\n");
+    }
     if (token != null && to.path() == null) {
       head.append("Authorization: Bearer ").append(token).append("\r\n");
     }

@@ -267,7 +267,7 @@ public final class Session {
         long wait = Math.min(TimeUnit.SECONDS.toNanos(1), ttl / 8);
         var body = Map.of("after", state.index(), "known", known,
             "wait_ms", Duration.ofNanos(wait));
-        send(sign(new Request("POST", "session/poll").json(body)),
+        send(sign(new Request("POST", "session/poll").json(body).requiringQuorum(true)),
             wait + transport.options().attemptTimeout());
       }
     }

@@ -13,6 +13,8 @@ final class SessionCall {
   private volatile Call fallback;
   /** The unknown outcome in an earlier session, which no later error may hide. */
   private volatile CoterieException unsure;
+  /** The highest log index that the client had seen before the current session's first attempt. */
+  private long sentAfter;
 
   SessionCall(Transport transport, Request request) {
     this.transport = transport;
@@ -31,6 +33,7 @@ final class SessionCall {
     if (failure != null) {
       fail(failure.error());
     } else if (session != null) {
+      sentAfter = transport.sessions().highestIndex();
       session.write(request, deadline, (response, error) -> onOutcome(session, response, error));
     } else if (request.sessionFeature() != null) {
       fail(Sessions.unsupported(request.sessionFeature()));
@@ -50,9 +53,9 @@ final class SessionCall {
       start();
     } else if (hasTime && failure.is("indeterminate") && !session.isValid()
         && request.isRepeatable()) {
-      // The idempotency key outlives the session. The cluster must keep it for late attempts.
+      // The cluster must keep the key for late attempts, and refuse if it may have forgotten it.
       unsure = failure.error();
-      request.automaticKey(false);
+      request.automaticKey(false).resentAfter(sentAfter);
       start();
     } else {
       fail(failure.error());

@@ -11,11 +11,12 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
-import java.util.function.Consumer;
 
 /** Opens a client's sessions, one at a time and on demand, and closes them. It runs on the loop. */
 public final class Sessions {
-  private static final long RECHECK_SUPPORT = TimeUnit.SECONDS.toNanos(30);
+  private static final String FEATURE = "sessions";
+  /** The JVM normally halts within this time after the exit hook has ended the session. */
+  private static final long TIME_TO_HALT = TimeUnit.SECONDS.toNanos(2);
   private static final Duration TIME_TO_CLOSE = Duration.ofSeconds(7);
 
   private final Transport transport;
@@ -23,17 +24,26 @@ public final class Sessions {
   private final Map<String, String> process = ProcessIdentity.field();
   private final Set<Waiter> waiters = new LinkedHashSet<>();
   private final Set<Session> unclosed = new HashSet<>();
-  private volatile Consumer<Session.State> observer = state -> { };
+  private volatile Observer observer;
   private Session current;
   private Opening opening;
-  private long unsupportedUntil = System.nanoTime();
-  private boolean disabled;
+  private long nextOpening = System.nanoTime();
+  private long highestIndex;
+  private boolean hadSession;
   private boolean closed;
+
+  /** Follows the instance's state across sessions. */
+  public interface Observer {
+    /** Receives each state before the session's participants do. */
+    void onState(Session.State state);
+
+    /** Reports that the client has to work without a session for now. */
+    void onUnavailable();
+  }
 
   Sessions(Transport transport) {
     this.transport = transport;
     monitor = new NodeMonitor(transport);
-    disabled = !transport.options().enabled();
   }
 
   /** Returns the error for a feature that has no request-bound equivalent. */
@@ -42,28 +52,27 @@ public final class Sessions {
         + " upgrade all nodes to 0.4.0 or later");
   }
 
-  /** Sets the observer that receives each state before the session's participants do. */
-  public void observe(Consumer<Session.State> next) {
+  public void observe(Observer next) {
     observer = next;
   }
 
   /**
    * Passes a valid session or a failure to the callback, possibly before returning. Both are null
-   * if the caller has to work without a session.
+   * if the caller has to work without a session, which is never the case after the first session.
    */
   public void open(long deadline, BiConsumer<Session, Failure> callback) {
     if (closed) {
       callback.accept(null, new Failure(Failure.closed(), Failure.Kind.FINAL, 0));
     } else if (current != null && current.checkValidity()) {
       callback.accept(current, null);
-    } else if (disabled || unsupportedUntil - System.nanoTime() > 0) {
+    } else if (!transport.options().enabled() || transport.fallbacks().isMissing(FEATURE)) {
       callback.accept(null, null);
     } else {
       waiters.add(new Waiter(deadline, callback));
       if (opening == null) {
         var next = new Opening(transport);
         opening = next;
-        monitor.beforeOpening(() -> next.startIn(0));
+        monitor.beforeOpening(() -> next.startIn(nextOpening - System.nanoTime()));
       }
     }
   }
@@ -86,14 +95,28 @@ public final class Sessions {
     return current != null && !current.window().isEmpty();
   }
 
-  /** Stops using sessions. Later calls fail if `isFinal`, and otherwise work without a session. */
-  public void end(boolean isFinal) {
-    closed |= isFinal;
-    disabled = true;
+  /** Returns the highest log index that the client has seen in its latest session. */
+  public long highestIndex() {
+    return highestIndex;
+  }
+
+  /** Ends the session. Later calls fail. */
+  public void end() {
+    closed = true;
+    endCurrent("the client was closed");
+  }
+
+  /** Ends the session. Later calls get a new one, but only if the JVM has not halted by then. */
+  public void endForExit() {
+    nextOpening = System.nanoTime() + TIME_TO_HALT;
+    endCurrent("the JVM is exiting");
+  }
+
+  private void endCurrent(String reason) {
     var session = current;
     current = null;
     if (session != null) {
-      session.end(Failure.error("session_ended", "the client was closed"));
+      session.end(Failure.error("session_ended", reason));
     }
     finishOpening(null);
   }
@@ -113,7 +136,14 @@ public final class Sessions {
   }
 
   void onState(Session.State state) {
-    observer.accept(state);
+    onIndex(state.index());
+    if (observer != null) {
+      observer.onState(state);
+    }
+  }
+
+  void onIndex(long index) {
+    highestIndex = Math.max(highestIndex, index);
   }
 
   void onLapsed(Session session) {
@@ -201,6 +231,8 @@ public final class Sessions {
       }
       current = new Session(transport, Sessions.this, body, firstSentAt);
       unclosed.add(current);
+      hadSession = true;
+      highestIndex = body.number("id");
       onState(current.state());
       finishOpening(null);
     }
@@ -208,8 +240,18 @@ public final class Sessions {
     @Override
     void onError(Failure failure) {
       var kind = failure.kind();
-      if (failure.is("not_found")) {
-        unsupportedUntil = System.nanoTime() + RECHECK_SUPPORT;
+      if (failure.is("not_found") && hadSession) {
+        // A cluster never loses a feature, and a fallback would change the client's guarantees.
+        onError(new Failure(new CoterieException("unavailable", "the node is not ready for client"
+            + " sessions: check that it belongs to the cluster", failure.error()),
+            Failure.Kind.SAFE, 0));
+      } else if (failure.is("not_found")) {
+        transport.fallbacks().markMissing(FEATURE);
+        transport.fallbacks().announce("until the cluster supports client sessions, locks and work"
+            + " depend on one connection, and named instances share their node's journal cursors");
+        if (observer != null) {
+          observer.onUnavailable();
+        }
         finishOpening(null);
       } else if (failure.is("session_ended")) {
         request = null;

@@ -24,6 +24,8 @@ public final class Transport {
   private final Threads threads = new Threads();
   private final Loop loop = new Loop(threads);
   private final Pool pool = new Pool(loop);
+  private final Fallbacks fallbacks = new Fallbacks(loop, threads);
+  private final QuorumSearch quorum = new QuorumSearch(this);
   private final Map<CompletableFuture<?>, Supplier<CoterieException>> promises =
       new ConcurrentHashMap<>();
   private final String token;
@@ -31,7 +33,7 @@ public final class Transport {
   private final Duration timeout;
   private final SessionOptions options;
   private final Sessions sessions;
-  private final ClientId clientId = new ClientId();
+  private final ClientId clientId = new ClientId(fallbacks);
   private long nextFailback;
   private volatile List<Address> nodes = List.of();
   private volatile Address preferred;
@@ -102,6 +104,10 @@ public final class Transport {
     return sessions;
   }
 
+  public Fallbacks fallbacks() {
+    return fallbacks;
+  }
+
   /** Runs the task on the loop, and blocks until it completes the future that it receives. */
   public <T> T onLoop(Consumer<CompletableFuture<T>> task) {
     CompletableFuture<T> result = promise(Failure::closed);
@@ -164,7 +170,7 @@ public final class Transport {
       Exchange.Receiver receiver) {
     long timeout = Math.min(Math.max(nanosLeft, MIN_STREAM_TIMEOUT),
         nodes.size() > 1 ? Exchange.PATIENCE : Exchange.SILENCE);
-    return new Exchange(this, attempts.node(), request, true, timeout, receiver)
+    return new Exchange(this, attempts.node(), attempts.prepare(request), true, timeout, receiver)
         .connectWithin(attempts.connectTimeout());
   }
 
@@ -214,6 +220,10 @@ public final class Transport {
   /** Returns how many attempts count as trying every node. An address may be a load balancer. */
   int attemptsPerRound() {
     return nodes.size() == 1 && nodes.get(0).path() == null ? 6 : Math.max(3, nodes.size());
+  }
+
+  QuorumSearch quorum() {
+    return quorum;
   }
 
   ClientId clientId() {

@@ -1,0 +1,13 @@
+package coterie;
+
+/** A lock, permit or leadership as passivation sees it. It is called on the loop. */
+interface HeldLock {
+  /** Returns whether the lock was granted and its release is neither confirmed nor delayed. */
+  boolean isOutstanding();
+
+  /** Asks the holder, if there is one, to release the lock. */
+  void signalEnding();
+
+  /** Takes the lock from its holder, if there is one. The lock delay applies. */
+  void revoke(CoterieException why);
+}
