@@ -100,12 +100,12 @@ def run_cases(module, word, *given):
 def use(folder, site, examples, word):
     sys.path.insert(0, str(site))
     from python_cases import caches, failures, instances, processes, scripted, servers, services
-    from python_cases import batches, concurrency, direct, queues, session_races, support
+    from python_cases import batches, concurrency, direct, fallbacks, queues, session_races, support
 
     with support.live_cluster(folder) as nodes:
         with support.without_sessions():
             run_cases(scripted, word, folder)
-        for module in (session_races, caches, queues, batches, direct):
+        for module in (session_races, caches, queues, batches, direct, fallbacks):
             run_cases(module, word, folder)
         if not check("three nodes are ready", nodes.is_ready(), nodes.logs()):
             return

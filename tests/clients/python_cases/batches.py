@@ -116,9 +116,21 @@ def case_an_add_in_doubt_keeps_the_key_that_its_batch_gave_it(folder):
         equal(expect(node, "a", "b").respond(403).sequence, "1 0 0 automatic")
         sent = expect(node, "a").respond(committed=1, ids=[1])
         equal((sent.headers["Idempotency-Key"], sent.sequence), (key + "/0", "2 1 1"))
-        expect(node, "b").respond(403)
+        equal((sent.query["resent_after"], expect(node, "b").respond(403).query["resent_after"]),
+              ("1", "1"))
         equal(first.result(PATIENCE), 1)
         equal(raises(coterie.Indeterminate, second.result, PATIENCE).key, key + "/1")
+
+
+def case_a_batch_whose_keys_may_be_forgotten_is_indeterminate_at_once(folder):
+    with SessionNode(folder) as node:
+        calls = start(node, "a", "b")
+        expect(node, "a", "b").respond(410, code="session_ended")
+        node.open()
+        resend = expect(node, "a", "b").respond(504, committed=9, code="indeterminate")
+        equal([raises(coterie.Indeterminate, call.result, PATIENCE).key for call in calls],
+              [None, None])
+        equal((resend.query["resent_after"], node.count("POST queues")), ("1", 2))
 
 
 def case_a_batch_in_doubt_keeps_its_sequence_number_at_an_overloaded_node(folder):

@@ -4,10 +4,8 @@ import asyncio
 import queue
 import threading
 import weakref
-from unittest import mock
 
 import coterie
-from coterie._core import cache_feed
 
 from .scripted import STREAM, lines
 from .session_mock import VALID, SessionNode
@@ -39,7 +37,6 @@ def case_a_cache_evicts_the_least_recently_used_entry_and_frees_expired_values(f
         equal((cache.peek(1), cache.peek(3), cache.stats().loads), ({1}, None, 3))
         node.skipped = 2000
         stream.result(PATIENCE).sendall(lines({"type": "beat"}))
-        node.next("POST leases/caches").respond(404, code="not_found")
         until(lambda: value() is None)
         raises(coterie.BadArgument, cache.get, (1, 2))
         raises(coterie.BadArgument, node.cluster.loading_cache, "c", str, max_entries=0)
@@ -62,7 +59,6 @@ def case_a_cache_shares_a_load_and_drops_it_if_it_is_invalidated(folder):
         equal(cache.stats(), coterie.CacheStats(0, misses=4, loads=1, load_failures=1))
 
 
-@mock.patch.object(cache_feed, "RECHECK_SUPPORT", VALID)
 def case_a_cache_keeps_nothing_while_it_may_miss_invalidations(folder):
     with SessionNode(folder) as node:
         subscribing = beside(subscribe, node)
@@ -144,10 +140,9 @@ def case_without_a_lease_callers_share_only_a_load_that_began_after_their_call(f
 
 def case_a_cache_switches_to_leases_after_an_upgrade(folder):
     with SessionNode(folder) as node:
-        stream = beside(subscribe, node)
+        beside(subscribe, node)
         cache = node.cluster.loading_cache("c", str.upper)
         cache.get("a")
-        node.skipped = VALID
-        stream.result(PATIENCE).sendall(lines({"type": "beat"}))
+        node.check_fallbacks(streams=1)
         grant(node.next("POST leases/caches"), lease=None)
         equal((node.next("POST leases/caches").json["release"], cache.peek("a")), (False, None))

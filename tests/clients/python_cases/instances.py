@@ -11,27 +11,33 @@ from .support import PATIENCE, beside, equal, raises, take, until
 
 
 def case_passivation_drains_an_instance_and_activation_clears_its_caches(nodes):
-    with nodes.connect() as cluster, nodes.connect("b") as other:
+    with nodes.connect() as cluster:
         states, queue = [], cluster.queue("drained")
         cluster.instance.on_state(lambda state: cluster.status() and states.append(state))
         reference = cluster.cached_reference("drained", object)
-        held, delayed = cluster.lock("drained"), cluster.lock("drained.delay", delay=60)
-        worker = queue.work()
+        held, worker = cluster.lock("drained"), queue.work()
         queue.add_all("12")
         with take(worker) as task:
             passivating = beside(cluster.instance.passivate, PATIENCE)
             seen = held.ending.wait(PATIENCE), held.lost.is_set(), task.stop.is_set()
+        held.release()
         passivating.result(PATIENCE)
-        equal(seen, (True, False, False))
-        assert held.lost.is_set() and delayed.lost.is_set() and not cluster.instance.active
+        equal((seen, cluster.instance.active), ((True, False, False), False))
         equal(raises(coterie.Unavailable, cluster.lock, "any").code, "passive")
-        other.lock("drained", wait=0).release()
-        raises(coterie.Busy, other.lock, "drained.delay", wait=0)
         equal((queue.info().due, worker.take(0)), (1, None))
         until(lambda: reference.get() is reference.peek())
         cluster.instance.activate()
         equal((reference.peek(), take(worker).message), (None, "2"))
         until(lambda: states == ["passivating", "passive", "activating", "active"])
+
+
+def case_locks_that_outlast_the_drain_are_lost_and_their_delays_apply(nodes):
+    with nodes.connect() as cluster, nodes.connect("b") as other:
+        held, delayed = cluster.lock("outlasting"), cluster.lock("outlasting.delay", delay=60)
+        cluster.instance.passivate(0.1)
+        assert held.lost.is_set() and delayed.lost.is_set()
+        other.lock("outlasting", wait=0).release()
+        raises(coterie.Busy, other.lock, "outlasting.delay", wait=0)
 
 
 def case_a_named_instance_stays_passive_after_a_restart(nodes):

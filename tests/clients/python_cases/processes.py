@@ -16,7 +16,7 @@ from .support import PATIENCE, equal, raises, until, without_sessions
 
 
 @contextlib.contextmanager
-def program(nodes, text):
+def program(nodes, text, first=""):
     """It has `cluster`, and writes to the pipe that this gives."""
     begin = ("import logging, os, signal, sys, threading, time, coterie\n"
              # asyncio's debug mode reports callbacks that take 0.1 s, which depends on the load.
@@ -24,7 +24,7 @@ def program(nodes, text):
              "signal.signal(signal.SIGINT, signal.default_int_handler)\n"
              "cluster = coterie.connect(timeout=90, session_ttl=600)\n")
     with subprocess.Popen([sys.executable, "-u", "-X", "dev", "-W", "ignore::DeprecationWarning",
-                           "-c", begin + text], text=True, stdin=subprocess.PIPE,
+                           "-c", first + begin + text], text=True, stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           env=nodes.for_programs("a")) as process:
         try:
@@ -157,6 +157,24 @@ sys.stdin.read()
         equal([user.stdout.readline() for _ in range(2)], ["True\n", "False\n"])
         equal(other.instances("dropped"), [])
         raises(coterie.Busy, other.lock, "singleton", wait=0)
+
+
+def case_every_exit_handler_still_has_the_session(nodes):
+    with nodes.connect("b") as other, program(nodes, """
+coterie._core.process.identity = lambda: None  # The node must not detect the exit by itself.
+cluster = coterie.connect(timeout=90, session_ttl=600, application="late", instance="one")
+cluster.journal("late").append("skipped")
+cluster.journal("late").reset("index")
+cluster.instance.passivate()
+def last():
+    cluster.values.put("late", "", ephemeral=True)
+    try:
+        cluster.lock("late")
+    except coterie.Unavailable as error:
+        print(error.code, cluster.journal("late").count("index"))
+""", first="import atexit; atexit.register(lambda: last())\n") as user:
+        equal((user.communicate(timeout=PATIENCE)[0], user.returncode), ("passive 0\n", 0))
+        equal((other.instances("late"), other.values.get("late")), ([], None))
 
 
 def case_a_normal_exit_closes_the_session(nodes):

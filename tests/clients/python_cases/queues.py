@@ -74,8 +74,18 @@ def case_waiting_for_an_entry_survives_a_lost_connection(folder):
         waiting = beside(node.cluster.queue("q").wait, 1)
         equal(node.next("GET entry").respond(state="active").query["wait_ms"], "5000")
         node.next("GET entry").drop()
+        node.next("GET entry").refuse_without_quorum()
         node.next("GET entry").respond(state="completed", result_hex="ff")
         equal(waiting.result(PATIENCE).result, b"\xff")
+
+
+def case_a_long_backoff_raises_only_the_default_maximum(folder):
+    with SessionNode(folder) as node:
+        for pause, longest, sent in ((86_400, None, 86_400_000), (60, None, None), (7200, 1, 1000)):
+            beside(node.cluster.queue("q").configure, coterie.QueueOptions(None, pause, longest))
+            if not node.sessions:
+                node.open()
+            equal(node.next("PUT queues").respond(committed=2).json.get("longest_pause_ms"), sent)
 
 
 def case_a_bulk_change_continues_after_an_empty_page(folder):

@@ -8,10 +8,10 @@ from http.client import parse_headers
 from unittest import mock
 from urllib.parse import parse_qsl, urlsplit
 
-from coterie._core import client, session
+from coterie._core import client, fallbacks, session
 
-from .scripted import answer, script
-from .support import PATIENCE, beside
+from .scripted import STREAM, answer, lines, script
+from .support import PATIENCE, beside, until
 
 VALID = 600  # The seconds for which the mock's sessions are valid.
 
@@ -28,6 +28,7 @@ class Exchange:
         self.query = dict(parse_qsl(url.query))
         self.sequence = self.headers["Coterie-Sequence"]
         self.handle = self.headers["Coterie-Session"]
+        self.needs_quorum = self.headers["Coterie-Require-Quorum"] == "true"
 
     @property
     def json(self):
@@ -46,6 +47,22 @@ class Exchange:
                                "node_active": True, "valid_ms": VALID * 1000, "work": [],
                                "tickets": tickets, **more})
 
+    def refuse_without_quorum(self):
+        assert self.needs_quorum
+        return self.respond(503, code="no_quorum", repeat="safe")
+
+    def stream(self, *objects):
+        self.peer.sendall(STREAM)
+        return self.say(*objects)
+
+    def say(self, *objects):
+        self.peer.sendall(lines(*objects))
+        return self
+
+    def end(self, **line):
+        with self.peer:
+            self.peer.sendall(lines({"type": "end", **line}) + b"0\r\n\r\n")
+
     def drop(self):
         self.peer.close()
         return self
@@ -63,6 +80,7 @@ class SessionNode(script):
     def __enter__(self):
         clock = time.clock_gettime
         for patch in ((client, "ATTEMPT_TIME", PATIENCE), (session, "LAPSE_GRACE", 0),
+                      (client, "SILENCE", VALID), (fallbacks, "CHECK_INTERVAL", VALID),
                       (time, "clock_gettime", lambda which: clock(which) + self.skipped)):
             self.patches.enter_context(mock.patch.object(*patch))
         return super().__enter__()
@@ -87,6 +105,13 @@ class SessionNode(script):
 
     def count(self, route):
         return sum(exchange.route == route for exchange in self.all)
+
+    def check_fallbacks(self, streams=0, cluster=None):
+        """Starts the periodic check now, once this many streams run on a fallback."""
+        cluster = cluster or self.cluster
+        tracker = cluster._inner._client.fallbacks
+        until(lambda: len(tracker._probes) == streams)
+        return beside(cluster._thread.run, tracker.check)
 
     def open(self, window=100, active=True):
         self.sessions += 1

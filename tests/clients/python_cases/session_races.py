@@ -2,12 +2,12 @@
 
 import asyncio
 import os
+from datetime import datetime
 from unittest import mock
 
 import coterie
-from coterie._core import sessions
+from coterie._core import lifecycle, retries
 
-from .scripted import STREAM, lines
 from .session_mock import VALID, SessionNode, entries
 from .support import PATIENCE, beside, equal, raises, take, until
 
@@ -101,23 +101,65 @@ def case_only_unsent_writes_continue_in_the_next_session(folder):
               ("unsent", "h2", "1 0 0", 5))
 
 
-def case_a_write_with_a_key_continues_in_the_next_session(folder):
-    def retry_of(route):
-        first = node.next(route).respond(410, code="session_ended")
+def case_a_keyed_write_is_resent_with_the_index_from_before_its_first_attempt(folder):
+    def resend_of(first):
+        first.respond(410, code="session_ended")
         node.open()
-        retry = node.next(route)
-        equal((retry.headers["Idempotency-Key"], retry.sequence),
+        resend = node.next(first.route)
+        equal((resend.headers["Idempotency-Key"], resend.sequence),
               (first.headers["Idempotency-Key"], "1 0 0"))
-        return retry
+        return resend
 
     with SessionNode(folder) as node:
         adding = beside(node.cluster.queue("q").add_all, ["m"])
         node.open()
-        retry_of("POST queues").respond(committed=5, ids=[3])
+        first = node.next("POST queues")
+        node.next("POST session/renew").state(4)
+        node.next("POST session/renew")
+        resend = resend_of(resend_of(first)).respond(committed=5, ids=[3])
+        equal((first.query.get("resent_after"), resend.query["resent_after"]), (None, "1"))
         equal(adding.result(PATIENCE), [3])
+
         appending = beside(node.cluster.journal("j").append, "m", key="k")
-        retry_of("POST journals").respond(403, code="not_allowed")
-        equal(raises(coterie.Indeterminate, appending.result, PATIENCE).key, "k")
+        resend = resend_of(node.next("POST journals")).respond(400, code="bad_argument")
+        error = raises(coterie.Indeterminate, appending.result, PATIENCE)
+        equal((resend.query["resent_after"], error.key), ("5", "k"))
+
+        appending = beside(node.cluster.journal("j").append, "m")
+        resend_of(node.next("POST journals")).respond(504, committed=9, code="indeterminate")
+        error = raises(coterie.Indeterminate, appending.result, PATIENCE)
+        equal((error.key, node.count("POST journals")), (None, 4))
+
+
+def case_a_named_instance_runs_no_local_job_before_it_knows_its_state(folder):
+    runs, times = [], ["2020-01-01T00:00:00Z"]
+    with SessionNode(folder, instance="one") as node:
+        client = node.cluster._inner._client
+        client.attempt_time = 0  # An unnamed instance would not wait at all.
+        with mock.patch.object(retries.Tries, "begin_attempt", return_value=PATIENCE):
+            starting = beside(node.cluster.jobs.schedule_local, "job", runs.append,
+                              at=datetime.fromisoformat("2020-01-01T00:00:00+00:00"))
+            node.next("POST schedule").respond(times=times)
+            starting.result(PATIENCE)
+            client.attempt_time = PATIENCE
+            node.open(active=False)
+            node.next("POST schedule").respond(times=[])
+        equal(runs, [])
+
+
+def case_a_held_lock_gets_the_whole_drain_time(folder):
+    with SessionNode(folder) as node, mock.patch.object(lifecycle, "GRACE", 0):
+        held = node.lock()
+        passivating = beside(node.cluster.instance.passivate, VALID)
+        node.next("PATCH session").respond(committed=11)
+        node.next("POST session/poll").state(11, {1: "7"}, active=False)
+        assert held.ending.wait(PATIENCE)
+        node.next("POST session/poll").state(12, {1: "7"}, active=False)
+        node.next("POST session/poll")
+        assert not held.lost.is_set() and not passivating.done()
+        beside(held.release)
+        node.next("DELETE session/locks").respond(committed=13, released=True)
+        passivating.result(PATIENCE)
 
 
 def case_a_grant_that_arrives_after_a_passivation_is_released(folder):
@@ -269,35 +311,6 @@ def case_a_concurrency_of_none_means_one(folder):
     with SessionNode(folder) as node:
         node.worker(None)
         equal([one.query["concurrency"] for one in node.all if "concurrency" in one.query], ["1"])
-
-
-def case_an_old_node_is_asked_once_for_sessions_and_client_ids(folder):
-    with SessionNode(folder) as node, mock.patch.object(sessions, "RECHECK_SUPPORT", VALID):
-        writing = beside(node.cluster.values.put, "k", "v")
-        node.next("POST sessions").respond(404, code="not_found")
-        equal((node.next("PUT values").respond(revision=1).handle, writing.result(PATIENCE)),
-              (None, 1))
-        raises(coterie.Unavailable, node.cluster.values.put, "k", "v", ephemeral=True)
-        raises(coterie.Unavailable, node.cluster.instance.register)
-        equal(node.count("POST sessions"), 1)
-        beside(lambda: [node.cluster.channel("c").publish(text) for text in "ab"])
-        equal(["client" in node.next("POST messages").respond(status).query
-               for status in (400, 202, 202)], [True, False, False])
-
-
-def case_a_worker_that_fell_back_uses_a_session_when_it_reconnects(folder):
-    with SessionNode(folder) as node, mock.patch.object(sessions, "RECHECK_SUPPORT", VALID):
-        starting = beside(node.cluster.queue("q").work)
-        node.next("POST sessions").respond(404, code="not_found")
-        stream = node.next("POST work/queues")
-        stream.peer.sendall(STREAM + lines({"type": "ready", "ticket": "w"}))
-        worker = starting.result(PATIENCE)
-        worker._feed.client.sessions._unsupported_until = 0
-        stream.drop()
-        node.open()
-        node.next("PUT session/queues").respond(committed=10)
-        node.next("POST session/poll").state(11, work=entries("a"))
-        equal(take(worker).message, "a")
 
 
 def case_an_unnamed_instance_keeps_its_name_and_stays_passive_after_a_lapse(folder):

@@ -2,6 +2,8 @@
 
 import asyncio
 import multiprocessing
+import time
+import types
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
@@ -17,6 +19,7 @@ from django.contrib.sessions.backends.base import CreateError, UpdateError  # no
 from django.core.exceptions import ImproperlyConfigured  # noqa: E402
 from django.test import override_settings  # noqa: E402
 
+from coterie.django import sessions  # noqa: E402
 from coterie.django.cache import CoterieCache  # noqa: E402
 from coterie.django.sessions import SessionStore  # noqa: E402
 
@@ -148,6 +151,20 @@ def test_a_logout_during_save_is_not_undone(client, session, monkeypatch):
         patch.setattr(client.values, "get", get_and_log_out)
         session.save()
     assert not session.exists(session.session_key)
+
+
+def test_a_session_expires_on_time_even_if_an_outage_has_paused_its_ttl(session, monkeypatch):
+    session.set_expiry(1000)
+    session.save()
+    assert dict(SessionStore(session.session_key).items()) == dict(session.items())
+    monkeypatch.setattr(sessions, "time", types.SimpleNamespace(time=lambda: time.time() + 1001), raising=False)
+    expired = SessionStore(session.session_key)
+    assert (expired.load(), expired.session_key) == ({}, None)
+
+
+def test_a_session_without_a_stored_expiry_loads(client, session):
+    client.values.put(sessions._storage_key(session.session_key), session.encode({"user": "old"}), ttl=1000)
+    assert SessionStore(session.session_key).load() == {"user": "old"}
 
 
 @pytest.mark.parametrize("age", [-1, 1])

@@ -2,6 +2,7 @@
 
 import importlib
 from datetime import timedelta
+from unittest import mock
 
 import pytest
 
@@ -62,6 +63,13 @@ def test_priorities_deferral_and_cancellation(app, queue):
     assert [(entry.state, entry.priority) for entry in entries] == [("delayed", priority) for priority in (0, 3, 4, 5, 9)]
     TaskResult(results[0].id).cancel()
     assert finished(results[0]).errors[0].exception_class is TaskFailed and results[0].attempts == 0
+
+
+def test_run_after_is_sent_as_an_absolute_time(app, queue):
+    start = timezone.now() + timedelta(hours=1)
+    with mock.patch("coterie.Queue.add", return_value=1) as add:
+        app.add.using(queue_name=queue, run_after=start).enqueue(1, 2)
+    assert add.call_args.kwargs["not_before"] == start
 
 
 def test_missing_results(app, queue):

@@ -7,6 +7,7 @@ import sys
 import threading
 import uuid
 from datetime import datetime, timedelta, timezone
+from unittest import mock
 
 import pytest
 
@@ -98,6 +99,13 @@ def test_outcomes_that_are_not_retried(queue, action, error, text):
             result.get(PATIENCE)
         assert result.status().attempt == 1
         assert echo.using(queue=queue).enqueue().get(PATIENCE) == [[], {}]
+
+
+def test_a_start_time_is_sent_as_an_absolute_time(queue):
+    start = datetime(2100, 1, 1, tzinfo=timezone.utc)
+    with mock.patch.object(coterie.Queue, "add", return_value=1) as add:
+        echo.using(delay=5).using(at=start).using(priority=1).enqueue()
+    assert (add.call_args.kwargs["not_before"], add.call_args.kwargs["delay"]) == (start, None)
 
 
 def test_delay_key_and_cancellation(queue):

@@ -92,7 +92,7 @@ class Indeterminate(Error):
     """The outcome of a write is unknown: it may have been applied, or may still be applied.
 
     If `key` is set, it is the call's idempotency key, and you can safely retry with
-    `key=error.key`. Otherwise, read the current state before you retry.
+    `key=error.key` within the deduplication window. Otherwise, read the current state first.
     """
 
     code = "indeterminate"

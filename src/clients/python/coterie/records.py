@@ -227,6 +227,7 @@ class NewTask:
     expires: Optional[float] = None
     handler_timeout: Optional[float] = None
     traceparent: Optional[str] = None
+    not_before: Optional[datetime] = None
 
 
 @dataclass(frozen=True)
@@ -338,8 +339,8 @@ class QueueOptions:
     """The cluster-wide options of a queue. A field left as None uses its default.
 
     An entry is dead-lettered after `attempts` failures (default: 10). The retry backoff doubles
-    from `pause` (10 s) up to `longest_pause` (1 h). `key_window` is the deduplication window for
-    idempotency keys (10 min).
+    from `pause` (10 s) up to `longest_pause` (1 h, or `pause` if that is longer). `key_window` is
+    the deduplication window for idempotency keys (10 min).
 
     `most_entries` (1,000,000) and `most_bytes` (1 GiB) are the queue's maximum size. The cluster
     reports a warning if the queue is longer than `warn_length` (100,000) or an entry has been ready

@@ -58,7 +58,8 @@ class Jobs(Facade[aio.Jobs]):
 
         The job replaces this client's local job with the same id, and registers the instance. Runs
         are skipped while the previous run is in progress or the instance is passive. They have no
-        history and no retries, their `fence` is 0, and their exceptions are logged.
+        history and no retries, their `fence` is 0, and their exceptions are logged. A named
+        instance runs nothing until it has learned its state from the cluster.
         """
         def serve() -> None:
             # Entering a run raises LockLost if the job has just been closed.

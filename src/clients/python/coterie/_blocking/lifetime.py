@@ -14,11 +14,27 @@ from .thread import LoopThread
 _threads: weakref.WeakKeyDictionary[Client, LoopThread] = weakref.WeakKeyDictionary()
 
 
-@atexit.register
-def _close_sessions() -> None:
-    for reference in _threads.keyrefs():
-        if client := reference():
-            _threads[client].end(client.close_session_at_exit)
+class _Exit:
+    """Closes the sessions after all exit handlers, because any of them may use a client.
+
+    Handlers that were registered before this one run after it. However, the interpreter drops its
+    references to the handlers only when all have run, and other threads are still alive then.
+    """
+
+    def __init__(self) -> None:
+        self._is_exiting = False
+
+    def __call__(self) -> None:
+        self._is_exiting = True
+
+    def __del__(self) -> None:
+        if self._is_exiting:
+            for reference in _threads.keyrefs():
+                if client := reference():
+                    _threads[client].end(client.close_session_at_exit)
+
+
+atexit.register(_Exit())
 
 
 def manage(first: LoopThread, owner: Owner) -> Callable[[], LoopThread]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import copy
+import functools
 import json
 import time
 from collections import OrderedDict
@@ -12,8 +13,9 @@ from typing import TYPE_CHECKING, Callable, NamedTuple
 
 from ..errors import Error, Indeterminate, Unavailable
 from .http import Request, check_key, key_or_new
-from .retries import Tries, passes
+from .retries import Tries, is_committed, passes
 from .shapes import Json, as_text
+from .start_times import Convert, write_entries
 
 if TYPE_CHECKING:
     from .client import Client
@@ -52,6 +54,8 @@ class _Add:
     def fail(self, error: Exception) -> None:
         if self.doubt:
             self.doubt.__cause__ = error
+            if isinstance(error, Indeterminate) and is_committed(error):
+                self.doubt.key = None  # The cluster may have forgotten it.
         if not self.outcome.done():
             self.outcome.set_exception(self.doubt or error)
 
@@ -66,9 +70,11 @@ class _Add:
         if isinstance(error, Indeterminate):
             if self.request.is_key_automatic:
                 self.request = replace(self.request, key=derived_key, is_key_automatic=False)
+            if self.request.resent_after is None:
+                self.request = replace(self.request, resent_after=error.problem.get("resent_after"))
             self.doubt = copy.copy(error)
             self.doubt.key = self.request.key or None
-            if not self.request.key:
+            if not self.request.key or is_committed(error):
                 self.fail(error)
 
 
@@ -146,7 +152,8 @@ class _Lane:
         tries = Tries(self._client, batch[0].deadline - now, urgent=True,
                       retries_limits=len(batch) == 1)
         try:
-            reply = await self._client.sessions.write(_request_for(batch, key), tries=tries)
+            reply = await write_entries(self._client, functools.partial(_request_for, batch, key),
+                                        tries)
             for index, add in enumerate(batch):
                 if not add.outcome.done():
                     add.outcome.set_result(int(reply.json["ids"][index]))
@@ -177,12 +184,14 @@ def _take_batch(waiting: OrderedDict[_Add, None]) -> list[_Add]:
     return batch
 
 
-def _request_for(batch: list[_Add], key: str) -> Request:
+def _request_for(batch: list[_Add], key: str, convert: Convert) -> Request:
     """The node gives the key KEY/INDEX to each entry of a batch that has none."""
     first = batch[0].request
     if len(batch) == 1:
-        return replace(first, key=key) if first.is_key_automatic else first
-    body = json.dumps({"entries": [add.entry() for add in batch]}).encode()
+        return replace(first, query=convert(first.query),
+                       key=key if first.is_key_automatic else first.key)
+    body = json.dumps({"entries": [convert(add.entry()) for add in batch]}).encode()
+    # A resent batch is a part of one earlier batch, so its adds have the same `resent_after`.
     return Request("POST", "queues", first.name, {"batch": True}, body,
                    key=key if first.key or first.is_key_automatic else None,
-                   is_key_automatic=first.is_key_automatic)
+                   is_key_automatic=first.is_key_automatic, resent_after=first.resent_after)

@@ -10,10 +10,11 @@ from ..errors import Error, NotFound, Unavailable
 from ..records import Invalidated
 from .cache_store import Bounds, Store
 from .client import Client
+from .fallbacks import NO_LEASES
+from .feed import Ending
 from .http import Connection, Request
 from .nodes import Node
 from .retries import Tries
-from .sessions import RECHECK_SUPPORT
 from .shapes import Json, encoded, ms, parse
 from .validity import lease_clock
 from .watches import CacheSubscription
@@ -39,7 +40,6 @@ class CacheFeed(CacheSubscription[None], Generic[V]):
         self._attempts_left = client.attempts_per_round
         self._max_staleness = min(bounds.max_staleness, MAX_STALENESS)
         self._leases: dict[str, _Lease] = {}
-        self._unsupported_until = 0.0
         self._is_subscribed = False
         self._is_verified = True
 
@@ -71,8 +71,10 @@ class CacheFeed(CacheSubscription[None], Generic[V]):
             with contextlib.suppress(Error):
                 await self._poll(self.client.node, release=True)
 
-    async def _read_at(self, node: Node, tries: Tries) -> tuple[bool, Error]:
-        result = await self._keep_polling(node) or await super()._read_at(node, tries)
+    async def _read_at(self, node: Node, tries: Tries) -> Ending:
+        result = await self._keep_polling(node) or await self._read_until(
+            self.client.fallbacks.wait_for_end(NO_LEASES, lambda one: self._poll(one, True)),
+            super()._read_at(node, tries))
         if not self.store.is_trusted():
             self.clear()
         self._attempts_left -= 1
@@ -81,26 +83,26 @@ class CacheFeed(CacheSubscription[None], Generic[V]):
 
     # ---- leases
 
-    async def _keep_polling(self, node: Node) -> tuple[bool, Error] | None:
+    async def _keep_polling(self, node: Node) -> Ending | None:
         """Returns whether the node granted a lease and why it stopped, or None without support.
 
         Nothing yields between two polls, so the pool provides the same connection again.
         """
         was_granted = False
-        while lease_clock() >= self._unsupported_until:
+        while was_granted or NO_LEASES not in self.client.fallbacks:
             sent = lease_clock()
             try:
                 response = await self._poll(node)
             except NotFound:
-                self._unsupported_until = lease_clock() + RECHECK_SUPPORT
-                self._leases.clear()
-                return None
+                self.client.fallbacks.begin(NO_LEASES)
+                break
             except Error as error:
-                return was_granted, error
+                return Ending(was_granted, error)
             if response["lease"] is None:
-                return was_granted, Unavailable(f"{node} cannot grant a cache lease at present")
+                return Ending(was_granted, Unavailable(f"{node} cannot grant a cache lease now"))
             was_granted = True
             self._on_lease(response, sent)
+        self._leases.clear()
         return None
 
     async def _poll(self, node: Node, release: bool = False) -> Json:
@@ -132,15 +134,6 @@ class CacheFeed(CacheSubscription[None], Generic[V]):
 
     # ---- the stream
 
-    async def _check_for_leases(self, node: Node) -> None:
-        """Ends the stream if the cluster has been upgraded since it was opened."""
-        try:
-            await self._poll(node, release=True)
-        except Error:
-            self._unsupported_until = lease_clock() + RECHECK_SUPPORT
-        else:
-            raise Unavailable("the cluster now supports cache leases")
-
     async def _on_line(self, line: Json, connection: Connection) -> None:
         kind = line.get("type")
         if kind == "reset":
@@ -150,8 +143,6 @@ class CacheFeed(CacheSubscription[None], Generic[V]):
             self._is_verified = line["is"]
         elif kind == "invalidated":
             self._apply(line)
-        elif lease_clock() >= self._unsupported_until:
-            await self._check_for_leases(connection.node)
         self.store.trust_until(math.inf if self._is_subscribed and self._is_verified else 0)
         self.store.expire()  # Heartbeats free the expired values of an unused cache.
         if self._is_subscribed:

@@ -22,13 +22,14 @@ from ..errors import BadArgument, Closed, Error, Indeterminate, Limit, NotFound,
 from ..errors import Unavailable, error_of
 from . import handlers, native
 from .adds import Adds
+from .fallbacks import NO_QUORUM, Fallbacks, old_node
 from .http import Connection, Reply, Request
 from .nodes import Node
 from .options import SessionOptions
 from .pool import Pool
 from .process import INHERITED
 from .retries import NODE_SHARE, Tries, log, passes
-from .sessions import RECHECK_SUPPORT, Sessions
+from .sessions import Sessions
 from .shapes import Json, ms, parse
 from .waiting import Bell
 
@@ -57,6 +58,7 @@ class Client:
         self.options = options
         self.attempt_time = min(ATTEMPT_TIME, options.ttl / 4, self.patience + LATENESS)
         self.attempts_per_round = max(len(nodes), 3)  # One address may be a load balancer.
+        self.fallbacks: Fallbacks = Fallbacks(self)
         self.sessions = Sessions(self)
         self.adds = Adds(self)
         self.pool = Pool(nodes, tls)
@@ -76,7 +78,6 @@ class Client:
         self._closing: asyncio.Task[None] | None = None
         self._bell = Bell()
         self._tasks: set[asyncio.Task[Any]] = set()
-        self._is_old_until = dict.fromkeys(nodes, -math.inf)
         self._responded = dict.fromkeys(nodes, -math.inf)
         self._first_node_checked = -math.inf
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -90,6 +91,7 @@ class Client:
         tries = tries or Tries(self, self.timeout, urgent=self.options.enabled)
         fails_over_early = self.options.enabled and not only_at
         doubt: Indeterminate | None = None
+        no_quorum: Error | None = None
         try:
             while True:
                 node = only_at or self.node
@@ -112,8 +114,12 @@ class Client:
                 except Error as error:
                     if not passes(error):
                         raise
+                    if request.needs_quorum and error.code == "no_quorum":
+                        no_quorum = error
                     await tries.after(node, error)
         except Error as error:
+            if no_quorum and passes(error):  # The last address may simply be down.
+                raise no_quorum from None
             if doubt:  # what later attempts met says nothing of the earlier one
                 raise doubt from error
             raise
@@ -195,8 +201,14 @@ class Client:
 
     # ---- the health of nodes
 
-    async def status_of(self, node: Node) -> Json:
-        return (await self.attempt(node, Request("GET", "status"), self.attempt_time)).json
+    def rotation(self) -> list[Node]:
+        """Returns all nodes in the order of failover, starting with the current one."""
+        current = self.nodes.index(self.node)
+        return self.nodes[current:] + self.nodes[:current]
+
+    async def status_of(self, node: Node, needs_quorum: bool = False) -> Json:
+        request = Request("GET", "status", needs_quorum=needs_quorum)
+        return (await self.attempt(node, request, self.attempt_time)).json
 
     async def _check_responsive(self, node: Node, tries: Tries) -> None:
         """Keeps a request that cannot be retried away from a node that is already frozen."""
@@ -247,13 +259,17 @@ class Client:
 
     async def _ask(self, node: Node, request: Request, timeout_ms: int | None,
                    waits: float) -> Connection:
-        if not request.new_query or time.monotonic() < self._is_old_until[node]:
+        # A stream always tries the parameters, because it would go without them until it ends.
+        is_stream = timeout_ms is None
+        if not request.new_query or (old_node(node) in self.fallbacks and not is_stream):
             return await self._send(node, request, timeout_ms, waits)
-        with contextlib.suppress(BadArgument):  # Nodes before 0.4.0 refuse these parameters.
+        try:
             extended = replace(request, query={**request.query, **request.new_query})
-            return await self._send(node, extended, timeout_ms, waits)
-        connection = await self._send(node, request, timeout_ms, waits)
-        self._is_old_until[node] = time.monotonic() + RECHECK_SUPPORT
+            connection = await self._send(node, extended, timeout_ms, waits)
+            self.fallbacks.end(old_node(node))
+        except BadArgument:  # Nodes before 0.4.0 refuse these parameters.
+            connection = await self._send(node, request, timeout_ms, waits)
+            self.fallbacks.begin(old_node(node))
         return connection
 
     async def _send(self, node: Node, request: Request, timeout_ms: int | None,
@@ -270,6 +286,8 @@ class Client:
         except BaseException:
             self.give_back(connection)
             raise
+        if request.needs_quorum:
+            self.fallbacks.end(NO_QUORUM)
         return connection
 
     async def _connect(self, node: Node, timeout: float) -> Connection:

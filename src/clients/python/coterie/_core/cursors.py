@@ -5,22 +5,24 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
+from collections import deque
 from typing import AsyncIterator, Awaitable
 
 from ..errors import BadArgument, Busy, Error, Indeterminate, LockLost, Unavailable
 from ..records import Gap
 from .client import Client
-from .feed import Feed
+from .feed import ReplicatedFeed
 from .http import Connection, Request
 from .retries import Tries
 from .session import Session
 from .session_work import SessionFeed
 from .shapes import Json
-from .work import Outcome, Piece, Shift
+from .work import Outcome, Piece, Shift, StreamShift
 
 BACKOFF = 1.0  # The default delay before a failed batch is delivered again.
 IDLE_CHECK = 5.0  # An idle consumer reads this often, in case the node that it watches is frozen.
 LAG_CHECK = 0.05  # A consumer waits this long if the node that it reads from is behind.
+MAX_RANGES = 100_000  # A consumer remembers this many ranges of ids from its node's cursor.
 
 
 class Cursor:
@@ -89,7 +91,14 @@ async def cursor_of(client: Client, journal: str, consumer: str) -> Cursor | Non
     return Cursor(session, journal, consumer) if session else None
 
 
-class _Appends(Feed[None]):
+def _last_processed(batch: Piece, outcome: Outcome) -> int:
+    """Returns the id up to which the outcome acknowledges the batch, or 0."""
+    if outcome.what == "done" and outcome.upto is None:
+        return int(batch.record.entries[-1].id)
+    return outcome.upto or 0
+
+
+class _Appends(ReplicatedFeed[None]):
     """Tracks the id of a journal's newest entry, and rings the session's bell when it changes."""
 
     def __init__(self, cursor: Cursor) -> None:
@@ -141,7 +150,7 @@ class _CursorShift(Shift):
                 if cursor.trimmed > cursor.position:
                     await self._deliver_gap()
                 elif page["items"]:
-                    await self._deliver(page["items"])
+                    await self._deliver_unprocessed(page["items"])
                 else:
                     is_behind = announced > max(cursor.position, page["after"])
                     await self._session.until(
@@ -160,6 +169,15 @@ class _CursorShift(Shift):
         if feed.last_gap == gap:
             await self._cursor.move(gap.last)
 
+    async def _deliver_unprocessed(self, entries: list[Json]) -> None:
+        processed = self._feed.processed_at_node
+        while processed and processed[0][-1] < entries[0]["id"]:
+            processed.popleft()
+        if fresh := [one for one in entries if not processed or one["id"] < processed[0][0]]:
+            await self._deliver(fresh)
+        else:
+            await self._cursor.move(processed[0][-1])
+
     async def _deliver(self, entries: list[Json]) -> None:
         self._session.check_valid()
         if not self._is_stopping:
@@ -172,12 +190,12 @@ class _CursorShift(Shift):
         await self._session.until(lambda: self._is_stopping, seconds)
 
     def report(self, piece: Piece, outcome: Outcome) -> Awaitable[None]:
-        last, is_done = piece.record.entries[-1].id, outcome.what == "done"
+        last = piece.record.entries[-1].id
         if outcome.upto is not None and outcome.upto > last:
             raise BadArgument(f"entry {outcome.upto} is not in this batch, which ends at {last}")
-        default = 0 if is_done else BACKOFF
+        default = 0 if outcome.what == "done" else BACKOFF
         self._backoff = default if outcome.pause_ms is None else outcome.pause_ms / 1000
-        return self._advance(last if is_done and outcome.upto is None else outcome.upto or 0)
+        return self._advance(_last_processed(piece, outcome))
 
     async def _advance(self, position: int) -> None:
         if self.is_over:
@@ -198,10 +216,28 @@ class _CursorShift(Shift):
 
 
 class CursorFeed(SessionFeed):
-    """A journal consumer. `request` is its form for nodes without sessions."""
+    """A journal consumer. `request` is its form for nodes without sessions.
+
+    Other clients may have taken entries from the node's cursor. The instance's cursor therefore
+    does not inherit that position, and only skips the entries that this consumer has processed.
+    """
+
+    def __init__(self, client: Client, request: Request, stays_at_node: bool) -> None:
+        super().__init__(client, request, stays_at_node)
+        self.processed_at_node: deque[range] = deque(maxlen=MAX_RANGES)
+
+    def _on_outcome(self, piece: Piece, outcome: Outcome) -> None:
+        ranges, entries = self.processed_at_node, piece.record.entries
+        first, last = entries[0].id, min(_last_processed(piece, outcome), entries[-1].id)
+        if isinstance(piece._shift, StreamShift) and first <= last:
+            if ranges and ranges[-1].start <= first <= ranges[-1].stop:
+                first = ranges.pop().start
+            ranges.append(range(first, last + 1))
 
     async def _work_in(self, session: Session, tries: Tries) -> None:
         assert self.name is not None
+        await self._stream_drained()
+        self._only_at = None
         query = self._request.query
         shift = _CursorShift(self, Cursor(session, self.name, query["consumer"]), query["limit"])
         self._shifts.append(shift)

@@ -65,7 +65,11 @@ class Deliveries:
         self._shifts[shift.source].remove(shift)
         if not self._shifts[shift.source]:
             del self._shifts[shift.source]
-        return self._client.spawn(self._register_persistently(shift.source))
+        return self.update(shift.source)
+
+    def update(self, source: Source) -> asyncio.Task[None]:
+        """Returns a task that informs the cluster of the workers' current concurrency."""
+        return self._client.spawn(self._register_persistently(source))
 
     async def _register_persistently(self, source: Source) -> None:
         tries = Tries(self._client, math.inf)

@@ -6,11 +6,13 @@ import asyncio
 import math
 import time
 from collections import deque
-from typing import Any, Generic, TypeVar
+from dataclasses import replace
+from typing import Any, Awaitable, Generic, NamedTuple, TypeVar
 
 from ..errors import BadArgument, Closed, Error, Exists, Indeterminate, NotAllowed, NotFound
 from ..errors import Unavailable
 from .client import Client
+from .fallbacks import NO_QUORUM
 from .http import Connection, Request
 from .nodes import Node
 from .retries import Tries, is_too_large, log, passes
@@ -22,6 +24,13 @@ T = TypeVar("T")
 
 def as_it_is(item: Any) -> Any:
     return item
+
+
+class Ending(NamedTuple):
+    """Whether a connection delivered a line, and why it ended: None if its fallback has ended."""
+
+    heard: bool
+    error: Error | None
 
 
 class Feed(Generic[T]):
@@ -129,11 +138,14 @@ class Feed(Generic[T]):
             heard, error = await self._read_at(node, tries)
             if self._is_closed:
                 return
+            if not error:
+                tries = Tries(self.client, math.inf) if self._has_begun else tries
+                continue
             if self._has_begun:
                 if (isinstance(error, (BadArgument, NotAllowed, NotFound, Closed))
                         or is_too_large(error)):
                     raise error
-                if heard:
+                if heard and error.code != "no_quorum":
                     log.warning("reconnecting the %s stream for %s: %s", self._request.route,
                                 self._request.name or self._request.query.get("prefix"), error)
                 if not had_begun or (heard and time.monotonic() - began > 1):
@@ -148,13 +160,25 @@ class Feed(Generic[T]):
                 raise error
             await tries.after(node, error)
 
-    async def _read_at(self, node: Node, tries: Tries) -> tuple[bool, Error]:
-        """Whether a line has come, and why no more do."""
-        fails_over_early = self.client.options.enabled and not self._stays_at_node
-        limit = tries.begin_attempt() if fails_over_early else self.client.stream_timeout(tries)
-        return await self._read(node, self._request, limit)
+    async def _read_at(self, node: Node, tries: Tries) -> Ending:
+        return await self._read(node, self._request, self._time_to_open(tries))
 
-    async def _read(self, node: Node, request: Request, limit: float | None) -> tuple[bool, Error]:
+    def _time_to_open(self, tries: Tries) -> float:
+        fails_over_early = self.client.options.enabled and not self._stays_at_node
+        return tries.begin_attempt() if fails_over_early else self.client.stream_timeout(tries)
+
+    async def _read_until(self, fallback_end: Awaitable[None], read: Awaitable[Ending]) -> Ending:
+        """Reads a stream that serves as a fallback, and closes it when the fallback ends."""
+        reading, waiting = self.client.spawn(read), self.client.spawn(fallback_end)
+        try:
+            await asyncio.wait([reading, waiting], return_when=asyncio.FIRST_COMPLETED)
+            return reading.result() if reading.done() else Ending(True, None)
+        finally:
+            waiting.cancel()
+            if reading.cancel():
+                await asyncio.wait([reading])
+
+    async def _read(self, node: Node, request: Request, limit: float | None) -> Ending:
         heard = False
         try:
             connection = await self.client.open(node, request, limit)
@@ -169,5 +193,38 @@ class Feed(Generic[T]):
                     self._bell.ring()
                 self.client.give_back(connection)
         except Error as error:
-            return heard, error
-        return heard, Unavailable(f"{node} closed the stream")
+            return Ending(heard, error)
+        return Ending(heard, Unavailable(f"{node} closed the stream"))
+
+
+class ReplicatedFeed(Feed[T]):
+    """Follows replicated state at a node with a quorum, or else at any node until one has it."""
+
+    _latest_node: Node | None = None
+
+    async def _read_at(self, node: Node, tries: Tries) -> Ending:
+        client = self.client
+        refusing: list[Node] = []
+        for candidate in (client.rotation() * 3)[:client.attempts_per_round]:
+            ending = await self._follow(candidate, tries, needs_quorum=True)
+            error = ending.error
+            if ending.heard or not isinstance(error, (Unavailable, Indeterminate)):
+                return ending
+            if error.code == "no_quorum":
+                refusing.append(candidate)
+            elif not refusing:
+                return ending
+            client.avoid(candidate)
+        # Another node's replica may be older than what the reader has seen.
+        local = self._latest_node if self._latest_node in refusing else refusing[0]
+        client.fallbacks.begin(NO_QUORUM)
+        return await self._read_until(
+            client.fallbacks.wait_for_end(NO_QUORUM, lambda one: client.status_of(one, True)),
+            self._follow(local, tries, needs_quorum=False))
+
+    async def _follow(self, node: Node, tries: Tries, *, needs_quorum: bool) -> Ending:
+        request = replace(self._request, needs_quorum=needs_quorum)
+        ending = await self._read(node, request, self._time_to_open(tries))
+        if ending.heard:
+            self._latest_node = node
+        return ending

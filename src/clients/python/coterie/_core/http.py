@@ -72,6 +72,8 @@ class Request:
     is_idempotent: bool = False
     is_key_automatic: bool = False
     new_query: Json = field(default_factory=dict)  # It is omitted for nodes before 0.4.0.
+    needs_quorum: bool = False  # A node without a quorum refuses the request, or ends its stream.
+    resent_after: int | None = None  # A log index from before this write was first sent.
 
     @property
     def may_repeat(self) -> bool:
@@ -82,19 +84,22 @@ class Request:
         """Returns a copy with additional headers, much faster than `dataclasses.replace`."""
         return Request(self.method, self.route, self.name, self.query, self.body,
                        {**self.headers, **headers}, self.key, self.is_idempotent,
-                       self.is_key_automatic, self.new_query)
+                       self.is_key_automatic, self.new_query, self.needs_quorum, self.resent_after)
 
     def encoded(self, node: Node, token: str | None, timeout_ms: int | None) -> bytes:
         # A name in the path would not pass every proxy as it is.
         head = f"{self.method} /v1/{self.route}{'' if self.name is None else '/'}"
         separator = "?"
-        for name, value in {"name": self.name, "timeout_ms": timeout_ms, **self.query}.items():
+        for name, value in {"name": self.name, "timeout_ms": timeout_ms,
+                            "resent_after": self.resent_after, **self.query}.items():
             if value is not None and value is not False:
                 head += f"{separator}{name}={'true' if value is True else _quoted(value)}"
                 separator = "&"
         head += f" HTTP/1.1\r\nHost: {node.authority}\r\n"
         for name, value in self.headers.items():
             head += f"{name}: {value}\r\n"
+        if self.needs_quorum:
+            head += "Coterie-Require-Quorum: true\r\n"
         if self.method != "GET":
             head += f"Content-Length: {len(self.body)}\r\n"
         if token and not node.path:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import time
 from collections import deque
 from typing import TYPE_CHECKING
 
@@ -20,8 +19,8 @@ if TYPE_CHECKING:
     from .session import Session
     from .work import Piece
 
-DRAIN = 30.0  # Running handlers have this long to finish, unless the caller chooses a time.
-GRACE = 2.0  # Lock holders have this long to react to `ending`, and handlers to `stop`.
+DRAIN = 30.0  # Handlers and lock holders have this long to finish, unless the caller chooses.
+GRACE = 2.0  # Handlers have this long to react to `stop`.
 LISTENER_TIME = 5.0  # A state change waits this long for the listeners.
 MAX_EVENTS = 1_000  # A blocked listener misses the oldest events beyond this number.
 
@@ -106,15 +105,13 @@ class Lifecycle:
             pieces = *session.deliveries.pieces.values(), *self.local_runs
             return [one for one in pieces if one not in self._callers]
 
-        end = time.monotonic() + self._drain_time
         for held in session.holds:
             held.ending._set()
         for piece in running():
             if not piece.is_taken:
                 piece.halt()
-        await session.until(lambda: self.is_active or not session.holds,
-                            min(GRACE, self._drain_time))
-        await session.until(lambda: self.is_active or not running(), end - time.monotonic())
+        await session.until(lambda: self.is_active or not (session.holds or running()),
+                            self._drain_time)
         if self.is_active:
             return
         for piece in running():

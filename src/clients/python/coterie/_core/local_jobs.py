@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 import math
 import time
 from datetime import datetime, timedelta, timezone
 
-from ..errors import Error, Indeterminate, Unavailable
+from ..errors import Closed, Error, Indeterminate, Unavailable
 from .client import Client
 from .http import Request
 from .retries import Tries, log
@@ -47,6 +46,7 @@ class LocalJobFeed(WorkFeed):
         self._after = _now()  # All times up to this one have been run or skipped.
         self._times: list[datetime] = []
         self._refresh_at = 0.0
+        self._knows_state = False
         if schedule["every_ms"] and not schedule["begin"]:
             schedule["begin"] = rfc3339(self._after)  # Later requests must keep the phase.
         if schedule["at"]:
@@ -59,10 +59,14 @@ class LocalJobFeed(WorkFeed):
         self._shifts.append(shift)
         self._on_ready()
         registering = self.client.spawn(self._register())
+        options = self.client.options
         try:
             if replaced:
                 await replaced._drain()
-            await asyncio.wait([registering], timeout=self.client.attempt_time)
+            # Other instances cannot start passive, so their jobs also start without a quorum.
+            may_be_passive = options.instance or options.follow_node
+            await self._bell.until(lambda: self._knows_state,
+                                   None if may_be_passive else self.client.attempt_time)
             while scheduled := await self._next_time():
                 if self.client.sessions.lifecycle.is_active and not self._is_closed:
                     await self._execute(shift, scheduled)
@@ -75,9 +79,27 @@ class LocalJobFeed(WorkFeed):
                 del jobs[self._id]
 
     async def _register(self) -> None:
-        """Follows the instance's state if possible. The job also runs without a quorum."""
-        if await self.client.sessions.current(Tries(self.client, math.inf)):
-            await self.client.sessions.register()
+        """Follows the instance's state from the time at which the cluster supports sessions."""
+        sessions = self.client.sessions
+        while self.client.options.enabled and not sessions.is_registered:
+            try:
+                if await sessions.current(Tries(self.client, math.inf)):
+                    await sessions.register()
+                else:
+                    self._on_state_known()
+                    await sessions.wait_for_support()
+            except Unavailable:
+                pass  # The session has ended already.
+            except Closed:
+                return
+            except Error as error:
+                log.warning("local job %s ignores the instance's state: %s", self._id, error)
+                break
+        self._on_state_known()
+
+    def _on_state_known(self) -> None:
+        self._knows_state = True
+        self._bell.ring()
 
     async def _execute(self, shift: Shift, scheduled: datetime) -> None:
         run: Json = {"job": self._id, "scheduled": rfc3339(scheduled), "attempt": 1, "fence": 0,

@@ -9,6 +9,7 @@ from ..errors import BadArgument
 from ..records import EntryFilter, NewTask, _Omitted
 from .retries import log
 from .shapes import Json, as_bytes, json_of
+from .start_times import check_start
 
 MAX_RESULT = 64 << 10
 
@@ -31,6 +32,7 @@ def is_binary(data: bytes) -> bool:
 
 def entry_json(entry: NewTask | str | bytes) -> Json:
     task = NewTask(entry) if isinstance(entry, (str, bytes)) else entry
+    check_start(task.delay, task.not_before)
     # An entry with an empty key would not get one from the request, and could be added twice.
     members = json_of(replace(task, key=task.key or None,
                               traceparent=valid_traceparent(task.traceparent)))

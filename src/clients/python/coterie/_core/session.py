@@ -38,6 +38,7 @@ class Session:
         self.bell = Bell()
         self.validity = Validity(sent + opened["valid_ms"] / 1000, self._expire, lease_clock)
         self.poll_time: float = min(1, opened["ttl_ms"] / 8000)
+        self.seen_index = int(opened["id"])  # Writes that are sent from now on commit after it.
         self.index = 0  # The following four members reflect this log index.
         self.locks: dict[int, str | None] = {}
         self.stopped_tickets: set[str] = set()
@@ -191,6 +192,7 @@ class Session:
         if state["index"] < self.index:
             return
         self.index = state["index"]
+        self.seen_index = max(self.seen_index, self.index)
         self.locks = {lock["request"]: lock["fence"] for lock in state["locks"]}
         self.stopped_tickets = set(state["stop"])
         self.is_active, self.is_node_active = state["active"], state["node_active"]
@@ -204,7 +206,8 @@ class Session:
         body: Json = {"known": [], "wait_ms": ms(self.poll_time)}
 
         async def poll_at(node: Node) -> None:
-            request = Request("POST", "session/poll", body=encoded({**body, "after": self.index}))
+            request = Request("POST", "session/poll", body=encoded({**body, "after": self.index}),
+                              needs_quorum=True)
             reply = await self._attempt(node, request, self.client.attempt_time, self.poll_time)
             self._on_state(reply.json)
             body["known"] = reply.json["tickets"]
@@ -247,10 +250,15 @@ class Session:
                     raise Unavailable("the calling thread was suspended during the write")
                 node = self.client.node
                 try:
-                    return await self._attempt(node, request, tries.begin_attempt(),
-                                               number=write.number)
+                    reply = await self._attempt(node, request, tries.begin_attempt(),
+                                                number=write.number)
+                    if "coterie-index" in reply.headers:
+                        self.seen_index = max(self.seen_index, reply.index)
+                    return reply
                 except Error as error:
                     write.direct_since = math.inf
+                    if isinstance(error, Indeterminate) and is_committed(error):
+                        raise  # The cluster may have forgotten the keys of a resent write.
                     # A proxy may have delivered an earlier copy before the session ended.
                     if isinstance(error, Indeterminate) or error.code == "session_ended":
                         is_in_doubt = True
@@ -263,7 +271,7 @@ class Session:
                         raise  # Nodes can stay passive for hours, which must not block the window.
                     await tries.after(node, error, is_in_doubt=is_in_doubt)
         except Error as error:
-            if not isinstance(error, Indeterminate) and (is_committed(error) or not is_in_doubt):
+            if is_committed(error) or not is_in_doubt:
                 raise
             self._window.abandon(write)
             unknown = Indeterminate(f"the outcome of the write is unknown: {error}")

@@ -11,6 +11,7 @@ from ..errors import Error, Unavailable
 from ..records import DueRun
 from .client import Client
 from .deliveries import Source
+from .feed import Ending
 from .http import Request
 from .nodes import Node
 from .retries import Tries
@@ -67,24 +68,63 @@ class SessionShift(Shift):
 
 
 class SessionFeed(WorkFeed):
-    """Works in a session if it can. Whenever it reconnects, it checks that again."""
+    """Works in a session, or on a request-bound stream until the cluster supports sessions.
+
+    At that point, the stream takes no more work, but stays open until its handlers have returned.
+    """
+
+    _reading: asyncio.Task[Ending] | None = None  # It reads the request-bound stream.
 
     async def _work_in(self, session: Session, tries: Tries) -> None:
         """Receives work until the session ends."""
         raise NotImplementedError
 
-    async def _read_at(self, node: Node, tries: Tries) -> tuple[bool, Error]:
+    async def _keep_reading(self) -> None:
+        try:
+            await super()._keep_reading()
+            await self._stream_drained()
+        finally:
+            if self._reading and self._reading.cancel():
+                await asyncio.wait([self._reading])
+
+    async def _read_at(self, node: Node, tries: Tries) -> Ending:
         if not self.client.options.enabled:
-            return await super()._read_at(node, tries)
+            return await self._read_stream(node, tries)
         starting = Tries(self.client, min(tries.left(), self.client.timeout), urgent=True)
         try:
             session = await self.client.sessions.current(starting)
             if not session:
-                return await super()._read_at(self._only_at or self.client.node, tries)
+                return await self._fall_back(tries)
             await self._work_in(session, starting)
         except Error as error:
-            return error.code == "session_ended", error
-        return False, Unavailable("the worker has stopped")
+            return Ending(error.code == "session_ended", error)
+        return Ending(False, Unavailable("the worker has stopped"))
+
+    async def _read_stream(self, node: Node, tries: Tries) -> Ending:
+        ending = await super()._read_at(node, tries)
+        if self._request.needs_quorum and ending.error and ending.error.code == "no_quorum":
+            self._on_ready()  # The worker can start during an outage, and attaches afterwards.
+        return ending
+
+    async def _fall_back(self, tries: Tries) -> Ending:
+        await self._stream_drained()
+        reading = self._reading = self.client.spawn(
+            self._read_stream(self._only_at or self.client.node, tries))
+        support = self.client.spawn(self.client.sessions.wait_for_support())
+        for task in (reading, support):
+            task.add_done_callback(lambda _: self._bell.ring())
+        try:
+            await self._bell.until(lambda: reading.done() or (support.done() and self._stream))
+        finally:
+            support.cancel()
+        if not self._stream:
+            return reading.result()
+        await self._stream.stop_deliveries()
+        return Ending(True, None)
+
+    async def _stream_drained(self) -> None:
+        if self._reading:
+            await asyncio.wait([self._reading])
 
 
 class DeliveryFeed(SessionFeed):
@@ -96,8 +136,9 @@ class DeliveryFeed(SessionFeed):
         self._concurrency = concurrency
 
     async def _work_in(self, session: Session, tries: Tries) -> None:
-        shift = SessionShift(self, session, self._source, self._concurrency)
+        shift = SessionShift(self, session, self._source, self._free_slots())
         self._shifts.append(shift)
+        taking_over = self.client.spawn(self._take_over_slots(shift, session))
         try:
             await session.deliveries.add(shift, tries)
             self._on_ready()
@@ -109,14 +150,30 @@ class DeliveryFeed(SessionFeed):
                 self._on_ready()  # A standby's worker registers once its node is active.
             raise
         finally:
+            taking_over.cancel()
             shift.unregister()
             for piece in list(shift.out.values()):
                 if not piece.is_taken and not piece.is_settled:
                     piece.send(Outcome("back"))
             self._retire(shift)
 
+    def _free_slots(self) -> int:
+        """Returns the part of the concurrency that a draining stream does not occupy."""
+        if self._stream and self._source.kind == "queues":
+            return max(self._concurrency - len(self._stream.out), 0)
+        return self._concurrency
+
+    async def _take_over_slots(self, shift: SessionShift, session: Session) -> None:
+        while shift.concurrency < self._concurrency:
+            await self._bell.until(lambda: self._free_slots() > shift.concurrency)
+            shift.concurrency = self._free_slots()
+            await asyncio.wait([session.deliveries.update(self._source)])
+
     async def _serve_local_jobs(self, session: Session) -> None:
         """Receives the local jobs of the first node at which no other client receives them."""
+        if draining := self._reading:
+            draining.add_done_callback(lambda _: session.bell.ring())
+            await session.until(draining.done)
         while not self._is_closed:
             for node in self.client.nodes:
                 await session.until(lambda: session.is_active)
@@ -133,7 +190,7 @@ class DeliveryFeed(SessionFeed):
             await session.until(lambda: reading.done() or not session.is_active)
             if self._stream:
                 await self._end_shift(self._stream)
-            return not reading.done() or reading.result()[0]
+            return not reading.done() or reading.result().heard
         finally:
             if reading.cancel():
                 await asyncio.wait([reading])

@@ -3,20 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 import os
 import secrets
 import socket
-import time
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from ..errors import BadArgument, Closed, Error, Indeterminate, NotFound, Unavailable
 from . import pausing, process
+from .fallbacks import NO_SESSIONS, Fallback
 from .http import Reply, Request
 from .lifecycle import Lifecycle
 from .nodes import Node
-from .retries import Tries, log, passes
+from .retries import Tries, is_committed, passes
 from .session import Session
 from .shapes import encoded, ms
 from .validity import lease_clock
@@ -25,9 +26,18 @@ from .waiting import Bell
 if TYPE_CHECKING:
     from .client import Client
 
-RECHECK_SUPPORT = 30.0  # A missing feature is requested again after this many seconds.
 REOPEN_DELAY = 0.25  # A registered instance waits this long before it replaces an ended session.
 MAX_DIRECT_BODY = 64 << 10  # The loop sends larger bodies, because it also reads an early refusal.
+
+
+def resend_of(request: Request, seen_index: int) -> Request:
+    """Returns a write that takes effect only if the cluster can rule out that `request` has.
+
+    `seen_index` dates from before `request` was sent. The key now outlives the session, so the
+    cluster must keep it for late attempts.
+    """
+    first = seen_index if request.resent_after is None else request.resent_after
+    return replace(request, is_key_automatic=False, resent_after=first)
 
 
 class Sessions:
@@ -38,25 +48,24 @@ class Sessions:
         self.lifecycle: Lifecycle = Lifecycle(client)
         self.latest: Session | None = None
         self.is_registered: bool = False
-        self.is_exiting = False  # Exit handlers that run after the client's use no session.
+        self.is_exiting = False
         self._client = client
         self._bell = Bell()
         self._is_opening = False
         self._is_closed = False
-        self._unsupported_until = 0.0
         self._unclosed: set[asyncio.Task[None]] = set()
         # The key of an unanswered request to open a session, its time, and its `paused` field.
         self._pending: tuple[str, float, bool] | None = None
 
     async def current(self, tries: Tries) -> Session | None:
         """Returns a valid session, or None if sessions are disabled or unsupported."""
-        while self._client.options.enabled and not self.is_exiting:
+        while self._client.options.enabled:
             self._client.check_open()
             if self._is_closed:
                 raise Closed("the client is closed")
             if (latest := self.latest) and latest.is_valid():
                 return latest
-            if time.monotonic() < self._unsupported_until:
+            if NO_SESSIONS in self._client.fallbacks:
                 break
             if self._client.is_off_loop():
                 await self._client.move_to_loop()
@@ -68,6 +77,11 @@ class Sessions:
             node = self._client.node
             try:
                 await self._open_at(node, tries)
+            except NotFound as error:
+                if self.latest:  # A cluster never loses the feature, so this node is not ready.
+                    await tries.after(node, Unavailable(str(error)))
+                else:
+                    self._client.fallbacks.begin(NO_SESSIONS)
             except Indeterminate as error:
                 await tries.after(node, Unavailable(str(error)))
             except Error as error:
@@ -75,6 +89,15 @@ class Sessions:
                     raise
                 await tries.after(node, error)
         return None
+
+    async def wait_for_support(self) -> None:
+        """Waits until the fallback for a cluster without sessions has ended."""
+        await self._client.fallbacks.wait_for_end(NO_SESSIONS, self._probe)
+
+    async def _probe(self, node: Node) -> None:
+        await self._bell.until(lambda: not self._is_opening)
+        if not (self.latest and self.latest.is_valid()):
+            await self._open_at(node, Tries(self._client, self._client.timeout))
 
     async def required(self, feature: str, tries: Tries) -> Session:
         """Returns a valid session, or raises an error that says why `feature` is unavailable."""
@@ -103,9 +126,6 @@ class Sessions:
                 "ttl_ms": ms(options.ttl), "job_concurrency": options.job_concurrency,
                 "paused": is_paused, "process": self.process}))
             opened = (await client.attempt(node, request, tries.begin_attempt())).json
-        except NotFound:
-            self._unsupported_until = time.monotonic() + RECHECK_SUPPORT
-            return
         except Error as error:
             if error.code == "session_ended":
                 self._pending = None
@@ -134,14 +154,18 @@ class Sessions:
         try:
             while session := await (self.required(feature, tries) if feature
                                     else self.current(tries)):
-                node = self._client.node
+                node, seen_index = self._client.node, session.seen_index
                 try:
                     return await session.write(request, tries)
                 except Indeterminate as error:
-                    if not request.key or session.is_valid() or tries.left() <= 0:
+                    if not request.key or is_committed(error):
+                        doubt = None
                         raise
-                    # The key outlives the session. The cluster must keep it for late attempts.
-                    doubt, request = error, replace(request, is_key_automatic=False)
+                    request = resend_of(request, seen_index)
+                    error.problem["resent_after"] = request.resent_after
+                    if session.is_valid() or tries.left() <= 0:
+                        raise
+                    doubt = error
                 except Error as error:
                     if not passes(error):
                         raise
@@ -165,16 +189,16 @@ class Sessions:
 
     async def _stay_registered(self) -> None:
         while not self._is_closed:
-            pause = REOPEN_DELAY
             try:
-                if session := await self.current(Tries(self._client, math.inf)):
-                    await session.until(lambda: False)
-            except (Closed, Unavailable):
-                pass
+                with contextlib.suppress(Closed, Unavailable):
+                    if session := await self.current(Tries(self._client, math.inf)):
+                        await session.until(lambda: False)
             except Error as error:
-                log.warning("cannot register instance %s again: %s", self.instance, error)
-                pause = RECHECK_SUPPORT
-            await self._client.pause(pause)
+                refusal = Fallback(f"cannot register instance {self.instance} again: {error}",
+                                   "it is not listed and does not learn of changes to its state")
+                self._client.fallbacks.begin(refusal)
+                await self._client.fallbacks.wait_for_end(refusal, self._probe)
+            await self._client.pause(REOPEN_DELAY)
 
     async def close(self) -> None:
         self._is_closed = True

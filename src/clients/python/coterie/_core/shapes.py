@@ -78,6 +78,8 @@ def json_of(record: Any) -> Json:
             members.update(bytes_member(name, value))
         elif _members(record.__class__)[name] is float:
             members[name + "_ms"] = ms(value)
+        elif isinstance(value, datetime):
+            members[name] = rfc3339(value)
         else:
             members[name] = value
     return members

@@ -9,17 +9,20 @@ from ..records import (
     Add, Append, Complete, Enqueue, IfCurrent, Put, Remove, RemovePrefix, Step, Touch)
 from .queue_codec import entry_json
 from .shapes import Json, bytes_member, encoded, json_of
+from .start_times import Convert
 
 _OPS = {Put: "put", Remove: "remove", RemovePrefix: "remove_prefix", Add: "add", Touch: "touch"}
 
 
-def transaction_body(steps: Iterable[Step], if_revisions: Mapping[str, int]) -> bytes:
+def transaction_body(steps: Iterable[Step], if_revisions: Mapping[str, int],
+                     convert: Convert) -> bytes:
     """Omits the unused fields for queues and journals, because nodes before 0.4.0 refuse them."""
     body: Json = {"if": [{"key": key, "revision": n} for key, n in if_revisions.items()],
                   "then": []}
     for step in steps:
         if isinstance(step, Enqueue):
-            body.setdefault("enqueue", []).append({"queue": step.queue, **entry_json(step.item)})
+            entry = convert(entry_json(step.item))
+            body.setdefault("enqueue", []).append({"queue": step.queue, **entry})
         elif isinstance(step, Append):
             body.setdefault("append", []).append(json_of(step))
         elif isinstance(step, (Complete, IfCurrent)):

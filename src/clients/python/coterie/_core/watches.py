@@ -8,7 +8,7 @@ from ..errors import Indeterminate
 from ..records import Change, Entry, Gap, Invalidated, Invalidation, Leader, Listed, Message
 from ..records import Event, InstanceInfo, Missed, Removed, Reset, Value, Verified
 from .client import Client
-from .feed import Feed
+from .feed import Feed, ReplicatedFeed
 from .http import Connection, Request
 from .shapes import Json, parse
 
@@ -30,7 +30,7 @@ class _Watch(Feed[T]):
             await self._bell.until(lambda: len(self._items) < MOST_WAITING // 2)
 
 
-class ValueWatch(_Watch[Change]):
+class ValueWatch(_Watch[Change], ReplicatedFeed[Change]):
     def __init__(self, client: Client, request: Request) -> None:
         super().__init__(client, request)
         self._held_back: list[Change] = []  # of a revision whose last change is yet to come
@@ -61,7 +61,7 @@ class ValueWatch(_Watch[Change]):
         self._held_back = []
 
 
-class JournalWatch(_Watch[Union[Entry, Gap]]):
+class JournalWatch(_Watch[Union[Entry, Gap]], ReplicatedFeed[Union[Entry, Gap]]):
     def _meaning(self, line: Json) -> list[Entry | Gap]:
         kind = line.get("type")
         if kind in ("entry", "beat") and "after" in line:
@@ -71,7 +71,7 @@ class JournalWatch(_Watch[Union[Entry, Gap]]):
         return [parse(Gap, line)] if kind == "gap" else []
 
 
-class LeaderWatch(_Watch[Leader]):
+class LeaderWatch(_Watch[Leader], ReplicatedFeed[Leader]):
     _told: Leader | None = None
 
     def _meaning(self, line: Json) -> list[Leader]:
@@ -108,10 +108,13 @@ class MessageWatch(_Watch[Union[Message, Missed]]):
         self._last.clear()
 
 
-class InstanceWatch(_Watch[list[InstanceInfo]]):
+class InstanceWatch(_Watch[list[InstanceInfo]], ReplicatedFeed[list[InstanceInfo]]):
+    _latest: list[Json] | None = None
+
     def _meaning(self, line: Json) -> list[list[InstanceInfo]]:
-        if line.get("type") != "instances":
+        if line.get("type") != "instances" or line["items"] == self._latest:
             return []
+        self._latest = line["items"]
         return [[parse(InstanceInfo, item) for item in line["items"]]]
 
 

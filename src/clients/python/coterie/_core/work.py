@@ -202,6 +202,7 @@ class Piece:
         self._worker.client.check_open()
         sending = self._worker.client.spawn(self._shift.report(self, outcome))
         sending.add_done_callback(self._on_sent)
+        self._worker._on_outcome(self, outcome)
         self._is_requeued = outcome.what == "back" and not self._has_run_out()
         if self.stop.is_set():
             self.stop._set()  # for good
@@ -257,6 +258,9 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
         self._has_begun = True
         self.client.workers.add(self._drain)
         self._bell.ring()
+
+    def _on_outcome(self, piece: Piece, outcome: Outcome) -> None:
+        """Is called when a valid outcome is about to be sent."""
 
     async def _on_line(self, line: Json, connection: Connection) -> None:
         kind = line.get("type")

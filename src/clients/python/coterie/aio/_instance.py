@@ -63,8 +63,8 @@ class Instance(InstanceFacts):
     async def passivate(self, drain: float = DRAIN) -> None:
         """Stops taking locks, job runs and queue entries, and waits until this client has drained.
 
-        The client sets the `ending` event of its locks, and gives running handlers `drain` seconds
-        to finish. It then sets their `stop` events and the `lost` event of the remaining locks.
+        The client sets the `ending` event of its locks, and gives their holders and running
+        handlers `drain` seconds to finish. It then sets `lost` and `stop` on whatever remains.
 
         This applies to all processes that share the instance's name. A named instance stays passive
         after a restart.

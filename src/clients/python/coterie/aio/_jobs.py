@@ -170,7 +170,8 @@ class Jobs(Service):
 
         The job replaces this client's local job with the same id, and registers the instance. Runs
         are skipped while the previous run is in progress or the instance is passive. They have no
-        history and no retries, their `fence` is 0, and their exceptions are logged.
+        history and no retries, their `fence` is 0, and their exceptions are logged. A named
+        instance runs nothing until it has learned its state from the cluster.
         """
         async def serve() -> None:
             async with worker:

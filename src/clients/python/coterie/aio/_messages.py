@@ -88,15 +88,17 @@ class Cache(Service):
                          wait: bool = False, mark: str | None = None) -> None:
         """Invalidates `key`, all entries with `tag`, or the whole cache if neither is given.
 
-        With `wait`, returns only after all live nodes have received the invalidation. `mark` is an
-        alias of `tag`.
+        With `wait`, returns only after all live nodes have received the invalidation. Only a node
+        with a quorum confirms that; without one, the call raises Unavailable with the code
+        "no_quorum". `mark` is an alias of `tag`.
         """
         tag = mark if tag is None else tag
         for cache in self._client.caches:
             cache.on_own_invalidation(self.name, key, tag)
         query = {"key": key, "mark": tag, "wait": wait}
-        await self._client.call(Request("DELETE", "caches", self.name, query, is_idempotent=True),
-                                lasts=self._client.patience if wait else 0)
+        request = Request("DELETE", "caches", self.name, query, is_idempotent=True,
+                          needs_quorum=wait)
+        await self._client.call(request, lasts=self._client.patience if wait else 0)
 
     def watch(self) -> Watch[Invalidation]:
         """Returns a watch that yields the invalidations of this cache.

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import math
 import time
+from dataclasses import replace
+from datetime import datetime
 from typing import AsyncIterator, Iterable
 
 from .._core.deliveries import Source
@@ -13,13 +15,15 @@ from .._core.owner import Owner, Service
 from .._core.queue_codec import entry_json, filter_query, is_binary, valid_traceparent
 from .._core.retries import Tries
 from .._core.session_work import DeliveryFeed
-from .._core.shapes import Json, as_bytes, as_text, encoded, json_of, ms, parse
+from .._core.shapes import Json, as_bytes, as_text, encoded, json_of, ms, parse, rfc3339
+from .._core.start_times import Convert, check_start, write_entries
 from ..errors import BadArgument, NotFound, Timeout
 from ..records import EntryFilter, EntryStatus, NewTask, QueueEntry, QueueInfo, QueueOptions
 from ._streams import Worker
 from ._work import Task
 
 MAX_POLL = 5.0  # One request of `wait` lasts at most this many seconds.
+DEFAULT_LONGEST_PAUSE = 3600
 
 _FINAL_STATES = ("completed", "dead", "cancelled", "expired")
 
@@ -34,7 +38,8 @@ class Queue(Service):
     async def add(self, message: str | bytes, *, type: str | None = None, key: str | None = None,
                   group: str | None = None, priority: int | None = None,
                   delay: float | None = None, expires: float | None = None,
-                  handler_timeout: float | None = None, traceparent: str | None = None) -> int:
+                  handler_timeout: float | None = None, traceparent: str | None = None,
+                  not_before: datetime | None = None) -> int:
         """Adds an entry and returns its id once it is durable. Raises Limit if the queue is full.
 
         `key` is an idempotency key: within the deduplication window, a second call with the same
@@ -42,8 +47,9 @@ class Queue(Service):
         it can retry safely; pass "" to send none.
 
         Entries with the same `group` are processed one at a time. `priority` is 0 to 9, highest
-        first (default: 4). The entry becomes ready after `delay` seconds, and is discarded if it
-        has not started within `expires` seconds.
+        first (default: 4). The entry becomes ready after `delay` seconds, or at the timezone-aware
+        time `not_before`. An outage of the cluster prolongs a delay, but does not move that time.
+        The entry is discarded if it has not started within `expires` seconds.
 
         `handler_timeout` replaces the queue's handler timeout. `traceparent` is a W3C trace context
         to pass to the worker; an invalid one is ignored.
@@ -51,10 +57,11 @@ class Queue(Service):
         Concurrent calls share requests, but keep their own outcomes. Calls with the same kind of
         key (generated, explicit or none) also keep their order.
         """
+        check_start(delay, not_before)
         body, trace = as_bytes(message), valid_traceparent(traceparent)
         query = {"type": type, "group": group, "priority": priority, "delay_ms": ms(delay),
                  "expires_ms": ms(expires), "handler_timeout_ms": ms(handler_timeout),
-                 "binary": is_binary(body)}
+                 "not_before": rfc3339(not_before), "binary": is_binary(body)}
         request = Request("POST", "queues", self.name, query, body,
                           {"Traceparent": trace} if trace else {},
                           key=key, is_key_automatic=key is None)
@@ -70,12 +77,14 @@ class Queue(Service):
         An entry without its own idempotency key gets one derived from `key` and its index. By
         default the client generates a key so that it can retry safely; pass "" to send none.
         """
+        def build(convert: Convert) -> Request:
+            body = encoded({"entries": [convert(one) for one in tasks]})
+            return Request("POST", "queues", self.name, {"batch": True}, body, key=key_or_new(key),
+                           is_key_automatic=key is None and not any("key" in one for one in tasks))
+
         tasks = [entry_json(one) for one in entries]
-        body = encoded({"entries": tasks})
-        request = Request("POST", "queues", self.name, {"batch": True}, body, key=key_or_new(key),
-                          is_key_automatic=key is None and not any("key" in one for one in tasks))
         with requires("binary messages, handler timeouts and trace contexts"):
-            return list((await self._client.write(request))["ids"])
+            return list((await write_entries(self._client, build)).json["ids"])
 
     def work(self, concurrency: int = 1, *, at_a_time: int | None = None) -> Worker[Task]:
         """Returns a worker that yields the queue's entries as Task objects.
@@ -88,7 +97,8 @@ class Queue(Service):
             slots = 1
         if not str(slots).isdecimal() or int(slots) < 1:
             raise BadArgument(f"invalid concurrency {slots}: use a whole number above 0")
-        request = Request("POST", "work/queues", self.name, {"at_a_time": slots})
+        request = Request("POST", "work/queues", self.name, {"at_a_time": slots},
+                          needs_quorum=True)
         source = Source("queues", as_text(self.name))
         return Worker(DeliveryFeed(self._client, request, source, int(slots)), Task)
 
@@ -98,6 +108,9 @@ class Queue(Service):
 
     async def configure(self, options: QueueOptions) -> QueueOptions:
         """Replaces the queue's options cluster-wide, and returns them with defaults filled in."""
+        if options.longest_pause is None and (options.pause or 0) > DEFAULT_LONGEST_PAUSE:
+            # Nodes before 0.5.0 would cut the backoff to their default maximum.
+            options = replace(options, longest_pause=options.pause)
         request = Request("PUT", "queues", self.name, body=encoded(json_of(options)))
         return parse(QueueOptions, await self._client.write(request))
 
@@ -163,7 +176,8 @@ class Queue(Service):
 
     async def _look_up(self, id: int, wait: float | None = None) -> EntryStatus:
         client, lasts = self._client, wait or 0
-        request = Request("GET", "entry", self.name, {"id": id, "wait_ms": ms(wait)})
+        request = Request("GET", "entry", self.name, {"id": id, "wait_ms": ms(wait)},
+                          needs_quorum=wait is not None)
         tries = Tries(client, client.timeout + lasts, urgent=client.options.enabled)
         with requires("looking up queue entries"):
             return parse(EntryStatus, (await client.call(request, lasts, tries=tries)).json)

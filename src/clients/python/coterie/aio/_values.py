@@ -8,6 +8,7 @@ from .._core.features import requires
 from .._core.http import Request
 from .._core.owner import Service
 from .._core.shapes import as_bytes, as_text, guarded, ms
+from .._core.start_times import Convert, write_entries
 from .._core.transactions import transaction_body
 from .._core.watches import ValueWatch
 from ..errors import NotFound
@@ -97,10 +98,12 @@ class Values(Service):
         key must not exist. If you pass a lock's `guard`, the call raises LockLost if you no longer
         hold that lock.
         """
-        body = transaction_body(steps, if_revisions or {})
-        request = Request("POST", "transactions", query=guarded(guard), body=body)
+        def build(convert: Convert) -> Request:
+            return Request("POST", "transactions", query=guarded(guard),
+                           body=transaction_body(steps, if_revisions or {}, convert))
+
         with requires("queues and journals in transactions"):
-            reply = await self._client.write(request)
+            reply = (await write_entries(self._client, build)).json
         return Committed(reply["revision"], reply["result"], tuple(reply.get("enqueued", ())),
                          tuple(reply.get("appended", ())))
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import math
+import time
 from typing import Any
 
 from django.conf import settings
@@ -11,9 +13,14 @@ from django.contrib.sessions.backends.base import CreateError, SessionBase, Upda
 from .._shared import cluster
 from ._storage import apply_if_absent, apply_if_present, digest, write_step
 
+# The stored data has this extra key, which holds a Unix time. Version 0.4.0 did not write it.
+_EXPIRES = "_coterie_expires"
+
 
 class SessionStore(SessionBase):
     """Stores each session as a key with a TTL, under the setting COTERIE_SESSION_PREFIX.
+
+    A TTL pauses while the cluster is down, so each session also stores its time of expiry.
 
     If the cluster is unreachable, calls raise `coterie.Error` instead of logging the user out.
     """
@@ -22,7 +29,9 @@ class SessionStore(SessionBase):
 
     def load(self) -> Any:
         if self.session_key and (stored := cluster().values.get(_storage_key(self.session_key))):
-            return self.decode(stored.text)
+            data = self.decode(stored.text)
+            if time.time() < data.pop(_EXPIRES, math.inf):
+                return data
         self._session_key = None
         return {}
 
@@ -41,7 +50,9 @@ class SessionStore(SessionBase):
         data = self._get_session(no_load=must_create)  # Loading discards an unknown session key.
         if self.session_key is None:
             return self.create()
-        step = write_step(_storage_key(self.session_key), self.encode(data), self.get_expiry_age())
+        age = self.get_expiry_age()
+        encoded = self.encode({**data, _EXPIRES: time.time() + age})
+        step = write_step(_storage_key(self.session_key), encoded, age)
         if must_create:
             if not apply_if_absent(step):
                 raise CreateError

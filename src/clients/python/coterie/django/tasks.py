@@ -7,7 +7,6 @@ import json
 import math
 import os
 import socket
-import time
 import traceback
 from dataclasses import replace
 from datetime import datetime
@@ -61,7 +60,7 @@ class CoterieBackend(BaseTaskBackend):
             "enqueued_at": timezone.now().isoformat()}})
         entry = cluster().queue(task.queue_name).add(
             to_json(message), type=task.module_path, priority=_queue_priority(task.priority),
-            delay=run_after and max(run_after.timestamp() - time.time(), 0))
+            not_before=run_after and run_after.astimezone())  # It is naive without USE_TZ.
         result = self._ready_result(task, f"{task.queue_name}:{entry}", message)
         signals.task_enqueued.send(type(self), task_result=result)
         return result

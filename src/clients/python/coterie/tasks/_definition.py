@@ -8,7 +8,6 @@ import functools
 import inspect
 import os
 import sys
-import time
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generic, TypeVar, overload
 
@@ -48,7 +47,6 @@ class TaskFunction(Generic[P, R]):
         self._policy = policy
         self._schedule = schedule
         self._entry_options = entry_options
-        self._at: datetime | None = None
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
         return self._function(*args, **kwargs)
@@ -60,15 +58,12 @@ class TaskFunction(Generic[P, R]):
         Limit if they exceed 1 MiB or the queue is full.
         """
         self._check_arguments(args, kwargs)
-        options = self._entry_options
-        if self._at:
-            options = {**options, "delay": max(self._at.timestamp() - time.time(), 0)}
         try:
             message = to_json({"args": args, "kwargs": kwargs})
         except TypeError as error:
             raise TypeError(f"invalid arguments for task {self.name}: {error}; convert UUIDs, "
                             "decimals and dates to strings, and pass a model's id") from None
-        entry = cluster().queue(self.queue).add(message, type=self.name, **options)
+        entry = cluster().queue(self.queue).add(message, type=self.name, **self._entry_options)
         return TaskResult(f"{self.queue}:{entry}")
 
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskResult:
@@ -81,16 +76,15 @@ class TaskFunction(Generic[P, R]):
               traceparent: str | None = None) -> TaskFunction[P, R]:
         """Returns a copy whose `enqueue` uses these options. See `Queue.add` for their meaning.
 
-        `at` is a timezone-aware alternative to `delay`.
+        `at` is the entry's `not_before`: a timezone-aware alternative to `delay`.
         """
         if at and (delay is not None or at.utcoffset() is None):
             raise BadArgument(f"invalid time {at}: give it a time zone, and do not pass `delay`")
         changed = copy.copy(self)
         changed.queue = queue or self.queue
-        changed._at = (at or self._at) if delay is None else None
-        changed._entry_options = {**self._entry_options, **_given(
-            delay=delay, priority=priority, key=key, group=group, expires=expires,
-            traceparent=traceparent)}
+        start = {"delay": delay, "not_before": at} if at or delay is not None else {}
+        changed._entry_options = {**self._entry_options, **start, **_given(
+            priority=priority, key=key, group=group, expires=expires, traceparent=traceparent)}
         return changed
 
     def _check_arguments(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:

@@ -36,6 +36,8 @@ def prepare_queue(queue: Queue) -> None:
     if options.attempts != UNLIMITED_ATTEMPTS:
         if not keeps_results:
             queue.set_controls(result_ttl=RESULT_TTL)
+        if (options.longest_pause or 0) < (options.pause or 0):  # Only 0.4.0 and older accept this.
+            options = replace(options, longest_pause=options.pause)
         queue.configure(replace(options, attempts=UNLIMITED_ATTEMPTS))
 
 
