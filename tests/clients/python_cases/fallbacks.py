@@ -7,6 +7,7 @@ from unittest import mock
 import coterie
 from coterie._core import fallbacks, retries
 
+from .scripted import HELD
 from .session_mock import VALID, SessionNode, entries
 from .support import PATIENCE, beside, equal, raises, take, until
 
@@ -114,32 +115,51 @@ def case_a_runner_moves_to_a_session_while_its_run_continues(folder):
         equal(node.next("POST work/jobs").query["local"], "true")
 
 
-def case_a_consumer_moves_to_its_own_cursor_and_skips_only_what_it_has_processed(folder):
+def case_a_consumer_moves_to_its_own_cursor_and_resumes_at_the_first_entry_that_it_missed(folder):
     def respond_with_page(*ids):
         while "watch" in (read := node.next("GET journals")).query:
             assert read.needs_quorum
         read.respond(items=[{"id": id} for id in ids], gap=False, after=ids[-1])
 
+    def receive(id):
+        stream.say({"type": "work", "ticket": f"w.{id}", "entries": [{"id": id}]})
+        return take(worker)
+
     with SessionNode(folder, instance="one") as node:
         worker, stream = start_without_sessions(node, "POST work/journals",
                                                 node.cluster.journal("j").process, "index")
         assert not stream.needs_quorum
-        stream.say({"type": "work", "ticket": "w.1", "entries": [{"id": 2}, {"id": 3}]})
-        batch = take(worker)
+        for id in (1, 2):
+            finish(node, receive(id), "POST results")
+        running = receive(4)
         upgrade(node)
-        finish(node, batch, "POST results")
+        finish(node, running, "POST results")
         equal(node.count("POST session/cursors"), 0)
         stream.end()
         node.next("POST session/cursors").respond(committed=10, position=0, trimmed=0)
         respond_with_page(1, 2, 3, 4)
         node.next("GET session/cursors").respond(position=0, trimmed=0)
-        batch = take(worker)
-        equal([entry.id for entry in batch.entries], [1])
-        finish(node, batch, "PUT session/cursors", committed=11, position=1, trimmed=0)
-        respond_with_page(2, 3, 4)
-        skip = node.next("PUT session/cursors").respond(committed=12, position=3, trimmed=0)
-        respond_with_page(4)
-        equal((skip.query["position"], [entry.id for entry in take(worker).entries]), ("3", [4]))
+        skip = node.next("PUT session/cursors").respond(committed=11, position=2, trimmed=0)
+        respond_with_page(3, 4)
+        equal((skip.query["position"], [one.id for one in take(worker).entries]), ("2", [3, 4]))
+
+
+def case_a_lock_waiter_moves_to_a_session_and_a_drain_covers_an_earlier_lock(folder):
+    with SessionNode(folder) as node:
+        locking = beside(node.cluster.lock, "x")
+        node.next("POST sessions").respond(404, code="not_found")
+        node.next("POST locks").stream(HELD)
+        held, waiting = locking.result(PATIENCE), beside(node.cluster.lock, "y")
+        request = node.next("POST locks").stream({"type": "waiting"})
+        node.check_fallbacks(streams=1)
+        node.open()
+        node.next("POST session/locks").respond(committed=10, fence="7")
+        equal((waiting.result(PATIENCE).fence, request.peer.recv(1)), (7, b""))
+        assert not held.ending.is_set()
+        beside(node.cluster.instance.passivate, 0)
+        node.next("PATCH session").respond(committed=11)
+        node.next("POST session/poll").state(11, {1: "7"}, active=False)
+        assert held.lost.wait(PATIENCE)
 
 
 def case_a_watch_follows_the_quorum_and_continues_locally_without_one(folder):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-from collections import deque
 from typing import AsyncIterator, Awaitable
 
 from ..errors import BadArgument, Busy, Error, Indeterminate, LockLost, Unavailable
@@ -22,7 +21,6 @@ from .work import Outcome, Piece, Shift, StreamShift
 BACKOFF = 1.0  # The default delay before a failed batch is delivered again.
 IDLE_CHECK = 5.0  # An idle consumer reads this often, in case the node that it watches is frozen.
 LAG_CHECK = 0.05  # A consumer waits this long if the node that it reads from is behind.
-MAX_RANGES = 100_000  # A consumer remembers this many ranges of ids from its node's cursor.
 
 
 class Cursor:
@@ -149,8 +147,11 @@ class _CursorShift(Shift):
                     await cursor.refresh()
                 if cursor.trimmed > cursor.position:
                     await self._deliver_gap()
+                elif page["items"] and page["items"][0]["id"] in self._feed.processed_at_node:
+                    await cursor.move(self._feed.processed_at_node[-1])
                 elif page["items"]:
-                    await self._deliver_unprocessed(page["items"])
+                    self._feed.processed_at_node = range(0)
+                    await self._deliver(page["items"])
                 else:
                     is_behind = announced > max(cursor.position, page["after"])
                     await self._session.until(
@@ -168,15 +169,6 @@ class _CursorShift(Shift):
         await feed._bell.until(lambda: feed.last_gap == gap or self._is_stopping)
         if feed.last_gap == gap:
             await self._cursor.move(gap.last)
-
-    async def _deliver_unprocessed(self, entries: list[Json]) -> None:
-        processed = self._feed.processed_at_node
-        while processed and processed[0][-1] < entries[0]["id"]:
-            processed.popleft()
-        if fresh := [one for one in entries if not processed or one["id"] < processed[0][0]]:
-            await self._deliver(fresh)
-        else:
-            await self._cursor.move(processed[0][-1])
 
     async def _deliver(self, entries: list[Json]) -> None:
         self._session.check_valid()
@@ -218,21 +210,21 @@ class _CursorShift(Shift):
 class CursorFeed(SessionFeed):
     """A journal consumer. `request` is its form for nodes without sessions.
 
-    Other clients may have taken entries from the node's cursor. The instance's cursor therefore
-    does not inherit that position, and only skips the entries that this consumer has processed.
+    Other clients may have taken entries from the node's cursor, so the instance's cursor does not
+    inherit that position. It skips what this consumer has processed, but only up to the first entry
+    that it missed: the application must not end with an older entry than it has seen.
     """
 
-    def __init__(self, client: Client, request: Request, stays_at_node: bool) -> None:
-        super().__init__(client, request, stays_at_node)
-        self.processed_at_node: deque[range] = deque(maxlen=MAX_RANGES)
+    processed_at_node = range(0)  # The first consecutive ids that the node's cursor delivered.
 
     def _on_outcome(self, piece: Piece, outcome: Outcome) -> None:
-        ranges, entries = self.processed_at_node, piece.record.entries
-        first, last = entries[0].id, min(_last_processed(piece, outcome), entries[-1].id)
-        if isinstance(piece._shift, StreamShift) and first <= last:
-            if ranges and ranges[-1].start <= first <= ranges[-1].stop:
-                first = ranges.pop().start
-            ranges.append(range(first, last + 1))
+        if isinstance(piece._shift, StreamShift):
+            entries, known = piece.record.entries, self.processed_at_node
+            ids = range(entries[0].id, min(_last_processed(piece, outcome), entries[-1].id) + 1)
+            if not known:
+                self.processed_at_node = ids
+            elif ids.start <= known.stop < ids.stop:
+                self.processed_at_node = range(known.start, ids.stop)
 
     async def _work_in(self, session: Session, tries: Tries) -> None:
         assert self.name is not None

@@ -47,6 +47,10 @@ class Held:
         """Raises LockLost when the hold has not lasted until now."""
         raise NotImplementedError
 
+    async def revoke(self) -> None:
+        """Takes the lock from its holder, because the instance has become passive."""
+        raise NotImplementedError
+
     def _has_run_out(self) -> bool:
         raise NotImplementedError
 
@@ -65,6 +69,7 @@ class StreamHeld(Held):
         self._timeline = timeline
         self._why = "the node did not renew its lease in time"
         self._reader = client.spawn(self._read())
+        client.sessions.lifecycle.holds.add(self)
 
     def valid_for(self) -> float:
         return self.validity.left()
@@ -110,6 +115,14 @@ class StreamHeld(Held):
         if self.lost.is_set():
             raise LockLost(f"lock {self.name} was lost: {self._why}")
 
+    async def revoke(self) -> None:
+        """Closes the connection, so the lock's delay applies."""
+        if not self._releasing:
+            self._why = "the instance became passive"
+            self._lose()
+            self._releasing = self._client.spawn(self._release(frees=False))
+        await asyncio.wait([self._releasing])
+
     async def _release(self, frees: bool) -> None:
         client, node = self._client, self._connection.node
         try:
@@ -127,6 +140,8 @@ class StreamHeld(Held):
             self._reader.cancel()
             client.give_back(self._connection)
             client.streams.discard(self._close)
+            client.sessions.lifecycle.holds.discard(self)
+            client.sessions.lifecycle.on_progress()
 
     async def _close(self) -> None:
         """With the client. Whoever still uses the hold is told before it is given back."""

@@ -16,8 +16,9 @@ from .waiting import Bell
 
 if TYPE_CHECKING:
     from .client import Client
+    from .holds import Held
     from .session import Session
-    from .work import Piece
+    from .work import Piece, Shift
 
 DRAIN = 30.0  # Handlers and lock holders have this long to finish, unless the caller chooses.
 GRACE = 2.0  # Handlers have this long to react to `stop`.
@@ -31,7 +32,9 @@ class Lifecycle:
         self.was_passivated = False  # This client made the instance passive.
         self.is_restoring = False  # A new session is being made passive like its predecessor.
         self.listeners: set[StateEvents] = set()
-        self.local_runs: set[Piece] = set()
+        # A drain also covers the work and the locks that do not belong to the session.
+        self.shifts: set[Shift] = set()
+        self.holds: set[Held] = set()
         self.bell = Bell()
         self._client = client
         self._state: InstanceState = "active"
@@ -49,6 +52,11 @@ class Lifecycle:
                 cache.clear()
         if not self._transition:
             self._transition = self._client.spawn(self._follow())
+
+    def on_progress(self) -> None:
+        """Wakes a drain after a change in `shifts` or `holds`."""
+        if self._transition and self._client.sessions.latest:
+            self._client.sessions.latest.bell.ring()
 
     async def activate(self) -> None:
         await self._set_passive(False)
@@ -102,21 +110,23 @@ class Lifecycle:
 
     async def _drain(self, session: Session) -> None:
         def running() -> list[Piece]:
-            pieces = *session.deliveries.pieces.values(), *self.local_runs
-            return [one for one in pieces if one not in self._callers]
+            groups = session.deliveries.pieces, *(shift.out for shift in self.shifts)
+            return [one for group in groups for one in group.values() if one not in self._callers]
 
-        for held in session.holds:
+        def holds() -> list[Held]:
+            return [*session.holds, *self.holds]
+
+        for held in holds():
             held.ending._set()
         for piece in running():
             if not piece.is_taken:
                 piece.halt()
-        await session.until(lambda: self.is_active or not (session.holds or running()),
-                            self._drain_time)
+        await session.until(lambda: self.is_active or not (holds() or running()), self._drain_time)
         if self.is_active:
             return
         for piece in running():
             piece.halt()
-        await asyncio.gather(*(held.revoke() for held in session.holds))
+        await asyncio.gather(*(held.revoke() for held in holds()))
         await session.until(lambda: not running(), GRACE)
 
 

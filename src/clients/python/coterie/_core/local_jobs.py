@@ -25,14 +25,8 @@ def _now() -> datetime:
 class _LocalShift(Shift):
     """Local runs have no history, so their outcomes are not sent anywhere."""
 
-    def __init__(self, client: Client) -> None:
-        super().__init__()
-        self._sessions = client.sessions
-
     async def report(self, piece: Piece, outcome: Outcome) -> None:
-        self._sessions.lifecycle.local_runs.discard(piece)
-        if self._sessions.latest:
-            self._sessions.latest.bell.ring()  # A drain may be waiting for this run.
+        """Does nothing."""
 
     async def stop_deliveries(self) -> None:
         """The feed offers no run once it is closed."""
@@ -54,9 +48,10 @@ class LocalJobFeed(WorkFeed):
 
     async def _keep_reading(self) -> None:
         await self._fetch_times()
-        jobs, shift = self.client.local_jobs, _LocalShift(self.client)
+        jobs, shift = self.client.local_jobs, _LocalShift()
         replaced, jobs[self._id] = jobs.get(self._id), self
         self._shifts.append(shift)
+        self.client.sessions.lifecycle.shifts.add(shift)
         self._on_ready()
         registering = self.client.spawn(self._register())
         options = self.client.options
@@ -104,9 +99,7 @@ class LocalJobFeed(WorkFeed):
     async def _execute(self, shift: Shift, scheduled: datetime) -> None:
         run: Json = {"job": self._id, "scheduled": rfc3339(scheduled), "attempt": 1, "fence": 0,
                      "params": {}}
-        piece = Piece(self, shift, {"ticket": "run", "run": run}, None)
-        self.client.sessions.lifecycle.local_runs.add(piece)
-        self.offer(piece)
+        self.offer(Piece(self, shift, {"ticket": "run", "run": run}, None))
         await self._bell.until(lambda: not shift.out)
 
     async def _next_time(self) -> datetime | None:

@@ -137,7 +137,14 @@ async def acquire(client: Client, request: Request, fallback: Request,
                      refusal_deadline=end + holds.ELECTION_TIME + client.attempt_time)
 
     tries = new_tries()
-    while session := await client.sessions.current(tries):
+    while True:
+        session = await client.sessions.current(tries)
+        if not session:
+            if held := await _without_session(client, fallback,
+                                              wait and max(end - time.monotonic(), 0)):
+                return held
+            tries = new_tries()
+            continue
         node = client.node
         try:
             claim = await _submit(session, request, tries)
@@ -157,7 +164,25 @@ async def acquire(client: Client, request: Request, fallback: Request,
             if client.sessions.is_exiting:
                 await client.pause(math.inf)  # A daemon thread must not get the lock during exit.
             await tries.after(node, error)
-    return await holds.acquire(client, fallback, wait and max(end - time.monotonic(), 0))
+
+
+async def _without_session(client: Client, request: Request,
+                           wait: float | None) -> holds.Held | None:
+    """Acquires a request-bound lock, or returns None if the cluster gains sessions first."""
+    if not client.options.enabled:
+        return await holds.acquire(client, request, wait)
+    acquiring = client.spawn(holds.acquire(client, request, wait))
+    support = client.spawn(client.sessions.wait_for_support())
+    try:
+        await asyncio.wait([acquiring, support], return_when=asyncio.FIRST_COMPLETED)
+    except asyncio.CancelledError:
+        if acquiring.done() and not acquiring.cancelled() and not acquiring.exception():
+            client.spawn(acquiring.result().release())
+        raise
+    finally:
+        support.cancel()
+        is_withdrawn = acquiring.cancel()
+    return None if is_withdrawn or acquiring.cancelled() else acquiring.result()
 
 
 async def _submit(session: Session, request: Request, tries: Tries) -> Claim:

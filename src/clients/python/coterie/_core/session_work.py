@@ -138,6 +138,8 @@ class DeliveryFeed(SessionFeed):
     async def _work_in(self, session: Session, tries: Tries) -> None:
         shift = SessionShift(self, session, self._source, self._free_slots())
         self._shifts.append(shift)
+        if self._stream:
+            self.client.sessions.lifecycle.shifts.add(self._stream)
         taking_over = self.client.spawn(self._take_over_slots(shift, session))
         try:
             await session.deliveries.add(shift, tries)

@@ -213,6 +213,7 @@ class Piece:
 
     def _on_sent(self, _: object) -> None:
         self._shift.forget(self.ticket)
+        self._worker.client.sessions.lifecycle.on_progress()
         self._worker._bell.ring()
 
 
@@ -323,6 +324,8 @@ class WorkFeed(Feed[Union[Piece, Gap]]):
     def _retire(self, shift: Shift) -> None:
         shift.is_over = True
         self._shifts.remove(shift)
+        self.client.sessions.lifecycle.shifts.discard(shift)
+        self.client.sessions.lifecycle.on_progress()
         self._drop_waiting(shift)
         for piece in list(shift.out.values()):
             self._halt(piece)
