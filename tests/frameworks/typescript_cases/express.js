@@ -9,7 +9,7 @@ import { LocalCluster, localCluster } from "coterie/testing";
 import express from "express";
 import session from "express-session";
 
-import { browser, eventually, LONG } from "./support.js";
+import { browser, collect, eventually, LONG, skipTime } from "./support.js";
 
 const local = await LocalCluster.start();
 const cluster = await local.connect({ sessionTtlMs: 120_000 });
@@ -71,13 +71,45 @@ test("a session expires with its cookie, or after the default TTL", async (t) =>
     await call(store, "set", `age ${originalMaxAge}`, HOUR);
     await call(storeOf(t), "set", `age ${originalMaxAge}`, { cookie: { originalMaxAge } });
   }
-  await eventually(async () => await call(store, "length") === 1);
+  await eventually(async () => (await collect(cluster.values.keys(t.name))).length === 1);
   assert.deepEqual(await call(store, "all"), [{ ...HOUR, id: "kept" }]);
   await call(store, "clear");
   assert.equal(await call(store, "length"), 0);
 });
 
-test("touch changes only the TTL of an existing session", async (t) => {
+test("a session expires on time even if an outage has paused its TTL", async (t) => {
+  const store = storeOf(t);
+  for (const id of ["idle", "touched"]) await call(store, "set", id, HOUR);
+  const released = { cookie: { ...HOUR.cookie, expires: new Date(0).toISOString() } };
+  await cluster.values.put(`${t.name}/of 0.4.0`, JSON.stringify(released));
+  const skip = skipTime(t);
+  skip(2_000_000);
+  await call(store, "touch", "touched", HOUR);
+  skip(2_000_000);
+  await call(store, "touch", "idle", HOUR);
+  assert.equal(await call(store, "get", "idle"), null);
+  assert.deepEqual(await call(store, "get", "of 0.4.0"), released);
+  assert.deepEqual((await call(store, "all")).map(({ id }) => id), ["of 0.4.0", "touched"]);
+  assert.equal(await call(store, "length"), 2);
+});
+
+test("touch does not undo a concurrent change or removal", async (t) => {
+  const store = storeOf(t);
+  const changed = { ...HOUR, count: 1 };
+  for (const [method, ...values] of [["set", changed], ["destroy"]]) {
+    await call(store, "set", "id", HOUR);
+    const read = t.mock.method(cluster.values, "get", async (key) => {
+      read.mock.restore();
+      const found = await cluster.values.get(key);
+      await call(store, method, "id", ...values);
+      return found;
+    });
+    await call(store, "touch", "id", HOUR);
+    assert.deepEqual(await call(store, "get", "id"), values[0] ?? null);
+  }
+});
+
+test("touch changes only the expiry of an existing session", async (t) => {
   const store = storeOf(t);
   for (const id of ["kept", "expiring"]) await call(store, "set", id, HOUR);
   await call(store, "touch", "destroyed", HOUR);

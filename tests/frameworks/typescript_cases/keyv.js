@@ -8,7 +8,7 @@ import Keyv5 from "keyv";
 import Keyv4 from "keyv4";
 import Keyv6 from "keyv6";
 
-import { collect, eventually, LONG } from "./support.js";
+import { collect, eventually, LONG, skipTime } from "./support.js";
 
 const local = await LocalCluster.start();
 const cluster = await local.connect({ sessionTtlMs: 120_000 });
@@ -59,6 +59,19 @@ test("Keyv 4 sets, gets and iterates", async () => {
   await keyv.set("a", 1);
   assert.deepEqual(await keyv.get(["a", "b"]), [1, undefined]);
   assert.deepEqual(await collect(keyv.iterator()), [["a", 1]]);
+});
+
+test("a key expires on time even if an outage has paused its TTL", async (t) => {
+  const skip = skipTime(t);
+  for (const Keyv of [Keyv4, Keyv5, Keyv6]) {
+    const keyv = new Keyv({ store: new KeyvCoterie({ cluster, prefix: "paused/" }) });
+    await keyv.set("expired", "value", 3_600_000);
+    await keyv.set("kept", { expires: 1 });
+    assert.equal(await keyv.has("expired"), true);
+    skip(3_600_001);
+    assert.deepEqual([await keyv.has("expired"), await keyv.has("kept")], [false, true]);
+    assert.equal(await keyv.get("expired"), undefined);
+  }
 });
 
 test("random keys stay distinct and are returned unchanged", async () => {

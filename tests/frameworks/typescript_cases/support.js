@@ -17,6 +17,14 @@ export async function eventually(condition) {
   }
 }
 
+/** Returns a function that advances this process's wall clock until the test ends. */
+export function skipTime(t) {
+  const { now } = Date;
+  let skippedMs = 0;
+  t.mock.method(Date, "now", () => now() + skippedMs);
+  return (ms) => (skippedMs += ms);
+}
+
 export async function collect(iterable) {
   const items = [];
   for await (const item of iterable) items.push(item);

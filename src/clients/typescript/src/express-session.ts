@@ -16,6 +16,28 @@ export interface SessionStoreOptions extends StoreOptions {
 
 type Callback<T = void> = (error: unknown, result?: T) => void;
 
+/**
+ * TTLs pause while the cluster is down, so a stored session also has an absolute expiry time. It is
+ * in the cookie, whose unknown fields Express drops when version 0.4.0 saves the session again.
+ */
+interface Stored {
+  cookie?: { storeExpires?: number };
+}
+
+function encode(session: Partial<SessionData>, ttlMs: number): string {
+  const cookie = JSON.parse(JSON.stringify(session.cookie ?? {})) as object;
+  const storeExpires = Math.min(Date.now() + ttlMs, Number.MAX_SAFE_INTEGER);
+  return JSON.stringify({ ...session, cookie: { ...cookie, storeExpires } });
+}
+
+/** Returns null if the session has expired. One that 0.4.0 stored expires only with its TTL. */
+function decode(text: string): SessionData | null {
+  const session = JSON.parse(text) as Stored;
+  if ((session.cookie?.storeExpires ?? Infinity) <= Date.now()) return null;
+  delete session.cookie?.storeExpires;
+  return session as SessionData;
+}
+
 function warn(error: unknown): void {
   if (error) process.emitWarning(`the session store failed: ${messageOf(error)}`, "CoterieStore");
 }
@@ -49,17 +71,28 @@ export class CoterieStore extends Store {
   }
 
   override get(id: string, callback: Callback<SessionData | null>): void {
-    run(callback, async () => JSON.parse(await this.#keys.get(id) ?? "null") as SessionData | null);
+    run(callback, async () => {
+      const text = await this.#keys.get(id);
+      return text === undefined ? null : decode(text);
+    });
   }
 
   override set(id: string, session: SessionData, callback?: Callback): void {
-    run(callback, async () => this.#keys.set(id, JSON.stringify(session), this.#ttlOf(session)));
+    run(callback, async () => {
+      const ttlMs = this.#ttlOf(session);
+      await this.#keys.set(id, encode(session, ttlMs), ttlMs);
+    });
   }
 
-  /** Renews the TTL. It neither overwrites a concurrent change nor revives a destroyed session. */
+  /** Postpones the expiry. It neither overwrites a concurrent change nor revives a session. */
   override touch(id: string, session: SessionData, callback?: Callback): void {
     run(callback, async () => {
-      if (!this.#disableTouch) await this.#keys.touch(id, this.#ttlOf(session));
+      if (this.#disableTouch) return;
+      const ttlMs = this.#ttlOf(session);
+      await this.#keys.update(id, ttlMs, (text) => {
+        const stored = decode(text);
+        return stored ? encode(stored, ttlMs) : undefined;
+      });
     });
   }
 
@@ -72,14 +105,19 @@ export class CoterieStore extends Store {
     run(callback, async () => {
       const sessions = [];
       for await (const [id, text] of this.#keys.entries()) {
-        sessions.push({ ...JSON.parse(text) as SessionData, id });
+        const session = decode(text);
+        if (session) sessions.push({ ...session, id });
       }
       return sessions;
     });
   }
 
   override length(callback: Callback<number>): void {
-    run(callback, () => this.#keys.count());
+    run(callback, async () => {
+      let count = 0;
+      for await (const [, text] of this.#keys.entries()) if (decode(text)) ++count;
+      return count;
+    });
   }
 
   override clear(callback?: Callback): void {

@@ -4,7 +4,7 @@
 // with a line that contains the original key as JSON, so that iteration can return that key.
 import { createHash } from "node:crypto";
 
-import { CoterieError } from "./errors.js";
+import { CoterieError, unless } from "./errors.js";
 import type { StoreConnection } from "./store-connection.js";
 import type { Change, Value } from "./values.js";
 
@@ -63,21 +63,29 @@ export class KeySpace {
   }
 
   /** Sets the key, or removes it if the TTL is zero or negative. */
-  async set(key: string, text: string, ttlMs: number | undefined): Promise<void> {
+  async set(key: string, text: string, ttlMs?: number, ifRevision?: number): Promise<void> {
     const values = await this.#connection.values();
     const stored = this.#storedKey(key);
     const value = this.#isHashed(stored) ? `${JSON.stringify(key)}\n${text}` : text;
-    if (ttlMs === undefined) await values.put(stored, value);
-    else if (ttlMs <= 0) await values.remove(stored);
-    else await values.put(stored, value, { ttlMs: limitTtl(ttlMs) });
+    if (ttlMs === undefined) await values.put(stored, value, { ifRevision });
+    else if (ttlMs <= 0) await values.remove(stored, { ifRevision });
+    else await values.put(stored, value, { ifRevision, ttlMs: limitTtl(ttlMs) });
   }
 
-  /** Replaces the TTL if the key exists, or removes the key if the TTL is zero or negative. */
-  async touch(key: string, ttlMs: number): Promise<void> {
+  /**
+   * Replaces the value with the result of `change`, and sets its TTL. It does nothing if the key is
+   * missing, `change` returns `undefined`, or another writer changes the key in the meantime.
+   */
+  async update(
+    key: string,
+    ttlMs: number,
+    change: (text: string) => string | undefined,
+  ): Promise<void> {
     const values = await this.#connection.values();
-    const stored = this.#storedKey(key);
-    if (ttlMs <= 0) await values.remove(stored);
-    else await values.transact({ then: [{ op: "touch", key: stored, ttlMs: limitTtl(ttlMs) }] });
+    const found = await values.get(this.#storedKey(key));
+    const text = found && change(this.#decode(found)[1]);
+    if (text === undefined) return;
+    await unless("other_revision", this.set(key, text, ttlMs, found?.revision));
   }
 
   async remove(key: string): Promise<boolean> {
@@ -94,13 +102,6 @@ export class KeySpace {
       if (batch.length === MAX_CHANGES) await values.transact({ then: batch.splice(0) });
     }
     if (batch.length > 0) await values.transact({ then: batch });
-  }
-
-  async count(): Promise<number> {
-    const keys = (await this.#connection.values()).keys(this.#prefix);
-    let count = 0;
-    while (!(await keys.next()).done) ++count;
-    return count;
   }
 
   async *entries(): AsyncGenerator<[string, string], void> {

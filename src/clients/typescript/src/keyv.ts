@@ -20,6 +20,12 @@ async function mapInBatches<T, R>(items: T[], call: (item: T) => Promise<R>): Pr
   return results;
 }
 
+/** Checks the absolute expiry time that Keyv's default serializer puts at the end of a value. */
+function hasExpired(text: string): boolean {
+  const expires = /[{,]"expires":([\d.]+)\}$/.exec(text.slice(-40))?.[1];
+  return /^\{"(value|expires)":/.test(text) && Number(expires) <= Date.now();
+}
+
 /**
  * Stores the entries of one `Keyv` in the cluster: `new Keyv({ store: new KeyvCoterie() })`.
  * Failed calls throw a `CoterieError`. Operations on several keys are not atomic.
@@ -54,7 +60,9 @@ export class KeyvCoterie extends EventEmitter {
   }
 
   async has(key: string): Promise<boolean> {
-    return await this.get(key) !== undefined;
+    // TTLs pause while the cluster is down, and Keyv 4 and 5 check the time only when they read.
+    const text = await this.get(key);
+    return text !== undefined && !hasExpired(text);
   }
 
   async hasMany(keys: string[]): Promise<boolean[]> {
