@@ -182,6 +182,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
         suite(user, "mocked", world, sessions=False)
         suite(user, "http", world, sessions=False)
         suite(user, "protocol", world)
+        suite(user, "quorum", world)
 
     def with_faults() -> None:
         suite(user, "faults", world, three, sessions=False)
@@ -197,6 +198,7 @@ def test(top: pathlib.Path, one: served, plain: served, three: served) -> None:
             services = pool.submit(suite, user, "services", world, one)
             examples(build, user, one.folder / "s")
             suite(user, "batching", world)
+            suite(user, "fallbacks", world)
             services.result()
             suite(user, "instances", world, one)
         for task in tasks:

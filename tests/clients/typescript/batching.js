@@ -138,6 +138,25 @@ await test("a batch continues in the next session with the same keys", async (us
   assert.deepEqual(retries.flatMap(({ body }) => body.entries.map(({ key }) => key)),
     range(4).map((i) => `${first.key}/${i}`));
   assert(retries.every(({ sequence }) => !sequence.includes("automatic")));
+  assert.deepEqual([...new Set(retries.map(({ query }) => query.resent_after))], ["10"]);
+});
+
+await test("a refused resend is indeterminate, and spares the later adds", async (use) => {
+  for (const refusal of [[504, "indeterminate", "same_key", 10], [400, "bad_argument", "no"]]) {
+    const { node, queue, requests } = await mockQueue(use);
+    const add = (message) => queue.add(message, { key: message });
+    const sent = [add("1"), add("2"), add("3")];
+    const batch = await node.pending(ADD);
+    const codes = outcomes([...sent, add("4"), add("5")]);
+    node.routes[ADD] = (call) => {
+      if (call.handle === "h1") call.refuse(410, "session_ended", "no");
+      else if (call.query.resent_after) call.refuse(...refusal);
+      else accept(call);
+    };
+    batch.cut();
+    assert.deepEqual(await codes, [...Array(3).fill("indeterminate"), 4, 5]);
+    assert.equal(requests().at(-1).query.resent_after, undefined);
+  }
 });
 
 await test("adds outlast a lost quorum, and a short response fails its batch", async (use) => {

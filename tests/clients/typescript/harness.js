@@ -93,6 +93,29 @@ export function gate() {
   return Object.assign(opened, { open });
 }
 
+/** Fallbacks are expected to warn. Any other warning fails the suite. */
+export const fallbackWarnings = [];
+process.removeAllListeners("warning").on("warning", (warning) => {
+  if (warning.name === "CoterieFallback") fallbackWarnings.push(warning.message);
+  else console.error(warning);
+});
+
+/** The actions of the clients' timers that check their fallbacks. */
+const checks = new Map();
+const { setInterval, clearInterval } = globalThis;
+globalThis.setInterval = (action, ms) => {
+  const timer = setInterval(ms === 30_000 ? () => {} : action, ms);
+  if (ms === 30_000) checks.set(timer, action);
+  return timer;
+};
+globalThis.clearInterval = (timer) => (checks.delete(timer), clearInterval(timer));
+
+/** Makes all clients check their fallbacks, which they never do by themselves in these tests. */
+export function checkFallbacks() {
+  for (const check of checks.values()) check();
+  return checks.size;
+}
+
 export function finish() {
   return test("no socket or timer is left", async () => {
     await eventually(() => socketCount() <= socketsAtStart);

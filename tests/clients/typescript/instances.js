@@ -155,8 +155,11 @@ await test("passivation drains and releases, and activation clears caches", asyn
   });
   await cluster.queue("standby").addAll(["first", "second"]);
   await begun;
-  await Promise.all([client.instance.passivate(), waiting]);
-  assert.deepEqual(events.splice(0), ["passivating", "first", "lost", "passive"]);
+  const passivated = client.instance.passivate();
+  await Promise.all([waiting, eventually(() => events.includes("first"))]);
+  await held.release();
+  await passivated;
+  assert.deepEqual(events.splice(0), ["passivating", "first", "passive"]);
   await (await cluster.tryLock("standby")).release();
   await assert.rejects(client.lock("another"), { code: "passive" });
 
@@ -188,7 +191,8 @@ await test("clients pause while their node is passive", async (use) => {
   const client = use(await open(data));
   const held = await client.lock("paused");
   await admin.updateNode({ active: false, drainMs: 0 });
-  assert.equal((await aborted(held.lost)).cause.code, "passive");
+  assert.equal((await aborted(held.ending)).code, "passive");
+  await held.release();
   const follower = use(await open(data, { followNode: true }));
   assert(!client.instance.active && !follower.instance.active);
   const worked = gate();

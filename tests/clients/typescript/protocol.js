@@ -4,7 +4,9 @@ import { existsSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { performance } from "node:perf_hooks";
 
-import { aborted, all, eventually, finish, gate, open, take, test } from "./harness.js";
+import {
+  aborted, all, checkFallbacks, eventually, finish, gate, open, take, test,
+} from "./harness.js";
 import { mockNode, state, TTL_MS } from "./session-mock.js";
 
 // A test advances the clock to simulate a frozen process.
@@ -20,6 +22,8 @@ const QUEUES = { "PUT session/queues": committed({}), [RESULTS]: committed({}) }
 const entry = (id) => ({ ticket: `t${id}`, entry: { id, queue: "q" } });
 /** Under load, the client may repeat any attempt. */
 const distinct = (calls, field) => [...new Set(calls.map((call) => call[field]))];
+const resends = (calls) =>
+  [...new Set(calls.map(({ handle, query }) => `${handle} ${query.resent_after}`))];
 const outcomes = (node) => Object.fromEntries(
   node.seen(RESULTS).flatMap(({ body }) => body.results.map((one) => [one.ticket, one.what])));
 
@@ -63,9 +67,84 @@ await test("a write with a key continues in the next session", async (use) => {
   assert.equal(await cluster.queue("q").add("m"), 3);
   assert.deepEqual(distinct(node.seen("POST queues"), "sequence"), ["1 0 0 automatic", "1 0 0"]);
   assert.equal(distinct(node.seen("POST queues"), "key").length, 1);
+  assert.deepEqual(resends(node.seen("POST queues")), ["h1 undefined", "h2 1"]);
   const appended = cluster.journal("j").append("m", { key: "k" });
   await assert.rejects(appended, { code: "indeterminate", key: "k" });
-  assert.deepEqual(distinct(node.seen("POST journals"), "handle"), ["h2", "h3"]);
+  assert.deepEqual(resends(node.seen("POST journals")), ["h2 undefined", "h3 10"]);
+});
+
+await test("a resend keeps its first index, and a refused one is indeterminate", async (use) => {
+  const refusals = [[504, "indeterminate", "same_key", 10], [400, "bad_argument", "no"],
+    [404, "not_found", "no"]];
+  const grant = { ttl_ms: TTL_MS, valid_ms: TTL_MS, window: 1, active: true };
+  for (const refusal of refusals) {
+    const node = await mockNode(use, {
+      "POST sessions": (call, id) => call.reply({ ...grant, id, handle: call.body.key }),
+      "POST journals": (call) => distinct(node.seen("POST journals"), "handle").length < 3
+        ? call.refuse(410, "session_ended", "no")
+        : call.refuse(...refusal),
+    });
+    const appended = (await node.connect()).journal("j").append("m", { key: "k" });
+    await assert.rejects(appended, { code: "indeterminate", key: "k" });
+    const [first, second, third] = resends(node.seen("POST journals")).map((s) => s.split(" ")[1]);
+    assert.deepEqual([first, second > 0, third], ["undefined", true, second]);
+  }
+});
+
+await test("a client that has had a session never falls back", async (use) => {
+  const node = await mockNode(use, {
+    "PUT values": (call) => call.refuse(410, "session_ended", "no"),
+    "GET session/cursors": committed({ position: 0, trimmed: 0 }),
+    "GET journals": committed({ items: [], behind: 3 }),
+    "GET cursors": committed({ count: 9 }),
+  });
+  const cluster = await node.connect({ instance: "i" });
+  await assert.rejects(cluster.values.put("k", ""), { code: "indeterminate" });
+  const grant = node.routes["POST sessions"];
+  node.routes["POST sessions"] = (call) => {
+    node.routes["POST sessions"] = grant;
+    call.refuse(404, "not_found", "no");
+  };
+  assert.equal(await cluster.journal("j").count("c"), 3);
+});
+
+await test("a named instance runs no local job before it knows its state", async (use) => {
+  const schedule = (call) => call.reply({ times: call.body.from < "2000" ? [call.body.at] : [] });
+  await Promise.all([true, false].map(async (active) => {
+    const node = await mockNode(use, { "POST schedule": schedule }, { active });
+    const grant = node.routes["POST sessions"];
+    node.routes["POST sessions"] = (call) => call.refuse(503, "no_quorum", "safe");
+    const { jobs } = await node.connect({ instance: "i" });
+    let runs = 0;
+    const job = await jobs.scheduleLocal("j", { at: new Date() }, () => ++runs);
+    const refused = node.seen("POST sessions").length;
+    await eventually(() => node.seen("POST sessions").length > refused + 1);
+    assert.equal(runs, 0);
+    node.routes["POST sessions"] = grant;
+    await job.done;
+    assert.equal(runs, active ? 1 : 0);
+  }));
+});
+
+await test("a held lock gets the whole drain time", async (use) => {
+  const node = await mockNode(use, { ...LOCKS, "PATCH session": committed({}, 20) });
+  const cluster = await node.connect();
+  const held = await cluster.lock("l");
+  const { setTimeout } = globalThis;
+  let endDrain;
+  globalThis.setTimeout = (action, ms) => {
+    if (ms === 777_000) endDrain = action;
+    return setTimeout(action, ms);
+  };
+  use({ [Symbol.asyncDispose]: () => (globalThis.setTimeout = setTimeout) });
+  const passivated = cluster.instance.passivate({ drainMs: 777_000 });
+  await node.publish(20, { active: false, locks: [{ request: 1, fence: "7" }] });
+  await aborted(held.ending);
+  assert(held.valid);
+  endDrain();
+  assert.equal((await aborted(held.lost)).cause.code, "passive");
+  await assert.rejects(held.release(), { code: "lock_lost" });
+  await passivated;
 });
 
 await test("a grant that arrives after a passivation is released", async (use) => {
@@ -264,7 +343,7 @@ await test("the client falls back for a node without sessions, and asks again", 
   await assert.rejects(cluster.values.put("k", "", { ephemeral: true }), /requires sessions/);
   node.routes["POST sessions"] = upgraded;
   await cluster.values.put("k", "");
-  skippedMs += 30_000;
+  await eventually(() => checkFallbacks() === 0);
   await cluster.values.put("k", "");
   assert.deepEqual(distinct(node.seen("PUT values"), "sequence"), [undefined, "1 0 0"]);
 });

@@ -26,6 +26,7 @@ function callOf(request, response, body) {
     handle: request.headers["coterie-session"],
     sequence: request.headers["coterie-sequence"],
     key: request.headers["idempotency-key"],
+    needsQuorum: request.headers["coterie-require-quorum"] === "true",
     isOpen: () => !response.writableEnded && !request.socket.destroyed,
     reply: (value, index) => send(200, "application/json", value, index),
     refuse: (status, code, repeat, index, title = code) =>
@@ -33,6 +34,7 @@ function callOf(request, response, body) {
     refuseAsFull: (index) => send(429, "application/problem+json",
       { status: 429, code: "limit", repeat: "safe", title: "full", retry_after: 0 }, index),
     line: (value) => response.write(`${JSON.stringify(value)}\n`),
+    end: (error) => response.end(`${JSON.stringify({ type: "end", error })}\n`),
     cut: () => response.destroy(),
   };
 }
@@ -42,7 +44,7 @@ export async function mockNode(use, routes = {}, grant = {}) {
   const calls = [];
   const seen = (route) => calls.filter((call) => call.route === route);
   const keys = () => new Set(seen("POST sessions").map((call) => call.body.key));
-  const limits = { ttl_ms: TTL_MS, valid_ms: TTL_MS, window: 64, active: true, ...grant };
+  const limits = { id: 1, ttl_ms: TTL_MS, valid_ms: TTL_MS, window: 64, active: true, ...grant };
   const node = {
     seen,
     path: join(mkdtempSync(join(tmpdir(), "mock-")), "api.sock"),

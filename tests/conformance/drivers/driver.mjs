@@ -9,6 +9,7 @@ let lastWorkId = 0;
 
 const send = (line) => console.log(JSON.stringify(line));
 const ms = (seconds) => (seconds === undefined ? undefined : seconds * 1000);
+const date = (text) => (text === undefined ? undefined : new Date(text));
 const aborted = async (signal) => void (signal.aborted || (await once(signal, "abort")));
 const messages = (entries) => entries.map((entry) => entry.message);
 const keepHold = (r, hold) => ({ ...keep(r, hold), fence: hold.fence });
@@ -79,9 +80,10 @@ function putsOf(r) {
 }
 
 async function commit(c, r) {
+  const notBefore = date(r.not_before);
   const { enqueued = [], appended = [] } = await c.values.transact({
     then: putsOf(r),
-    enqueue: r.enqueue?.map(([queue, message]) => ({ queue, message })),
+    enqueue: r.enqueue?.map(([queue, message]) => ({ queue, message, notBefore })),
     append: r.append?.map(([journal, message]) => ({ journal, message })),
     ifCurrent: objects.get(r.if_current)?.item,
     complete: r.complete && { delivery: objects.get(r.complete).item, result: r.result },
@@ -134,9 +136,11 @@ const OPERATIONS = {
   release: (hold) => hold[Symbol.asyncDispose](),
 
   add: (c, r) => c.queue(r.name).add(r.message ?? Buffer.from(r.hex, "hex"), {
-    key: r.key, type: r.type, group: r.group, delayMs: ms(r.delay),
+    key: r.key, type: r.type, group: r.group, delayMs: ms(r.delay), notBefore: date(r.not_before),
     handlerTimeoutMs: ms(r.handler_timeout), traceparent: r.traceparent,
   }),
+  add_all: (c, r) => c.queue(r.name)
+    .addAll(r.messages.map((message) => ({ message, notBefore: date(r.not_before) }))),
   pause: (c, r) => c.queue(r.name).pause(),
   resume: (c, r) => c.queue(r.name).resume(),
   set_controls: (c, r) => c.queue(r.name).setControls({
@@ -205,7 +209,7 @@ const OPERATIONS = {
   register: (c) => c.instance.register(),
   active: (c) => c.instance.active,
   activate: (c) => c.instance.activate(),
-  passivate: (c) => c.instance.passivate(),
+  passivate: (c, r) => c.instance.passivate({ drainMs: ms(r.drain) }),
   on_state: (c, r) =>
     keep(r, { close: c.instance.onState((event) => send({ stream: r.id, event })) }),
   instances: async (c, r) => describeInstances(await c.instances(r.application)),

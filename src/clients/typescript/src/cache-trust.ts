@@ -3,15 +3,14 @@
 import { Cache } from "./caches.js";
 import { leaseTime } from "./clock.js";
 import type { Door } from "./door.js";
-import { CoterieError, hasCode, ignore, messageOf } from "./errors.js";
+import { CoterieError, ignore, messageOf, unless } from "./errors.js";
+import type { Subject } from "./fallbacks.js";
 import { isFinal, type Transport } from "./transport.js";
-import { pause, Scope } from "./waiting.js";
+import { pause, Scope, type Signal } from "./waiting.js";
 import { contentOf, fromJson, toJson, type Request } from "./wire.js";
 
 const MAX_LEASES = 64;
 const RETRY_MS = 100;
-/** How long the cache remembers that the cluster does not support leases. */
-const FALLBACK_MS = 30_000;
 
 /** Evicts a key, the entries that have a tag, or everything. */
 type Evict = (what?: { key?: string; mark?: string }) => void;
@@ -35,7 +34,10 @@ export class CacheTrust {
   readonly #evict: Evict;
   readonly #scope: Scope;
   readonly #leases = new Map<string, { position: number; until: number }>();
+  readonly #withoutLeases: Subject = { kind: "leases" };
   #validUntil = 0;
+  /** Whether the invalidation stream, which replaces leases in the fallback, is reliable. */
+  #isVerified = false;
   /** The node that granted the last lease. Changing the node would clear the cache. */
   #door: Door | undefined;
   #onReady: () => void = ignore;
@@ -59,7 +61,7 @@ export class CacheTrust {
   }
 
   get isValid(): boolean {
-    return leaseTime() < this.#validUntil;
+    return this.#isVerified || leaseTime() < this.#validUntil;
   }
 
   close(): Promise<void> {
@@ -68,19 +70,20 @@ export class CacheTrust {
   }
 
   async #run(): Promise<never> {
+    const { fallbacks } = this.#transport;
     for (;;) {
       try {
-        await this.#poll().catch((error: unknown) => {
-          this.#scope.signal.throwIfAborted();
-          this.#door = undefined;
-          if (!hasCode(error, "not_found")) throw error;
-          return this.#followStream();
-        });
+        const fallback = fallbacks.get(this.#withoutLeases);
+        if (fallback) await this.#followStream(fallback);
+        else if (await this.#poll()) this.#onReady();
+        else fallbacks.begin(this.#withoutLeases, () => this.#poll());
       } catch (error) {
+        this.#scope.throwIfAborted();
+        this.#door = undefined;
         if (isFinal(error)) throw error;
         await pause(RETRY_MS, this.#scope.signal);
+        this.#onReady();
       }
-      this.#onReady();
     }
   }
 
@@ -94,14 +97,16 @@ export class CacheTrust {
     return { method: "POST", path: "leases/caches", name: this.#name, body, waitMs };
   }
 
-  #poll(): Promise<void> {
+  /** Obtains or renews a lease. Returns false if the node does not support leases. */
+  #poll(): Promise<boolean> {
     const { signal } = this.#scope;
     const course = { signal, door: this.#door, singleAttempt: true, timeoutMs: Infinity };
     return this.#transport.persist({ ...course, kind: "free" }, async (turn) => {
       const sentAt = leaseTime();
-      const { body } = await this.#transport.attempt(this.#request(), turn);
-      this.#apply(fromJson(body) as Renewal, sentAt);
-      this.#door = turn.door;
+      const answer = await unless("not_found", this.#transport.attempt(this.#request(), turn));
+      if (answer) this.#apply(fromJson(answer.body) as Renewal, sentAt);
+      this.#door = answer && turn.door;
+      return answer !== undefined;
     });
   }
 
@@ -120,29 +125,34 @@ export class CacheTrust {
     this.#validUntil = Math.max(this.#validUntil, until);
   }
 
-  /** Returns if the stream becomes unreliable after it is time to ask for a lease again. */
-  async #followStream(): Promise<void> {
-    const askAgainAt = leaseTime() + FALLBACK_MS;
-    const { signal } = this.#scope;
+  /** Applies the invalidation stream until the fallback ends, which means that there is a lease. */
+  async #followStream(fallback: Signal): Promise<void> {
+    const scope = new Scope(this.#scope, fallback);
+    const { signal } = scope;
     this.#leases.clear();
+    this.#validUntil = 0;
     try {
       for await (const event of new Cache(this.#transport, this.#name).follow({ signal })) {
         if (event.type !== "verified") {
           this.#evict(event.type === "reset" ? {} : event);
           continue;
         }
-        if (event.is !== this.isValid) this.#evict();
-        this.#validUntil = event.is ? Infinity : 0;
+        if (event.is !== this.#isVerified) this.#evict();
+        this.#isVerified = event.is;
         this.#onReady();
-        if (!event.is && leaseTime() >= askAgainAt) return;
       }
+    } catch (error) {
+      if (!fallback.aborted) throw error;
     } finally {
-      this.#validUntil = 0;
+      this.#isVerified = false;
+      scope.leave();
     }
+    this.#scope.throwIfAborted();
   }
 
   async #release(): Promise<void> {
     this.#scope.leave();
+    this.#transport.fallbacks.end(this.#withoutLeases);
     this.#validUntil = 0;
     this.#evict();
     if (!this.#door) return;

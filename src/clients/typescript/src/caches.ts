@@ -1,6 +1,7 @@
 // Invalidations of a cache. What it holds stays with the program.
 import { Feed, type Cut } from "./feed.js";
 import { CALL, FEED, warnUnknown } from "./options.js";
+import { sendWithQuorum } from "./quorum.js";
 import type { Transport } from "./transport.js";
 import type { CallOptions, FeedOptions } from "./types.js";
 import { contentOf } from "./wire.js";
@@ -13,7 +14,10 @@ export interface InvalidateOptions extends CallOptions {
   tag?: string | undefined;
   /** Alias of `tag`. */
   mark?: string | undefined;
-  /** If true, the call resolves only after all live nodes have received the invalidation. */
+  /**
+   * If true, the call resolves only after all live nodes have received the invalidation. It fails
+   * with the code `no_quorum` if it cannot reach a node that has a quorum in time.
+   */
   wait?: boolean | undefined;
 }
 
@@ -56,7 +60,8 @@ export class Cache {
     const { name } = this;
     const query = { key: options.key, mark: options.tag ?? options.mark, wait: options.wait };
     const request = { method: "DELETE", path: "caches", name, query, isIdempotent: true } as const;
-    await this.#transport.send(request, options);
+    if (options.wait) await sendWithQuorum(this.#transport, request, options);
+    else await this.#transport.send(request, options);
   }
 
   /**

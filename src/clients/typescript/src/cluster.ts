@@ -7,6 +7,7 @@ import { directoryOf, type DataFolder, type SharedFolder } from "./directories.j
 import { controlDirectories, discover } from "./discovery.js";
 import { Door, type Credentials } from "./door.js";
 import { CoterieError, messageOf, unless } from "./errors.js";
+import { Fallbacks } from "./fallbacks.js";
 import { Feed, type Cut } from "./feed.js";
 import type { Hold } from "./hold.js";
 import { identityOf, type Environment, type SessionOptions } from "./identity.js";
@@ -120,9 +121,12 @@ export async function connectWith(options: ConnectOptions, env: Environment): Pr
   ]);
   const identity = identityOf(options, env);
   const credentials = await credentialsOf(options, env);
-  const doors = (await addressesOf(options, env)).map((address) => new Door(address, credentials));
+  const fallbacks = new Fallbacks();
+  const addresses = await addressesOf(options, env);
+  const doors = addresses.map((address) => new Door(address, credentials, fallbacks));
   const ttlMs = identity.usesSessions ? identity.fields.ttlMs : undefined;
-  const sessions = new Sessions(new Transport(doors, options.timeoutMs ?? 30_000, ttlMs), identity);
+  const transport = new Transport(doors, fallbacks, options.timeoutMs ?? 30_000, ttlMs);
+  const sessions = new Sessions(transport, identity);
   const cluster = new Cluster(sessions);
   try {
     await cluster.status({ signal: options.signal });
@@ -177,7 +181,7 @@ export class Cluster implements AsyncDisposable {
     const { shared, permits, label, delayMs } = options;
     const query = { shared, permits, label, delayMs };
     return new Acquisition(this.#sessions, name, options).run((remaining) =>
-      acquire(this.#transport, { method: "POST", path: "locks", name, query }, remaining));
+      acquire(this.#sessions, { method: "POST", path: "locks", name, query }, remaining));
   }
 
   /**
@@ -270,10 +274,17 @@ export class Cluster implements AsyncDisposable {
   /** Returns a feed that yields the whole list of `instances`, first and after each change. */
   watchInstances(application?: string, options: FeedOptions = {}): Feed<InstanceInfo[]> {
     rejectUnknown("watchInstances", options, FEED);
+    let previous: string | undefined;
     return Feed.open(this.#transport, options, {
+      isReplicated: true,
       request: () => ({ path: "instances", query: { application, watch: true } }),
       *hear(line: { type: "instances"; items: InstanceInfo[] } | Cut) {
-        if (line.type === "instances") yield line.items;
+        if (line.type !== "instances") return;
+        // Each stream starts with the whole list, which is no change after a reconnection.
+        const list = JSON.stringify(line.items);
+        if (list === previous) return;
+        previous = list;
+        yield line.items;
       },
     });
   }

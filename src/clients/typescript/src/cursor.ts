@@ -1,6 +1,7 @@
 // The replicated journal cursor of a named instance, and the loop that processes entries with it.
 import { CoterieError, hasCode, ignore, messageOf, unless } from "./errors.js";
 import type { Journal, JournalEntry, JournalPage } from "./journals.js";
+import type { NodeProgress } from "./node-progress.js";
 import { lostWork } from "./session-worker.js";
 import type { Session } from "./session.js";
 import { Fatal, perform, type Trade } from "./shift.js";
@@ -115,16 +116,25 @@ export class CursorWorker implements WorkLoop {
   readonly #trade: BatchTrade;
   readonly #limit: number | undefined;
   readonly #report: Report;
+  readonly #atNode: NodeProgress | undefined;
   readonly #finished: Scope;
   #stop: Scope | undefined;
   /** The pause before the next batch, or `undefined` if the consumer has caught up. */
   #pauseMs: number | undefined;
 
-  constructor(cursor: Cursor, trade: BatchTrade, limit: number | undefined, report: Report) {
+  /** `atNode` is set if the consumer has used its node's cursor before. */
+  constructor(
+    cursor: Cursor,
+    trade: BatchTrade,
+    limit: number | undefined,
+    report: Report,
+    atNode: NodeProgress | undefined,
+  ) {
     this.#cursor = cursor;
     this.#trade = trade;
     this.#limit = limit;
     this.#report = report;
+    this.#atNode = atNode;
     this.#finished = new Scope(cursor.session.ended);
   }
 
@@ -165,6 +175,8 @@ export class CursorWorker implements WorkLoop {
     if (page.gap) ({ trimmed } = await this.#cursor.read(options));
     this.#pauseMs = 0;
     if (trimmed > position) {
+      // Nodes of 0.4.0 start a new cursor at 0, but the node's cursor has already reported any gap.
+      if (position === 0 && this.#atNode) return trimmed;
       try {
         await this.#trade.onGap?.({ first: position + 1, last: trimmed });
       } catch (cause) {
@@ -172,6 +184,8 @@ export class CursorWorker implements WorkLoop {
       }
       return trimmed;
     }
+    const skipped = this.#atNode?.skip(page.items);
+    if (skipped !== undefined) return skipped;
     if (page.next === null) this.#pauseMs = undefined;
     const last = page.items.at(-1)?.id;
     if (last === undefined || !this.#cursor.session.isValid() || signal.aborted) return position;
@@ -191,7 +205,7 @@ export class CursorWorker implements WorkLoop {
     try {
       await within(firstEntry(), IDLE_MS);
     } catch (error) {
-      if (!(error instanceof Silence) && !hasCode(error, "unavailable")) throw error;
+      if (!(error instanceof Silence) && !hasCode(error, "unavailable", "no_quorum")) throw error;
     } finally {
       await feed.close().catch(ignore);
     }

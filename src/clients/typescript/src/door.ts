@@ -8,16 +8,15 @@ import { Readable } from "node:stream";
 import tls from "node:tls";
 
 import { Pool, type Connection, type Response } from "./connection.js";
-import { CoterieError, errorOf, hasCode, markCommitted, messageOf } from "./errors.js";
+import { CoterieError, errorOf, markCommitted, messageOf } from "./errors.js";
 import type { Problem } from "./errors.js";
+import { Fallbacks, type Subject } from "./fallbacks.js";
 import { Stream, type Line } from "./stream.js";
 import { nextTurn, now, watchdog, within, type Priority, type Signal } from "./waiting.js";
 import { encodeHeaders, encodeRequest, fromJson, type Request } from "./wire.js";
 
 /** A retryable request assumes that a connection is open if it has responded this recently. */
 const RECENT_MS = 10;
-/** How long the client remembers that a node refuses the parameters in `newQuery`. */
-const OUTDATED_MS = 30_000;
 
 export interface Credentials {
   token?: string | undefined;
@@ -59,12 +58,14 @@ export class Door {
   readonly #pool = new Pool();
   /** The encoded headers that every request carries. */
   readonly #headers: string;
-  #outdatedUntil = 0;
+  readonly #fallbacks: Fallbacks;
+  readonly #outdated: Subject = { kind: "parameters" };
 
-  constructor(address: string, { token, ca }: Credentials = {}) {
+  constructor(address: string, { token, ca }: Credentials = {}, fallbacks = new Fallbacks()) {
     this.#url = urlOf(address);
     this.address = this.#url?.origin ?? resolve(address);
     this.#ca = ca;
+    this.#fallbacks = fallbacks;
     this.#headers = encodeHeaders({
       Host: this.#url?.host ?? "localhost",
       ...(this.#url && token && { Authorization: `Bearer ${token}` }),
@@ -87,6 +88,8 @@ export class Door {
 
   /** The attempt's signal counts until the answer begins. */
   open<L extends Line>(request: Request, attempt: Attempt): Promise<Stream<L>> {
+    // The node may have been upgraded, and a stream would keep the older parameters indefinitely.
+    if (request.newQuery) this.#fallbacks.end(this.#outdated);
     return this.#send(request, attempt, async (connection, bytes) => {
       const sentAt = now();
       const response = await connection.stream(bytes, !attempt.background);
@@ -104,24 +107,14 @@ export class Door {
     this.#pool.closeIdle();
   }
 
-  #send<T>(request: Request, attempt: Attempt, send: Send<T>): Promise<T> {
-    const { newQuery } = request;
-    const isNew = newQuery && Object.values(newQuery).some((value) => value !== undefined);
-    if (isNew && now() >= this.#outdatedUntil) return this.#negotiate(request, attempt, send);
-    return this.#exchange(request, attempt, send);
-  }
-
   /** Sends the request with its `newQuery`, and again without it to a node before 0.4.0. */
-  async #negotiate<T>(request: Request, attempt: Attempt, send: Send<T>): Promise<T> {
+  #send<T>(request: Request, attempt: Attempt, send: Send<T>): Promise<T> {
     const { newQuery, query } = request;
-    try {
-      return await this.#exchange({ ...request, query: { ...query, ...newQuery } }, attempt, send);
-    } catch (error) {
-      if (!hasCode(error, "bad_argument")) throw error;
-    }
-    const result = await this.#exchange(request, attempt, send);
-    this.#outdatedUntil = now() + OUTDATED_MS;
-    return result;
+    const isNew = newQuery && Object.values(newQuery).some((value) => value !== undefined);
+    if (!isNew) return this.#exchange(request, attempt, send);
+    return this.#fallbacks.negotiate(this.#outdated, ["bad_argument"],
+      () => this.#exchange({ ...request, query: { ...query, ...newQuery } }, attempt, send),
+      () => this.#exchange(request, attempt, send));
   }
 
   async #exchange<T>(request: Request, attempt: Attempt, send: Send<T>): Promise<T> {

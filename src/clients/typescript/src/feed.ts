@@ -1,10 +1,12 @@
 // A stream that only reads, and goes on at any node. Each service says from where, and what its
 // lines mean.
-import { ignore } from "./errors.js";
+import type { Door } from "./door.js";
+import { hasCode, ignore } from "./errors.js";
+import { preferQuorum } from "./quorum.js";
 import type { Line } from "./stream.js";
-import { isFinal, Pacing, type Opened, type Transport } from "./transport.js";
+import { isFinal, openStream, Pacing, type Opened, type Transport } from "./transport.js";
 import type { FeedOptions } from "./types.js";
-import { Scope } from "./waiting.js";
+import { Scope, type Signal } from "./waiting.js";
 import type { Request } from "./wire.js";
 
 /** @internal Stands between the lines of one stream and those of the next. */
@@ -14,6 +16,8 @@ export interface Cut {
 
 /** @internal */
 export interface Source<L extends Line, T> {
+  /** Whether the stream follows replicated state, and must therefore leave an isolated node. */
+  isReplicated?: true;
   /** Builds the HTTP request that opens the event stream. It is called again on each reconnect. */
   request(): Omit<Request, "method">;
   hear(line: L | Cut): Iterable<T>;
@@ -47,14 +51,27 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
     const scope = new Scope(options.signal, transport.closed);
     const { signal } = scope;
     let current: Opened<L> | undefined;
+    /** Aborts when the current stream, which has no quorum, can move to a node that has one. */
+    let fallback: Signal | undefined;
+    /** The node that has just lost its quorum. The feed stays there if no other node has one. */
+    let start: Door | undefined;
+    const disconnect = (): void => {
+      fallback?.removeEventListener("abort", disconnect);
+      current?.stream.close();
+    };
     const end = (): void => {
       scope.leave();
-      current?.stream.close();
+      disconnect();
     };
     const connect = async (lasting: boolean): Promise<Opened<L>> => {
       try {
         const request = { ...source.request(), method: "GET" } as const;
-        current = await transport.open<L>(request, { signal, lasting });
+        const course = { signal, lasting, start };
+        ({ result: current, fallback } = source.isReplicated
+          ? await preferQuorum(transport, request, course, openStream<L>)
+          : { result: await transport.open<L>(request, course) });
+        fallback?.addEventListener("abort", disconnect);
+        if (fallback?.aborted) disconnect();
         signal.throwIfAborted();
         return current;
       } catch (error) {
@@ -67,6 +84,7 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
     const begun = connect(false);
 
     async function* eventsOf({ door, stream, first }: Opened<L>): AsyncGenerator<T, void> {
+      start = undefined;
       try {
         for (let line: L | undefined = first; line; line = await stream.next(signal)) {
           signal.throwIfAborted();
@@ -74,9 +92,10 @@ export class Feed<T> implements AsyncIterableIterator<T>, AsyncDisposable {
         }
       } catch (error) {
         if (signal.aborted || isFinal(error)) throw error;
+        if (hasCode(error, "no_quorum")) start = door;
       }
-      stream.close();
-      transport.avoid(door);
+      disconnect();
+      if (!fallback?.aborted) transport.avoid(door);
       yield* source.hear({ type: "cut here" });
     }
 

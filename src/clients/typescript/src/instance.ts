@@ -7,7 +7,7 @@ import { patchSession } from "./pausing.js";
 import type { Sessions } from "./sessions.js";
 import { isFinal } from "./transport.js";
 import type { CallOptions, InstanceState } from "./types.js";
-import { pause } from "./waiting.js";
+import { pause, Scope } from "./waiting.js";
 
 /** One open session of an application's instance. Processes that share a name have one each. */
 export interface InstanceInfo {
@@ -32,7 +32,10 @@ export interface InstanceInfo {
 }
 
 export interface PassivateOptions extends CallOptions {
-  /** How long running handlers may continue before they are asked to stop. Defaults to 30 s. */
+  /**
+   * How long running handlers may continue, and locks and leaderships stay held, before the client
+   * stops or gives them up. Defaults to 30 s.
+   */
   drainMs?: number | undefined;
 }
 
@@ -120,7 +123,8 @@ export class Instance {
     for (;;) {
       try {
         const session = await this.#sessions.get({ signal, timeoutMs: Infinity, background: true });
-        await session?.closed.finally(session.watch({ keepsProcessAlive: false }));
+        if (session) await session.closed.finally(session.watch({ keepsProcessAlive: false }));
+        else await this.#awaitSessions();
       } catch (error) {
         if (isFinal(error)) {
           process.emitWarning(`cannot register the instance: ${messageOf(error)}`, "Coterie");
@@ -129,6 +133,13 @@ export class Instance {
       }
       await pause(1_000, signal, { background: true });
     }
+  }
+
+  /** Waits until the cluster supports sessions, or the client closes. */
+  async #awaitSessions(): Promise<void> {
+    const scope = new Scope(this.#sessions.transport.closing, this.#sessions.fallback);
+    await pause(Infinity, scope, { background: true }).catch(ignore);
+    scope.leave();
   }
 
   async #change(passive: boolean, options: CallOptions): Promise<void> {

@@ -291,7 +291,8 @@ export class Jobs {
    * Calls `handler` on a schedule, in this process only. The job replaces this client's local job
    * with the same id, and registers the instance. Runs are skipped while the previous run is in
    * progress or the instance is passive. They have no history and no retries, and their `fence` is
-   * "0". Throws a `CoterieError` with the code `not_found` if the node is older than 0.4.0.
+   * "0". A named instance runs nothing until its first session has reported its state. Throws a
+   * `CoterieError` with the code `not_found` if the node is older than 0.4.0.
    */
   async scheduleLocal(
     id: string,
@@ -302,7 +303,7 @@ export class Jobs {
     rejectUnknown("jobs.scheduleLocal", options, WORKER);
     // A single run whose time has passed starts immediately.
     const times = await timesOf(this.#sessions, schedule, schedule.at ? 0 : Date.now(), options);
-    // The session says whether the instance starts passive, but the job must work without a quorum.
+    // The session registers the instance, but this call must also succeed without a quorum.
     await this.#sessions.get({ signal: options.signal, timeoutMs: 2_000 }).catch(ignore);
     options.signal?.throwIfAborted();
     this.#transport.closing.throwIfAborted();

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { Cursor, CursorWorker } from "./cursor.js";
 import { CoterieError, namingKey } from "./errors.js";
 import { Feed, type Cut } from "./feed.js";
+import { NodeProgress } from "./node-progress.js";
 import {
   CALL, checkInteger, FEED, GUARDED, numberOf, rejectUnknown, warnUnknown, WORKER,
 } from "./options.js";
@@ -165,6 +166,7 @@ export class Journal {
     warnUnknown("journal.follow", options, [...FEED, "after"]);
     let { after } = options;
     return Feed.open(this.#transport, options, {
+      isReplicated: true,
       request: () => ({ path: "journals", name: this.name, query: { watch: true, after } }),
       *hear(line: JournalLine | Cut): Iterable<JournalEvent> {
         if (line.type === "entry" || line.type === "beat") after = line.after ?? after;
@@ -190,6 +192,7 @@ export class Journal {
     const limit = numberOf(options.limit);
     checkInteger("limit", limit, 1, 10_000);
     const newQuery = { client: this.#sessions.identity.clientId };
+    let atNode: NodeProgress | undefined;
     const trade: Trade<{ entries: JournalEntry[] }> = {
       request: { path: "work/journals", name: this.name, query: { consumer, limit }, newQuery },
       stays: true,
@@ -204,13 +207,27 @@ export class Journal {
         delete result.upto;
       },
     };
-    const connectToNode = streamConnector(this.#transport, trade);
+    const { identity, fallback } = this.#sessions;
+    const connectToNode = streamConnector<{ entries: JournalEntry[] }>(this.#transport, {
+      ...trade,
+      async perform(batch, stop, result) {
+        try {
+          await trade.perform(batch, stop, result);
+          atNode?.add(batch.entries, batch.entries.at(-1)?.id);
+        } finally {
+          atNode?.add(batch.entries, result.upto);
+        }
+      },
+    });
     return Worker.start(this.#transport, options, (course, report) =>
       this.#withCursor(consumer, course, async (cursor, left) => {
-        if (!cursor) return connectToNode({ ...course, ...left }, report);
+        if (!cursor) {
+          if (identity.fields.named) atNode ??= new NodeProgress();
+          return connectToNode({ ...course, ...left }, report, atNode && fallback);
+        }
         // The read reports an invalid name or a missing permission to the caller.
         await cursor.read(left);
-        return new CursorWorker(cursor, trade, limit, report);
+        return new CursorWorker(cursor, trade, limit, report, atNode);
       }));
   }
 

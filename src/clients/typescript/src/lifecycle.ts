@@ -23,6 +23,8 @@ export class Lifecycle {
   readonly participants = new Set<Participant>();
   readonly changed = new Condition();
   state: InstanceState = "active";
+  /** False while `state` is only an assumption, because no session has reported it yet. */
+  isKnown = false;
   isChanging = false;
   drainMs = DRAIN_MS;
   readonly #listeners = new Set<Listener>();
@@ -45,6 +47,12 @@ export class Lifecycle {
     };
     session.changed.subscribe(update);
     update();
+    this.markKnown();
+  }
+
+  markKnown(): void {
+    this.isKnown = true;
+    this.changed.notify();
   }
 
   #isSettled(): boolean {

@@ -32,7 +32,10 @@ export interface LoadingCacheOptions<K, V> extends ExpiryOptions {
 }
 
 export interface EvictOptions extends CallOptions {
-  /** If true, the call resolves only after all live nodes and loading caches have applied it. */
+  /**
+   * If true, the call resolves only after all live nodes and loading caches have applied it. It
+   * fails with the code `no_quorum` if it cannot reach a node that has a quorum in time.
+   */
   wait?: boolean | undefined;
 }
 

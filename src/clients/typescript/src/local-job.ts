@@ -87,6 +87,8 @@ export class LocalJob implements AsyncDisposable {
 
   async #follow(times: number[]): Promise<void> {
     const { signal } = this.#closing;
+    const { lifecycle } = this.#sessions;
+    await lifecycle.changed.until(() => lifecycle.isKnown, Infinity, signal);
     const schedule = { ...this.#job.schedule };
     // A fixed start keeps an interval's phase when the times are computed again.
     if (schedule.everyMs && times[0]) schedule.begin ??= new Date(times[0]);
@@ -96,7 +98,7 @@ export class LocalJob implements AsyncDisposable {
       await pause(Math.min(due - Date.now(), 1_000), signal);
       let from = Date.now();
       if (from >= due) {
-        if (this.#sessions.lifecycle.state === "active") await (this.#running = this.#run(due));
+        if (lifecycle.state === "active") await (this.#running = this.#run(due));
         from = Math.max(Date.now(), due);
         times = times.filter((time) => time > from);
       }

@@ -1,7 +1,7 @@
 // Adds a node's local jobs to a session's runner. They are not replicated, so they need a stream.
 import { ignore } from "./errors.js";
 import type { Participant } from "./lifecycle.js";
-import { SessionWorker, sessionConnector, STOP_MS } from "./session-worker.js";
+import { sessionConnector, STOP_MS } from "./session-worker.js";
 import type { Sessions } from "./sessions.js";
 import type { Trade } from "./shift.js";
 import { isFinal, Pacing } from "./transport.js";
@@ -86,13 +86,14 @@ class RunnerWithLocalJobs implements WorkLoop, Participant {
 
 /** Registers a runner for both replicated and local jobs. */
 export function runnerConnector<W>(sessions: Sessions, name: string, trade: Trade<W>): Connector {
-  const subscription = { kind: "runners", name, concurrency: Infinity, trade } as const;
   const request = { ...trade.request, query: { local: true } };
   const connectLocal = streamConnector(sessions.transport, { ...trade, request });
-  return async (course, report) => {
-    const loop = await sessionConnector(sessions, subscription)(course, report);
-    // Without a session, the stream already delivers both kinds of jobs.
-    if (!(loop instanceof SessionWorker)) return loop;
-    return new RunnerWithLocalJobs(sessions, loop, connectLocal, report);
-  };
+  return sessionConnector(sessions, {
+    kind: "runners",
+    name,
+    concurrency: Infinity,
+    trade,
+    // Without a session, the runner's stream already delivers both kinds of jobs.
+    extend: (loop, report) => new RunnerWithLocalJobs(sessions, loop, connectLocal, report),
+  });
 }

@@ -74,12 +74,12 @@ export type WaitLimits = CallLimits & Pick<WaitOptions, "waitMs">;
 
 /** @internal A request that has ended holds nothing, so waiting goes on at another node. */
 export function acquire(
-  transport: Transport,
+  sessions: Sessions,
   request: Request & { name: string },
   { signal, timeoutMs, waitMs = Infinity }: WaitLimits,
 ): Promise<Hold> {
   const until = now() + waitMs;
-  return transport.persist({ kind: "free", signal, timeoutMs }, async (turn) => {
+  return sessions.transport.persist({ kind: "free", signal, timeoutMs }, async (turn) => {
     const leftMs = until === Infinity ? undefined : Math.max(until - now(), 0);
     const query = { ...request.query, beats: true, waitMs: leftMs };
     const stream = await turn.door.open<HoldLine>({ ...request, query }, turn);
@@ -90,7 +90,7 @@ export function acquire(
         if (line.type !== "held" && line.type !== "leading") continue;
         turn.signal.throwIfAborted();
         const opened = { door: turn.door, stream, first: line };
-        hold = new StreamHold(transport, opened, { name: request.name, fence: line.fence });
+        hold = new StreamHold(sessions, opened, { name: request.name, fence: line.fence });
         if (hold.valid) return hold;
         await hold.release().catch(ignore);
         break;
@@ -153,7 +153,7 @@ export class Election {
     const request = { method: "POST", path: "elections", name, body: options.label } as const;
     const { signal, timeoutMs, waitMs, label } = options;
     return new Acquisition(this.#sessions, name, { signal, timeoutMs, waitMs, label, permits: 1 })
-      .run((remaining) => acquire(this.#transport, request, remaining));
+      .run((remaining) => acquire(this.#sessions, request, remaining));
   }
 
   /** Alias of `campaign`. */
@@ -175,6 +175,7 @@ export class Election {
     warnUnknown("election.watch", options, FEED);
     let told: Leader | undefined;
     return Feed.open(this.#transport, options, {
+      isReplicated: true,
       request: () => ({ path: "elections", name: this.name, query: { watch: true } }),
       *hear(line: { type: "leader"; leader: Leader } | Cut) {
         if (line.type !== "leader" || (told && told.fence === line.leader.fence)) return;

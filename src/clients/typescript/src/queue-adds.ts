@@ -2,10 +2,11 @@
 import { randomUUID } from "node:crypto";
 
 import type { Answer } from "./door.js";
-import { CoterieError, hasCode, namingKey } from "./errors.js";
+import { CoterieError, hasCode, isCommitted, namingKey } from "./errors.js";
+import { delayedBody, withDueTimes } from "./not-before.js";
 import type { EncodedEntry } from "./queue-codec.js";
 import type { Session } from "./session.js";
-import type { Sessions } from "./sessions.js";
+import { resent, type Sessions } from "./sessions.js";
 import type { CallOptions } from "./types.js";
 import { nextTurn, now, Scope, Silence, watchdog } from "./waiting.js";
 import { fromJson, headerOf, MAX_BATCH_BYTES, toJson, type Request } from "./wire.js";
@@ -32,6 +33,7 @@ export function addRequest(
     feature: newField && `'${newField}' on a queue entry`,
     hasAutomaticKey: isGenerated && entries.every((entry) => !entry.key),
     body,
+    withDelays: delayedBody(entries, (delayed) => ({ entries: delayed })),
   };
 }
 
@@ -50,15 +52,23 @@ interface Call {
   signal: AbortSignal | undefined;
   /** The entry's idempotency key, while a batch may have added the entry. */
   uncertainKey: string | undefined;
+  /** The highest log index seen before the first batch whose outcome stayed unknown. */
+  resentAfter?: number;
   /** Stops watching the deadline and the signal. */
   unwatch(): void;
   resolve(id: number): void;
   reject(error: unknown): void;
 }
 
-function indeterminate(key: string, cause: unknown): CoterieError {
+function indeterminate(key: string | undefined, cause: unknown): CoterieError {
   const message = "the add was not confirmed, so the entry may have been added";
   return new CoterieError("indeterminate", message, { repeat: "same_key", key, cause });
+}
+
+/** Returns whether the cluster cannot prove that a resent write is safe, or is too old for that. */
+function refusesResend(error: unknown): boolean {
+  return hasCode(error, "bad_argument", "not_found") ||
+    (isCommitted(error) && error.code === "indeterminate");
 }
 
 /**
@@ -123,8 +133,8 @@ class Batcher {
     let bytes = 0;
     for (const call of this.#calls) {
       bytes += Buffer.byteLength(call.json);
-      // The entries of an ambiguous batch now have explicit keys, so they are retried separately.
-      if (batch[0] && (bytes > MAX_BATCH_BYTES || !call.entry.key !== !batch[0].entry.key)) break;
+      // The entries of an ambiguous batch are resent apart from the others, with their own index.
+      if (batch[0] && (bytes > MAX_BATCH_BYTES || call.resentAfter !== batch[0].resentAfter)) break;
       if (batch.push(call) >= this.#maxSize) break;
     }
     return batch;
@@ -133,7 +143,7 @@ class Batcher {
   /** Sends an ordinary write, which opens a session and retries until the call's deadline. */
   async #sendAlone(call: Call, proceed?: () => void): Promise<void> {
     this.#remove(call);
-    const { entry: { traceparent, ...entry }, signal, uncertainKey } = call;
+    const { entry: { traceparent, ...entry }, signal, uncertainKey, resentAfter } = call;
     const key = randomUUID();
     const onLimit = (error: unknown): void => {
       this.#noteLimit(error);
@@ -142,7 +152,7 @@ class Batcher {
     try {
       const request = addRequest(this.#name, [entry], { key, isGenerated: true, traceparent });
       const timeoutMs = Math.max(call.deadline - now(), 1);
-      const written = this.#sessions.write(request, { signal, timeoutMs, onLimit });
+      const written = this.#sessions.write(request, { signal, timeoutMs, onLimit }, resentAfter);
       call.resolve(idsOf(await namingKey(entry.key ?? `${key}/0`, written), 1)[0]);
       this.#grow();
     } catch (error) {
@@ -155,6 +165,7 @@ class Batcher {
     const key = randomUUID();
     const earlierKeys = batch.map((call) => call.uncertainKey);
     batch.forEach((call, i) => (call.uncertainKey = call.entry.key ?? `${key}/${i}`));
+    const { seenIndex } = session;
     let answer: Answer | undefined;
     try {
       answer = await this.#write(session, batch, key);
@@ -168,7 +179,11 @@ class Batcher {
       batch.forEach((call, i) => {
         if (answer) {
           call.reject(error);
+        } else if (call.resentAfter !== undefined && refusesResend(error)) {
+          this.#remove(call);
+          call.reject(indeterminate(call.entry.key, error));
         } else if (hasCode(error, "indeterminate")) {
+          call.resentAfter ??= seenIndex;
           call.entry.key = call.uncertainKey;
           call.json = toJson(call.entry);
         } else {
@@ -187,13 +202,15 @@ class Batcher {
     const calls = new Set(batch);
     const scope = new Scope(session.transport.closed);
     this.#current = { calls, scope };
-    let refusals = 0;
     try {
-      return await session.write(request, {
-        signal: scope,
-        timeoutMs: Infinity,
-        givesUp: () => ++refusals > 1,
-        isAbandoned: () => calls.size < batch.length,
+      return await withDueTimes(session.transport.fallbacks, request, (accepted) => {
+        let refusals = 0;
+        return session.write(resent(accepted, batch[0]?.resentAfter), {
+          signal: scope,
+          timeoutMs: Infinity,
+          givesUp: () => ++refusals > 1,
+          isAbandoned: () => calls.size < batch.length,
+        });
       });
     } finally {
       this.#current = undefined;

@@ -3,6 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { types } from "node:util";
 
 import { CoterieError } from "./errors.js";
+import { encodeNotBefore } from "./not-before.js";
 import { rejectUnknown } from "./options.js";
 import type {
   EntryFilter, EntryStatus, NewQueueEntry, QueueEntry, ReceivedEntry,
@@ -12,7 +13,8 @@ import { contentOf, type Request } from "./wire.js";
 
 const TRACEPARENT = /^(?!ff)[\da-f]{2}-(?!0{32})[\da-f]{32}-(?!0{16})[\da-f]{16}-[\da-f]{2}$/;
 
-export type EncodedEntry = NewQueueEntry & { binary?: true };
+export type EncodedEntry =
+  Omit<NewQueueEntry, "notBefore"> & { binary?: true; notBefore?: string };
 export type EncodedStatus =
   Omit<EntryStatus, "bytes" | "result"> & { result?: string; resultHex?: string };
 
@@ -28,8 +30,9 @@ export function validTraceparent(value = ""): string | undefined {
   return TRACEPARENT.test(value) ? value : undefined;
 }
 
-export function encodeEntry({ message, ...fields }: NewQueueEntry<Data>): EncodedEntry {
-  fields.traceparent = validTraceparent(fields.traceparent);
+export function encodeEntry({ message, ...given }: NewQueueEntry<Data>): EncodedEntry {
+  const traceparent = validTraceparent(given.traceparent);
+  const fields = { ...given, traceparent, notBefore: encodeNotBefore(given) };
   if (!types.isUint8Array(message)) return { message, ...fields };
   const bytes = Buffer.from(message);
   if (isUtf8(bytes)) return { ...fields, message: bytes.toString() };

@@ -17,6 +17,11 @@ export interface NewQueueEntry<Message extends Data = string> {
   /** How long to wait before the entry becomes ready for delivery. */
   delayMs?: number;
   /**
+   * The time at which the entry becomes ready. Unlike `delayMs`, which it excludes, an outage of
+   * the cluster does not postpone it. Until all nodes run 0.5.0, the client sends it as a delay.
+   */
+  notBefore?: Date;
+  /**
    * Sets the entry's time to live, measured from when it is added. The entry is discarded if no
    * worker has started processing it by then.
    */
@@ -147,7 +152,7 @@ export interface QueueSettings {
   attempts: number;
   /** The backoff before the first retry; it doubles each time. Defaults to 10 seconds. */
   pauseMs: number;
-  /** The maximum retry backoff. Defaults to one hour. */
+  /** The maximum retry backoff. Defaults to one hour, or to `pauseMs` if that is longer. */
   longestPauseMs: number;
   /** The deduplication window: how long idempotency keys are kept. Defaults to 10 minutes. */
   keyWindowMs: number;

@@ -14,6 +14,7 @@ import type {
   QueueControls, QueueEntry, QueueHandler, QueueInfo, QueueSettings, QueueWorkerOptions,
   ReceivedEntry,
 } from "./queue-types.js";
+import { preferQuorum } from "./quorum.js";
 import { sessionConnector } from "./session-worker.js";
 import type { Sessions } from "./sessions.js";
 import type { Trade } from "./shift.js";
@@ -24,11 +25,14 @@ import { fromJson, toJson, type Request } from "./wire.js";
 import { reporterOf, Worker } from "./worker.js";
 
 const ENTRY_FIELDS = [
-  "type", "key", "group", "priority", "delayMs", "expiresMs", "handlerTimeoutMs", "traceparent",
+  "type", "key", "group", "priority", "delayMs", "notBefore", "expiresMs", "handlerTimeoutMs",
+  "traceparent",
 ] as const;
 const CONTROLS = ["maxConcurrency", "rateLimit", "ratePeriodMs", "handlerTimeoutMs", "resultTtlMs"];
 const FINAL_STATES: EntryState[] = ["dead", "completed", "cancelled", "expired"];
 
+/** The default of the setting `longestPauseMs`. */
+const MAX_BACKOFF_MS = 3_600_000;
 /** The longest single poll of `wait`, which bounds the time that a frozen node can cost. */
 const POLL_MS = 5_000;
 /** How long after the deadline of `wait` a node may respond to the last poll. */
@@ -98,6 +102,7 @@ export class Queue {
     const { name } = this;
     const trade: Trade<{ entry: QueueEntry }> = {
       request: { path: "work/queues", name, query: { atATime } },
+      isReplicated: true,
       perform: adaptHandler(this.#transport, handler, reporterOf(options)),
     };
     const subscription = { kind: "queues", name, concurrency: atATime ?? 1, trade } as const;
@@ -122,7 +127,10 @@ export class Queue {
     options: CallOptions = {},
   ): Promise<QueueSettings> {
     warnUnknown("queue.configure", options, CALL);
-    const body = toJson(settings);
+    // Nodes before 0.5.0 would cut a long backoff to the default maximum.
+    const { pauseMs = 0 } = settings;
+    const raised = pauseMs > MAX_BACKOFF_MS ? pauseMs : undefined;
+    const body = toJson({ ...settings, longestPauseMs: settings.longestPauseMs ?? raised });
     return this.#sessions.json({ method: "PUT", path: "queues", name: this.name, body }, options);
   }
 
@@ -290,16 +298,15 @@ export class Queue {
   }
 
   /** Returns an entry's status once it is final, or after one long poll. */
-  #poll(id: number, deadline: number, signal: AbortSignal | undefined): Promise<EncodedStatus> {
+  async #poll(id: number, deadline: number, signal?: AbortSignal): Promise<EncodedStatus> {
     const leftMs = (): number => Math.max(deadline - now(), 0);
-    const course = { kind: "free", signal, timeoutMs: leftMs() + POLL_MARGIN_MS } as const;
-    return this.#transport.persist(course, async (turn) => {
+    const course = { signal, timeoutMs: leftMs() + POLL_MARGIN_MS };
+    const read = { method: "GET", path: "entry", name: this.name, feature: "queue.wait" } as const;
+    const { result } = await preferQuorum(this.#transport, read, course, (request, turn) => {
       const waitMs = Math.min(leftMs(), POLL_MS);
-      const query = { id, waitMs };
-      const request: Request =
-        { method: "GET", path: "entry", name: this.name, query, waitMs, feature: "queue.wait" };
-      return fromJson((await this.#transport.attempt(request, turn)).body) as EncodedStatus;
+      return this.#transport.attempt({ ...request, query: { id, waitMs }, waitMs }, turn);
     });
+    return fromJson(result.body) as EncodedStatus;
   }
 
   /** Applies an action to every page of the selection, and returns the number of changes. */

@@ -17,6 +17,8 @@ const RECALL_MS = 2_000;
  */
 const POLL_DELAY_MS = 50;
 
+type Acquire = (limits: WaitLimits) => Promise<Hold>;
+
 /** One lock request. It is never carried over to another session. */
 class Claim {
   readonly session: Session;
@@ -80,9 +82,9 @@ class SessionHold extends Hold {
     this.#delayMs = delayMs;
     const abandon = (): Promise<void> => this.#giveNotice("the client is closed");
     const participant: Participant = {
-      drain: (why) => {
+      drain: (why, drainMs) => {
         this.announceEnd(why);
-        return pause(GRACE_MS, this.#finished);
+        return pause(drainMs, this.#finished);
       },
       surrender: (why) => this.#surrender(why),
     };
@@ -163,11 +165,11 @@ export class Acquisition {
   }
 
   /** Returns the hold. Calls `fallback` with the remaining time if there is no session. */
-  async run(fallback: (limits: WaitLimits) => Promise<Hold>): Promise<Hold> {
+  async run(fallback: Acquire): Promise<Hold> {
     if (Number.isNaN(this.#until)) throw new CoterieError("bad_argument", "waitMs is not a number");
     for (;;) {
       const hold = await this.#sessions.use(this.#options, async (session, call) => {
-        if (!session) return fallback({ ...call, waitMs: this.#until - now() });
+        if (!session) return this.#withoutSession(fallback, call);
         // A short wait could end before a node has returned its cached grant, so it tries first.
         if (this.#until - now() < RECALL_MS) {
           const tried = await unless("held", this.#request(session, true, call));
@@ -177,6 +179,20 @@ export class Acquisition {
         return this.#request(session, false, call);
       });
       if (hold) return hold;
+    }
+  }
+
+  /** Returns null if sessions have become available, so that the wait continues in one. */
+  async #withoutSession(acquire: Acquire, call: CallLimits): Promise<Hold | null> {
+    const signal = new Scope(call.signal, this.#sessions.fallback);
+    try {
+      return await acquire({ ...call, signal, waitMs: this.#until - now() });
+    } catch (error) {
+      call.signal?.throwIfAborted();
+      if (signal.aborted) return null;
+      throw error;
+    } finally {
+      signal.leave();
     }
   }
 

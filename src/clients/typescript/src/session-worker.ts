@@ -1,13 +1,15 @@
 // Runs the handlers of one queue worker or job runner for the lifetime of one session.
 import { CoterieError, hasCode, ignore, messageOf } from "./errors.js";
+import { Handover } from "./handover.js";
 import type { Lifecycle, Participant } from "./lifecycle.js";
 import { registrationOf } from "./registration.js";
 import type { Outcome, Receiver, Registration, WorkKind } from "./registration.js";
 import type { Delivery, Session } from "./session.js";
 import type { Sessions } from "./sessions.js";
-import { perform, type Trade } from "./shift.js";
+import { perform, type Shift, type Trade } from "./shift.js";
 import { Condition, now, Scope, Silence, within, type CallLimits } from "./waiting.js";
-import { streamConnector, type Connector, type Report, type WorkLoop } from "./worker.js";
+import { streamConnector } from "./worker.js";
+import type { ConnectLimits, Connector, Report, WorkLoop } from "./worker.js";
 
 /** How long a passivation waits for the handlers that it has asked to stop. */
 export const STOP_MS = 2_000;
@@ -23,6 +25,8 @@ export interface Subscription<W> {
   name: string;
   concurrency: number;
   trade: Trade<W>;
+  /** Adds to the work that the session delivers. */
+  extend?: (loop: WorkLoop, report: Report) => WorkLoop;
 }
 
 interface Task {
@@ -32,8 +36,10 @@ interface Task {
   isReported: boolean;
 }
 
-export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
-  readonly concurrency: number;
+class SessionWorker<W> implements WorkLoop, Receiver, Participant {
+  readonly #concurrency: number;
+  /** The work stream that this worker replaces. Its remaining handlers occupy slots. */
+  readonly #predecessor: Shift<W> | undefined;
   readonly #session: Session;
   readonly #lifecycle: Lifecycle;
   readonly #trade: Trade<W>;
@@ -51,13 +57,24 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   #failure: Error | undefined;
   #leaving: Promise<void> | undefined;
 
-  constructor(session: Session, lifecycle: Lifecycle, of: Subscription<W>, report: Report) {
-    this.concurrency = of.concurrency;
+  constructor(
+    session: Session,
+    lifecycle: Lifecycle,
+    of: Subscription<W>,
+    report: Report,
+    predecessor?: Shift<W>,
+  ) {
+    this.#concurrency = of.concurrency;
+    this.#predecessor = predecessor;
     this.#session = session;
     this.#lifecycle = lifecycle;
     this.#trade = of.trade;
     this.#registration = registrationOf(session, of.kind, of.name);
     this.#report = report;
+  }
+
+  get concurrency(): number {
+    return Math.max(this.#concurrency - (this.#predecessor?.load ?? 0), 0);
   }
 
   get load(): number {
@@ -68,8 +85,12 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
    * Registers the worker. If all nodes are passive, it returns and keeps trying in the background.
    * After a failure, the registration is undone.
    */
-  async register({ signal, timeoutMs = Infinity }: CallLimits): Promise<this> {
+  async register({ signal, timeoutMs = Infinity }: CallLimits): Promise<void> {
     this.#registration.receivers.add(this);
+    this.#predecessor?.changed.subscribe(() => {
+      if (!this.#isOver) this.#registration.update().catch(ignore);
+      this.#changed.notify();
+    });
     const registered = new Promise((resolve, reject) => {
       this.#registration.update(resolve).then(resolve, (error: unknown) => {
         this.#failure = error as Error;
@@ -79,7 +100,6 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
     });
     try {
       await within(registered, timeoutMs, signal);
-      return this;
     } catch (error) {
       this.finish();
       if (!(error instanceof Silence)) throw error;
@@ -114,6 +134,7 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
 
   stopAll(why: Error): void {
     for (const task of this.#tasks) task.stop.abort(why);
+    this.#predecessor?.stopAll(why);
     this.#changed.notify();
   }
 
@@ -122,7 +143,8 @@ export class SessionWorker<W> implements WorkLoop, Receiver, Participant {
   }
 
   drain(_: Error, drainMs: number): Promise<unknown> {
-    return this.#changed.until(() => this.#unsettled === this.#deferred, drainMs);
+    const isIdle = (): boolean => this.#unsettled === this.#deferred && !this.#predecessor?.load;
+    return this.#changed.until(isIdle, drainMs);
   }
 
   async surrender(why: Error): Promise<void> {
@@ -222,8 +244,18 @@ export function lostWork({ ended }: Session): CoterieError {
 
 /** Registers a worker with the client's session, or opens a work stream if there is no session. */
 export function sessionConnector<W>(sessions: Sessions, subscription: Subscription<W>): Connector {
-  const fallback = streamConnector(sessions.transport, subscription.trade);
-  return (course, report) => sessions.use(course, (session, remaining) => session
-    ? new SessionWorker(session, sessions.lifecycle, subscription, report).register(remaining)
-    : fallback({ ...course, ...remaining }, report));
+  const openStream = streamConnector(sessions.transport, subscription.trade);
+  const connect = (course: ConnectLimits, report: Report, previous?: Shift<W>): Promise<WorkLoop> =>
+    sessions.use(course, async (session, remaining) => {
+      if (session) {
+        const loop = new SessionWorker(session, sessions.lifecycle, subscription, report, previous);
+        await loop.register(remaining);
+        return subscription.extend?.(loop, report) ?? loop;
+      }
+      const { fallback } = sessions;
+      const shift = await openStream({ ...course, ...remaining }, report, fallback);
+      return new Handover(shift, fallback,
+        (signal) => connect({ signal, timeoutMs: Infinity }, report, shift), report);
+    });
+  return connect;
 }

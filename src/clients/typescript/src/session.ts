@@ -3,6 +3,7 @@
 import { leaseTime } from "./clock.js";
 import type { Answer, Door } from "./door.js";
 import { CoterieError, hasCode, ignore, isCommitted, messageOf } from "./errors.js";
+import { requiringQuorum } from "./quorum.js";
 import { Sequence } from "./sequence.js";
 import type { Course, Transport } from "./transport.js";
 import { Condition, later, now, pause, Scope, within } from "./waiting.js";
@@ -19,6 +20,8 @@ const DRAIN_WAIT_MS = 5;
 const HEARTBEAT = { background: true, singleAttempt: true, timeoutMs: Infinity };
 
 export interface Grant {
+  /** The log index at which the session was opened. */
+  id: number;
   handle: string;
   ttlMs: number;
   validMs: number;
@@ -72,6 +75,8 @@ export class Session {
   readonly #sequence: Sequence;
   readonly #ended = new Scope();
   #validUntil: number;
+  /** The log index of the latest write that has succeeded, or else that of the opening. */
+  #writtenIndex: number;
   #timer: NodeJS.Timeout | undefined;
   #known: string[] = [];
   /** The index of the latest poll response that contained no work. */
@@ -94,6 +99,7 @@ export class Session {
     this.#process = process;
     this.#sequence = new Sequence(grant.window);
     this.#validUntil = sentAt + grant.validMs;
+    this.#writtenIndex = grant.id;
     this.#watchClock();
     this.#keepRenewing(sentAt).catch(ignore);
   }
@@ -101,6 +107,11 @@ export class Session {
   /** Aborts with `session_ended` when the session lapses or is closed. */
   get ended(): Signal {
     return this.#ended;
+  }
+
+  /** The highest log index that the client has seen. A write that is sent now comes after it. */
+  get seenIndex(): number {
+    return Math.max(this.#writtenIndex, this.state.index);
   }
 
   get isWriting(): boolean {
@@ -189,6 +200,7 @@ export class Session {
         }
       });
       doubt = undefined;
+      this.#writtenIndex = Math.max(this.#writtenIndex, answer.index ?? 0);
       return answer;
     } catch (error) {
       throw doubt ?? error;
@@ -304,7 +316,7 @@ export class Session {
     const waitMs = isDraining ? DRAIN_WAIT_MS : Math.min(Math.floor(this.#grant.ttlMs / 8), 1_000);
     const body = toJson({ after: this.state.index, known: this.#known, waitMs });
     const response = await this.call<State & { work: Delivery[]; tickets: string[] }>(
-      { method: "POST", path: "session/poll", body, waitMs },
+      requiringQuorum({ method: "POST", path: "session/poll", body, waitMs }),
       { signal: this.#longPoll, ...HEARTBEAT },
     );
     this.#accept(response);

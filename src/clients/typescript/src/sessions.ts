@@ -6,14 +6,13 @@ import type { Answer } from "./door.js";
 import { CoterieError, hasCode, isCommitted, unless } from "./errors.js";
 import type { Identity } from "./identity.js";
 import { Lifecycle } from "./lifecycle.js";
+import { withDueTimes } from "./not-before.js";
 import { Pausing } from "./pausing.js";
 import { GRACE_MS, Session, type Grant } from "./session.js";
 import type { Transport } from "./transport.js";
-import { now, pause, Scope, Silence, within, type CallLimits, type Signal } from "./waiting.js";
+import { now, pause, Scope, Silence, within } from "./waiting.js";
+import type { CallLimits, Priority, Signal } from "./waiting.js";
 import { fromJson, toJson, type Request } from "./wire.js";
-
-/** How long the client remembers that the cluster does not support sessions. */
-const FALLBACK_MS = 30_000;
 
 /** One opening of a session, shared by all callers. It is cancelled when the last one leaves. */
 interface Opening {
@@ -25,6 +24,16 @@ interface Opening {
 interface UseOptions extends CallLimits {
   /** Called before the call waits for a temporary limit, such as a full queue, to pass. */
   onLimit?: (error: unknown) => void;
+}
+
+/**
+ * Returns the request for a keyed write whose earlier attempt, sent after log index `resentAfter`,
+ * has an unknown outcome. The cluster refuses it unless it would still know that attempt's keys.
+ */
+export function resent(request: Request, resentAfter: number | undefined): Request {
+  if (resentAfter === undefined) return request;
+  // The cluster must keep the keys for late copies of the earlier attempt.
+  return { ...request, query: { ...request.query, resentAfter }, hasAutomaticKey: false };
 }
 
 /** The sessions of all clients in this process that have not been closed. */
@@ -42,16 +51,19 @@ export class Sessions {
   readonly identity: Identity;
   readonly pausing: Pausing;
   readonly lifecycle = new Lifecycle();
+  /** Aborts when the first session has opened. Whatever runs without one must then switch. */
+  readonly fallback = new Scope();
   #current: Session | undefined;
   #opening: Opening | undefined;
   #lastFailure: unknown;
-  #fallsBackUntil = 0;
 
   constructor(transport: Transport, identity: Identity) {
     this.transport = transport;
     this.identity = identity;
     this.pausing = new Pausing(transport, identity);
     transport.onClose = () => this.#close();
+    // Only a named instance can be passive before its first session.
+    if (!identity.usesSessions || !identity.fields.named) this.lifecycle.markKnown();
   }
 
   /** The valid session, if one is open. */
@@ -61,37 +73,16 @@ export class Sessions {
 
   /** Whether sessions are turned off or known to be unsupported. */
   get fallsBack(): boolean {
-    return !this.identity.usesSessions || now() < this.#fallsBackUntil;
+    return !this.identity.usesSessions || this.transport.fallbacks.get("sessions") !== undefined;
   }
 
   /** Returns a valid session, or `undefined` if sessions are turned off or unsupported. */
-  async get(options: CallLimits & { background?: boolean }): Promise<Session | undefined> {
+  async get(options: CallLimits & Priority): Promise<Session | undefined> {
     const timeoutMs = this.transport.timeoutOf(options);
     options.signal?.throwIfAborted();
     this.transport.closed.throwIfAborted();
     const { current } = this;
-    if (current || this.fallsBack) return current;
-    if (!this.#opening) {
-      const scope = new Scope(this.transport.closed);
-      this.#opening = { scope, callers: 0, result: this.#open(scope.signal) };
-    }
-    const opening = this.#opening;
-    ++opening.callers;
-    try {
-      return await within(opening.result, timeoutMs, options.signal, options);
-    } catch (error) {
-      if (!(error instanceof Silence)) throw error;
-      const cause = this.#lastFailure;
-      if (cause instanceof CoterieError && cause.repeat === "safe") throw cause;
-      const message = `cannot open a session: ${error.message}`;
-      throw new CoterieError("unavailable", message, { repeat: "safe", cause });
-    } finally {
-      if (--opening.callers === 0) {
-        this.#opening = undefined;
-        opening.scope.abort();
-        opening.scope.leave();
-      }
-    }
+    return current || this.fallsBack ? current : this.#awaitOpening(timeoutMs, options);
   }
 
   /**
@@ -141,17 +132,32 @@ export class Sessions {
   }
 
   /** Executes a write exactly once if sessions are available, and at most once otherwise. */
-  async write(request: Request, options: UseOptions): Promise<Answer> {
+  async write(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
+    const { fallbacks } = this.transport;
+    const deadline = now() + this.transport.timeoutOf(options);
+    return withDueTimes(fallbacks, request, (accepted) => {
+      const { signal, onLimit } = options;
+      const timeoutMs = Math.max(deadline - now(), 1);
+      return this.#write(accepted, { signal, timeoutMs, onLimit }, resentAfter);
+    });
+  }
+
+  async json<T>(request: Request, options: CallLimits): Promise<T> {
+    return fromJson((await this.write(request, options)).body) as T;
+  }
+
+  async #write(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
     const hasKey = request.headers?.["Idempotency-Key"] !== undefined;
     let doubt: CoterieError | undefined;
     try {
       return await this.use(options, (session, remaining) => {
         if (!session) return this.transport.send(request, remaining);
-        // The key outlives the session. The cluster must keep it for late attempts.
-        const attempt = doubt ? { ...request, hasAutomaticKey: false } : request;
-        return session.write(attempt, remaining).catch((error: unknown) => {
-          if (!hasKey || !hasCode(error, "indeterminate") || session.isValid()) throw error;
-          doubt = error;
+        const { seenIndex } = session;
+        return session.write(resent(request, resentAfter), remaining).catch((error: unknown) => {
+          const isUnknown = hasCode(error, "indeterminate") && !isCommitted(error);
+          if (!hasKey || !isUnknown || session.isValid()) throw error;
+          doubt ??= error;
+          resentAfter ??= seenIndex;
           throw session.ended.reason;
         });
       });
@@ -162,14 +168,39 @@ export class Sessions {
     }
   }
 
-  async json<T>(request: Request, options: CallLimits): Promise<T> {
-    return fromJson((await this.write(request, options)).body) as T;
+  async #awaitOpening(
+    timeoutMs: number,
+    options: CallLimits & Priority,
+  ): Promise<Session | undefined> {
+    if (!this.#opening) {
+      const scope = new Scope(this.transport.closed);
+      this.#opening = { scope, callers: 0, result: this.#open(scope.signal) };
+    }
+    const opening = this.#opening;
+    ++opening.callers;
+    try {
+      return await within(opening.result, timeoutMs, options.signal, options);
+    } catch (error) {
+      if (!(error instanceof Silence)) throw error;
+      const cause = this.#lastFailure;
+      if (cause instanceof CoterieError && cause.repeat === "safe") throw cause;
+      const message = `cannot open a session: ${error.message}`;
+      throw new CoterieError("unavailable", message, { repeat: "safe", cause });
+    } finally {
+      if (--opening.callers === 0) {
+        this.#opening = undefined;
+        opening.scope.abort();
+        opening.scope.leave();
+      }
+    }
   }
 
   async #open(signal: AbortSignal): Promise<Session | undefined> {
     const session = await unless("not_found", this.#request(signal));
     if (!session) {
-      this.#fallsBackUntil = now() + FALLBACK_MS;
+      this.transport.fallbacks.begin("sessions", async () =>
+        await this.#awaitOpening(Infinity, { background: true }) !== undefined);
+      this.lifecycle.markKnown();
       return undefined;
     }
     if (unclosed.size === 0) process.on("beforeExit", closeBeforeExit);
@@ -188,6 +219,8 @@ export class Sessions {
     }
     this.#current = session;
     this.lifecycle.attach(session);
+    this.transport.fallbacks.end("sessions");
+    this.fallback.abort();
     return session;
   }
 
@@ -210,8 +243,12 @@ export class Sessions {
         }
         return new Session(transport, grant, firstSentAt, fields.process);
       } catch (error) {
-        this.#lastFailure = error;
-        throw error;
+        // A client that has had a session never falls back, because it would lose its cursors and
+        // its passive state. The refusal comes from a node that is gossip-only or out of date.
+        this.#lastFailure = this.#current && hasCode(error, "not_found")
+          ? new CoterieError("unavailable", error.message, { repeat: "safe", cause: error })
+          : error;
+        throw this.#lastFailure;
       }
     });
   }

@@ -3,7 +3,7 @@ import { CoterieError, hasCode, messageOf, Reject, Retry } from "./errors.js";
 import { isFinal, type Opened, type Transport } from "./transport.js";
 import type { Data } from "./types.js";
 import { Validity, type Timed } from "./validity.js";
-import { pause, Scope } from "./waiting.js";
+import { Condition, pause, Scope, type Signal } from "./waiting.js";
 import { hexOf, toJson, type Request } from "./wire.js";
 
 const MAX_RESULT_TRIES = 30;
@@ -28,6 +28,8 @@ export interface Trade<W> {
   request: Omit<Request, "method">;
   /** The first node keeps something for the worker, so no other will do. */
   stays?: boolean;
+  /** The work comes only from replicated state, so the worker must leave an isolated node. */
+  isReplicated?: true;
   /** Work that has started is never handed back, because another node would start it again. */
   startsOnce?: boolean;
   /** While so many are under way no line is read. Only for work without validity. */
@@ -69,10 +71,13 @@ export async function perform<W>(
 }
 
 export class Shift<W> {
+  /** Notified when `load` has decreased. */
+  readonly changed = new Condition();
   readonly #transport: Transport;
   readonly #opened: Opened<WorkLine<W>>;
   readonly #trade: Trade<W>;
   readonly #report: (error: unknown) => void;
+  readonly #fallbacks: (Signal | undefined)[];
   readonly #validity: Validity;
   readonly #pieces = new Map<string, Piece>();
   /** Handlers, and results on their way. None rejects. */
@@ -80,29 +85,41 @@ export class Shift<W> {
   /** Aborts when results can't be given any more. */
   readonly #broken = new Scope();
   #ticket: string | undefined;
+  #load = 0;
   #hasEnough = false;
   /** Results wait for it: one that overtook it would bring more work. */
   #enoughTold: Promise<void> | undefined;
 
+  /** The shift finishes when one of the fallbacks that it relies on ends. */
   constructor(
     transport: Transport,
     opened: Opened<WorkLine<W>>,
     trade: Trade<W>,
     report: (error: unknown) => void,
+    fallbacks: (Signal | undefined)[],
   ) {
     this.#transport = transport;
     this.#opened = opened;
     this.#trade = trade;
     this.#report = report;
+    this.#fallbacks = fallbacks;
     this.#validity = new Validity(opened.stream.sentAt, () => {
       const why = new CoterieError("lock_lost", "the worker's lease was not renewed in time");
       for (const piece of this.#pieces.values()) if (piece.isTimed) piece.stop.abort(why);
     });
   }
 
+  /** The number of work items whose handlers are running or whose results are not confirmed. */
+  get load(): number {
+    return this.#load;
+  }
+
   /** Closing gives the work to others at once, so it waits until all handlers have returned. */
   async run(): Promise<void> {
     const { stream, first } = this.#opened;
+    const outdated = new Scope(...this.#fallbacks);
+    outdated.addEventListener("abort", () => { this.finish(); });
+    if (outdated.aborted) this.finish();
     try {
       let line: WorkLine<W> | undefined = first;
       for (; line; line = await stream.next(this.#broken.signal)) await this.#hear(line);
@@ -114,6 +131,7 @@ export class Shift<W> {
       this.stopAll(new CoterieError("lock_lost", message, { cause }));
       throw cause;
     } finally {
+      outdated.leave();
       this.#ticket = undefined;
       this.#validity.stop();
       await Promise.all(this.#busy);
@@ -169,6 +187,7 @@ export class Shift<W> {
   async #work(line: W & Timed & { ticket: string }): Promise<void> {
     const stop = new Scope();
     const piece: Piece = { stop, isTimed: line.validMs !== undefined };
+    ++this.#load;
     this.#pieces.set(line.ticket, piece);
     this.#validity.check();
     const begins = !this.#hasEnough && !stop.aborted;
@@ -182,6 +201,8 @@ export class Shift<W> {
     this.#pieces.delete(line.ticket);
     await this.#enoughTold;
     await this.#tell(line.ticket, result);
+    --this.#load;
+    this.changed.notify();
   }
 
   /** Only the stream's node knows the ticket, but a load balancer may choose another node. */

@@ -1,6 +1,8 @@
 // A lock or leadership without a session, which is held while its request stays open.
 import { CoterieError, hasCode, ignore, messageOf } from "./errors.js";
 import { Hold } from "./hold.js";
+import type { Lifecycle, Participant } from "./lifecycle.js";
+import type { Sessions } from "./sessions.js";
 import type { Opened, Transport } from "./transport.js";
 import type { Guard } from "./types.js";
 import { Validity, type Timed } from "./validity.js";
@@ -14,16 +16,26 @@ export type HoldLine = Timed &
 
 export class StreamHold extends Hold {
   readonly #transport: Transport;
+  readonly #lifecycle: Lifecycle;
   readonly #opened: Opened<HoldLine>;
   readonly #validity: Validity;
   /** Aborts when the stream has failed or is closed. */
   readonly #broken = new Scope();
   readonly #reading: Promise<void>;
+  /** The hold can outlast an upgrade, after which the instance can become passive. */
+  readonly #participant: Participant = {
+    drain: (why, drainMs) => {
+      this.announceEnd(why);
+      return pause(drainMs, this.#broken);
+    },
+    surrender: (why) => this.#giveUp(why.message, why),
+  };
   #closing: Promise<void> | undefined;
 
-  constructor(transport: Transport, opened: Opened<HoldLine>, guard: Guard) {
+  constructor({ transport, lifecycle }: Sessions, opened: Opened<HoldLine>, guard: Guard) {
     super(guard);
     this.#transport = transport;
+    this.#lifecycle = lifecycle;
     this.#opened = opened;
     this.#validity = new Validity(opened.stream.sentAt, () => {
       transport.avoid(opened.door);
@@ -31,6 +43,7 @@ export class StreamHold extends Hold {
     });
     this.#validity.hear(opened.first);
     transport.holds.add(this.#abandon);
+    lifecycle.participants.add(this.#participant);
     this.#reading = this.#read();
   }
 
@@ -80,15 +93,18 @@ export class StreamHold extends Hold {
     this.markLost(why, cause);
   }
 
-  readonly #abandon = async (): Promise<void> => {
-    this.#lose("the client is closed");
+  async #giveUp(why: string, cause?: Error): Promise<void> {
+    this.#lose(why, cause);
     await (this.#closing ?? this.releasing);
-  };
+  }
+
+  readonly #abandon = (): Promise<void> => this.#giveUp("the client is closed");
 
   #close(): void {
     this.#validity.stop();
     this.#broken.abort();
     this.#opened.stream.close();
     this.#transport.holds.delete(this.#abandon);
+    this.#lifecycle.participants.delete(this.#participant);
   }
 }

@@ -1,5 +1,6 @@
 // Converts a transaction to its request in the HTTP API.
 import { CoterieError } from "./errors.js";
+import { delayedBody } from "./not-before.js";
 import { rejectUnknown } from "./options.js";
 import { encodeEntry } from "./queue-codec.js";
 import type { QueueDelivery } from "./queue-types.js";
@@ -36,15 +37,18 @@ export function transactionRequest(transaction: Partial<Transaction>): Request {
       "'enqueue' and 'append' must be arrays, even for a single entry");
   }
   const delivery = encodeDelivery({ ifCurrent, complete });
+  const entries = enqueue.map(encodeEntry);
   const parts = {
-    ...(enqueue.length > 0 && { enqueue: enqueue.map(encodeEntry) }),
+    ...(enqueue.length > 0 && { enqueue: entries }),
     ...(append.length > 0 && { append }),
     ...(delivery && { delivery }),
   };
+  const body = { ...rest, then: then.map(encodeChange), ...parts };
   return {
     method: "POST",
     path: "transactions",
-    body: toJson({ ...rest, then: then.map(encodeChange), ...parts }),
+    body: toJson(body),
+    withDelays: delayedBody(entries, (delayed) => ({ ...body, enqueue: delayed })),
     feature: Object.keys(parts).length > 0 ? "queues and journals in a transaction" : undefined,
   };
 }

@@ -1,6 +1,7 @@
 // Which node is asked, and what may be repeated at another. It knows no service.
 import type { Answer, Attempt, Door } from "./door.js";
 import { CoterieError, hasCode, ignore, isCommitted } from "./errors.js";
+import type { Fallbacks } from "./fallbacks.js";
 import { SILENCE_MS, type Line, type Stream } from "./stream.js";
 import type { ReadOptions, Status } from "./types.js";
 import { backoffMs, now, pause, Scope } from "./waiting.js";
@@ -21,6 +22,8 @@ export interface Course extends CallLimits, Priority {
   kind: "free" | "keyed" | "once";
   /** No other node will do. */
   door?: Door | undefined;
+  /** The node for the first attempt. By default, it is the one that the client currently uses. */
+  start?: Door | undefined;
   /** It has worked before: only an error that `isFinal` ends it, and no deadline. */
   lasting?: boolean;
   /** It gives something back, and so goes on while the client closes. */
@@ -60,6 +63,19 @@ function mayRepeat(error: CoterieError, course: Course): boolean {
   return error.repeat === "safe" || (error.repeat === "same_key" && course.kind !== "once");
 }
 
+/** Makes one attempt to open a stream, which counts as open with its first line. */
+export async function openStream<L extends Line>(request: Request, turn: Turn): Promise<Opened<L>> {
+  const stream = await turn.door.open<L>(request, turn);
+  try {
+    const first = await stream.next(turn.signal);
+    if (first) return { door: turn.door, stream, first };
+    throw new CoterieError("unavailable", "the node sent an empty stream", { repeat: "safe" });
+  } catch (error) {
+    stream.close();
+    throw error;
+  }
+}
+
 export class Transport {
   readonly timeoutMs: number;
   readonly first: Door;
@@ -69,6 +85,7 @@ export class Transport {
   /** Closes the client's sessions, after the workers and holds have ended. */
   onClose: (() => Promise<void>) | undefined;
   readonly doors: readonly Door[];
+  readonly fallbacks: Fallbacks;
   readonly #sessionTtlMs: number | undefined;
   readonly #closing = new Scope();
   readonly #closed = new Scope();
@@ -76,10 +93,11 @@ export class Transport {
   #nextProbe = 0;
 
   /** `sessionTtlMs` is undefined if sessions are turned off. */
-  constructor(doors: Door[], timeoutMs: number, sessionTtlMs: number | undefined) {
+  constructor(doors: Door[], fallbacks: Fallbacks, timeoutMs: number, sessionTtlMs?: number) {
     if (!doors[0]) throw new CoterieError("bad_argument", "the list of addresses is empty");
     this.timeoutMs = timeoutMs;
     this.doors = doors;
+    this.fallbacks = fallbacks;
     this.#sessionTtlMs = sessionTtlMs;
     this.first = this.#preferred = doors[0];
   }
@@ -121,7 +139,7 @@ export class Transport {
     let deadline = now() + timeoutMs;
     const renew = (): void => { deadline = now() + timeoutMs; };
     const refusing = new Set<Door>();
-    let door = course.door ?? this.#preferred;
+    let door = course.door ?? course.start ?? this.#preferred;
     let doubt: CoterieError | undefined;
     try {
       for (let failures = 0; ; ++failures) {
@@ -201,19 +219,8 @@ export class Transport {
     }
   }
 
-  /** A stream counts as open with its first line. */
   open<L extends Line>(request: Request, course: Omit<Course, "kind">): Promise<Opened<L>> {
-    return this.persist({ ...course, kind: "free" }, async (turn) => {
-      const stream = await turn.door.open<L>(request, turn);
-      try {
-        const first = await stream.next(turn.signal);
-        if (first) return { door: turn.door, stream, first };
-        throw new CoterieError("unavailable", "the node sent an empty stream", { repeat: "safe" });
-      } catch (error) {
-        stream.close();
-        throw error;
-      }
-    });
+    return this.persist({ ...course, kind: "free" }, (turn) => openStream(request, turn));
   }
 
   async close(): Promise<void> {
@@ -223,6 +230,7 @@ export class Transport {
     this.#closed.abort(why);
     await Promise.allSettled([...this.holds].map((end) => end()));
     await this.onClose?.();
+    this.fallbacks.close();
     for (const door of this.doors) door.close();
   }
 

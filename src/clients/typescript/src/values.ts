@@ -260,6 +260,7 @@ export class Values {
       return all;
     };
     return Feed.open(this.#transport, options, {
+      isReplicated: true,
       request: () => ({ ...what, path: "values", query: { ...what.query, watch: true, after } }),
       *hear(line: ValueLine | Cut): Iterable<ValueEvent> {
         switch (line.type) {

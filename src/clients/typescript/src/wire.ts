@@ -15,6 +15,8 @@ export interface Request {
   hasAutomaticKey?: boolean;
   /** Parameters that are omitted for nodes before 0.4.0, which refuse them. */
   newQuery?: Request["query"];
+  /** Returns the body with delays in place of absolute times. It is set if there are any. */
+  withDelays?: (() => string) | undefined;
   /** Names the feature for the error message, if nodes before 0.4.0 refuse this request. */
   feature?: string | undefined;
   /** How long the node is expected to delay its response. */

@@ -1,9 +1,10 @@
 // A worker of any kind: one shift after the other, until it is closed.
-import { CoterieError, ignore, messageOf } from "./errors.js";
+import { CoterieError, hasCode, ignore, messageOf } from "./errors.js";
+import { preferQuorum } from "./quorum.js";
 import { Fatal, Shift, type Trade, type WorkLine } from "./shift.js";
-import { isFinal, Pacing, type Transport } from "./transport.js";
+import { isFinal, openStream, Pacing, type Transport } from "./transport.js";
 import type { CallOptions } from "./types.js";
-import { later, Scope, type CallLimits } from "./waiting.js";
+import { later, Scope, type CallLimits, type Signal } from "./waiting.js";
 
 export interface WorkContext {
   /**
@@ -41,17 +42,27 @@ export interface WorkLoop {
   stopAll(why: Error): void;
 }
 
-/** @internal Registers a worker. `lasting` is set when the worker reconnects. */
-export type Connector =
-  (course: CallLimits & { lasting?: boolean }, report: Report) => Promise<WorkLoop>;
+/** @internal `lasting` is set when the worker reconnects. */
+export type ConnectLimits = CallLimits & { lasting?: boolean };
 
-/** @internal Returns a connector for work that is bound to a request. */
-export function streamConnector<W>(transport: Transport, trade: Trade<W>): Connector {
+/** @internal Registers a worker. */
+export type Connector = (course: ConnectLimits, report: Report) => Promise<WorkLoop>;
+
+/**
+ * @internal Returns a connector for work that is bound to a request. If the request replaces a
+ * session, `fallback` is the signal of that fallback.
+ */
+export function streamConnector<W>(
+  transport: Transport,
+  trade: Trade<W>,
+): (course: ConnectLimits, report: Report, fallback?: Signal) => Promise<Shift<W>> {
   const request = { ...trade.request, method: "POST" } as const;
   const door = trade.stays ? transport.first : undefined;
-  return async (course, report) => {
-    const opened = await transport.open<WorkLine<W>>(request, { ...course, door });
-    return new Shift(transport, opened, trade, report);
+  return async (course, report, fallback) => {
+    const { result, fallback: withoutQuorum } = trade.isReplicated
+      ? await preferQuorum(transport, request, course, openStream<WorkLine<W>>)
+      : { result: await transport.open<WorkLine<W>>(request, { ...course, door }) };
+    return new Shift(transport, result, trade, report, [fallback, withoutQuorum]);
   };
 }
 
@@ -146,7 +157,8 @@ export class Worker implements AsyncDisposable {
       } catch (error) {
         if (error === signal.reason) return;
         if (isFinal(error)) throw error instanceof Fatal ? error.cause : error;
-        this.#report(error);
+        // A stream leaves an isolated node silently.
+        if (!hasCode(error, "no_quorum")) this.#report(error);
       }
       this.#shift = undefined;
       await pacing.wait(signal).catch(ignore);
