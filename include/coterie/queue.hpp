@@ -1,6 +1,7 @@
 // Durable work queues. Each entry is delivered at least once, to one worker at a time. See docs/services/queues.md.
 #pragma once
 
+#include <algorithm>
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
@@ -29,7 +30,9 @@ struct queue_options {
   std::uint32_t attempts = 10;  ///< An entry is dead-lettered after this many failed attempts.
   /// The backoff before the first retry. It doubles with each retry, up to longest_pause, with 20% jitter either way.
   ms pause{10'000};
-  ms longest_pause{3'600'000};  ///< The maximum backoff between retries.
+  /// The maximum backoff between retries. A longer `pause` raises the default maximum. Any other maximum below `pause`
+  /// causes errc::bad_argument, unless `pause` has its default value.
+  ms longest_pause{3'600'000};
   /// The deduplication window: how long an idempotency key is remembered, even after its entry is completed.
   ms key_window{600'000};
   ms warn_age{3'600'000};  ///< queue_info::warning is set if an entry has been ready or blocked for longer than this.
@@ -64,6 +67,13 @@ struct queue_controls_update {
   std::optional<ms> rate_period{}, handler_timeout{}, result_ttl{};
 };
 
+/// Returns a value for queue_item::delay that makes the entry ready at `time`, however long the cluster is down
+/// meanwhile. A time in the past means now, and the time must be before the year 2200. The value only encodes the time,
+/// so do not calculate with it. Adding such an item fails with errc::not_found below feature level 6.
+constexpr ms not_before(wall_time time) {
+  return ms::min() + std::clamp(time.time_since_epoch(), ms(1), ms::max() / 4);
+}
+
 /// A unit of work to pass to queue::add(). `type` and `message` must be UTF-8. `key` and `group` are optional and hold
 /// up to 255 bytes of printable UTF-8.
 struct queue_item {
@@ -78,7 +88,9 @@ struct queue_item {
   /// The priority, from 0 to 9. Higher priorities are delivered first, but to prevent starvation every tenth delivery
   /// takes the entry that has been ready the longest.
   std::uint8_t priority = 4;
-  ms delay{0};  ///< The entry is not delivered until this much time has passed.
+  /// The entry is not delivered until the cluster has been running for this long. For an absolute time, assign the
+  /// result of not_before(), and read it back from entry_status::due.
+  ms delay{0};
   /// The entry's TTL, measured from when it was added. An expired entry is dropped instead of delivered. 0 means no
   /// expiry.
   ms expires{0};
@@ -260,7 +272,7 @@ class [[gnu::visibility("default")]] queue {
  public:
   /// Adds an item to the queue and returns its id once it is durable on a quorum. If the item's idempotency key was
   /// already used within queue_options::key_window, nothing is added and the original id is returned. A call with a key
-  /// is therefore safe to retry after errc::indeterminate.
+  /// is therefore safe to retry after errc::indeterminate, as long as that window has not passed.
   ///
   /// Fails with errc::limit if the queue is full or a string is too long, errc::bad_name for an invalid key or group,
   /// and errc::bad_argument for other invalid fields.
@@ -361,7 +373,7 @@ class [[gnu::visibility("default")]] queue {
   bool retry_now(std::uint64_t id, std::error_code&);
   /// Cancels a waiting or active entry. Returns false if there is no such entry or it was already cancelled. An active
   /// entry's handler is asked to stop, and its outcome is ignored. That entry stays active, and blocks its group, until
-  /// the handler returns or its session expires.
+  /// the handler returns, its session expires, or its handler timeout and the grace period of 5 seconds have passed.
   bool cancel(std::uint64_t id);
   bool cancel(std::uint64_t id, std::error_code&);
   /// Applies retry_now() to all matching entries and returns their number. A filter without states selects dead

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <utility>
 
 #include "coterie/queue.hpp"
 #include "wire/queue_requests.hpp"
@@ -9,7 +10,9 @@
 namespace coterie::detail {
 
 inline machine::queue_options to_machine(const queue_options& o) {
-  return {o.attempts, o.pause, o.longest_pause, o.key_window, o.warn_age, o.most_entries, o.most_bytes, o.warn_length};
+  const auto longest =
+      o.longest_pause == queue_options().longest_pause ? std::max(o.longest_pause, o.pause) : o.longest_pause;
+  return {o.attempts, o.pause, longest, o.key_window, o.warn_age, o.most_entries, o.most_bytes, o.warn_length};
 }
 
 inline queue_options options_of(const machine::queue_options& o) {
@@ -17,8 +20,12 @@ inline queue_options options_of(const machine::queue_options& o) {
 }
 
 inline machine::queue_item to_machine(const queue_item& i, const enqueue_options& o) {
-  return {i.type,    i.message,         i.key,         i.group, i.priority, i.delay,
-          i.expires, o.handler_timeout, o.traceparent, o.binary};
+  machine::queue_item item{i.type,    i.message,         i.key,         i.group, i.priority, i.delay,
+                           i.expires, o.handler_timeout, o.traceparent, o.binary};
+  // The public structs cannot grow, so not_before() encodes its time in the delay.
+  if (i.delay >= not_before(wall_time::min()) && i.delay <= not_before(wall_time::max()))
+    item.not_before = wall_time(std::exchange(item.delay, ms(0)) - ms::min());
+  return item;
 }
 
 inline queue_entry entry_of(wire::queue_entry e) {

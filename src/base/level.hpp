@@ -99,6 +99,22 @@ inline constexpr feature_level cross_service_transactions = 5;
 inline constexpr feature_level format_9 = 6;
 /// Narrowing a token, or its expiry, revokes the client sessions that were opened with it.
 inline constexpr feature_level token_revocation = 6;
+/// A keyed write can be resent in a later session, because the state records how recent its forgotten keys are.
+inline constexpr feature_level safe_resends = 6;
+/// A named instance's new cursor starts at the oldest retained entry.
+inline constexpr feature_level retained_cursor_start = 6;
+/// An empty journal is removed when its place is needed for a new one.
+inline constexpr feature_level freed_journals = 6;
+/// Removing a queue entry invalidates only the reads of that entry.
+inline constexpr feature_level exact_removals = 6;
+/// The handler timeout of a queue entry still applies after the entry is cancelled.
+inline constexpr feature_level cancelled_timeouts = 6;
+/// Queue entries can wait for an absolute time, and record when their events happened.
+inline constexpr feature_level absolute_entry_times = 6;
+/// A refusal with errc::limit says whether a retry can succeed.
+inline constexpr feature_level limit_kinds = 6;
+/// Queue entries carry the W3C tracestate.
+inline constexpr feature_level trace_states = 6;
 }  // namespace level_with
 
 }  // namespace coterie

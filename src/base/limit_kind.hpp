@@ -1,5 +1,5 @@
 // Distinguishes the failures with errc::limit by what the caller can do about them. The kind travels in
-// failure::second. It is never part of the replicated state.
+// failure::second.
 #pragma once
 
 #include <cstdint>

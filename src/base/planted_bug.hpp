@@ -47,9 +47,15 @@ enum class planted_bug : std::uint8_t {
   stale_renewal,  ///< engine: a lagging node confirms a client's renewal without knowing that its lock was broken
   unfenced_transaction,  ///< machine: a transaction commits although its delivery's fencing token is stale
   hasty_cancel,          ///< machine: a cancelled entry unblocks its group while its handler is still running
+  blind_resend,          ///< machine: a resent write is applied although its idempotency key may have been forgotten
+  stale_change,          ///< machine: a change is applied to a queue entry that was removed after it was read
+  cursor_from_zero,      ///< machine: an instance's new cursor starts before entries that have expired
+  endless_cancel,        ///< machine: cancelling an active entry removes its handler timeout
+  paused_schedule,       ///< machine: an outage postpones an entry's not_before time
+  moving_past,           ///< machine: an entry does not record when its events happened, so an outage moves them
 };
 
-inline constexpr std::array<std::string_view, 37> planted_bug_names{"none",
+inline constexpr std::array<std::string_view, 43> planted_bug_names{"none",
                                                                     "double_vote",
                                                                     "commit_old_term",
                                                                     "early_ack",
@@ -85,6 +91,12 @@ inline constexpr std::array<std::string_view, 37> planted_bug_names{"none",
                                                                     "repeated_client_write",
                                                                     "stale_renewal",
                                                                     "unfenced_transaction",
-                                                                    "hasty_cancel"};
+                                                                    "hasty_cancel",
+                                                                    "blind_resend",
+                                                                    "stale_change",
+                                                                    "cursor_from_zero",
+                                                                    "endless_cancel",
+                                                                    "paused_schedule",
+                                                                    "moving_past"};
 
 }  // namespace coterie

@@ -78,6 +78,7 @@ class arguments {
  private:
   void assign(std::string& to, const char* name, std::uint64_t) const { to = text(name); }
   void assign(milliseconds& to, const char* name, std::uint64_t) const { to = span(name).value_or(to); }
+  void assign(wall_time& to, const char* name, std::uint64_t) const { to = time(name).value_or(to); }
   void assign(bool& to, const char* name, std::uint64_t) const { to = flag(name); }
   template <std::unsigned_integral T>
   void assign(T& to, const char* name, std::uint64_t max) const {

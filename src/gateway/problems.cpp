@@ -65,6 +65,8 @@ problem problem_of(const failure& f) {
   if (is_limit(f, limit_kind::request_too_large)) return oversized(f.message);
   problem p{to_string(f.code), f.message};
   if (f.code == errc::bad_cron) p.more = {{"position", f.first}};
+  if (f.code == errc::indeterminate && f.first != 0)
+    p.more = {{"repeat", "no"}, {"remedy", "Read the current state to find out whether the change was applied."}};
   p.passes = is_limit(f, limit_kind::temporary);
   return p;
 }

@@ -22,6 +22,7 @@ std::vector<shape_member> members_in(std::string_view description) {
 template <class Struct>
 shape_member member_for(const render::field<Struct>& f) {
   if (std::holds_alternative<bool Struct::*>(f.member)) return {f.key, "boolean", f.required, f.help};
+  if (std::holds_alternative<wall_time Struct::*>(f.member)) return {f.key, "time", f.required, f.help};
   return {f.key, std::holds_alternative<std::string Struct::*>(f.member) ? "string" : "integer", f.required, f.help};
 }
 
@@ -152,7 +153,8 @@ constexpr auto all_shapes = std::to_array<shape>({
     {"queue_list", "All queues.", "items:[queue] next:string?"},
     {"queue_entry", "An entry of a queue. If `binary` is true, `message` consists of hexadecimal digits.",
      "id:integer queue:string created:time type:string message:string key:string? group:string? priority:integer "
-     "attempt:integer fence:fence? error:string? binary?:boolean traceparent?:string handler_timeout_ms?:integer"},
+     "attempt:integer fence:fence? error:string? binary?:boolean traceparent?:string tracestate?:string "
+     "handler_timeout_ms?:integer"},
     {.name = "entry_status",
      .help = "An entry in any state. `stopping` means that an active entry was cancelled or has timed out. `losses` "
              "counts crashes of its workers, and `due` is when it became or becomes ready. `started`, `worker` and "
@@ -399,6 +401,8 @@ constexpr auto all_options = std::to_array<option>({
      "normalize."},
     {"node", "string", "Send the request only to this node."},
     {"newest_first", "boolean", "List the entries in descending order of their IDs."},
+    {"not_before", "time",
+     "The time at which the entry becomes ready, instead of `delay_ms`. An outage does not postpone it."},
     {"permits", "integer", "Acquire one permit of a semaphore that has this many permits."},
     {"position", "string", "The ID of the last processed entry, or `now` for the end of the journal."},
     {"prefix", "string", "Include only keys that begin with this prefix."},
@@ -408,6 +412,10 @@ constexpr auto all_options = std::to_array<option>({
     {"remote", "boolean",
      "Receive only messages that were published on other nodes or, with `client`, by other clients."},
     {"request", "integer", "The sequence number of the write that requested the lock."},
+    {"resent_after", "integer",
+     "Marks a retry of a write with idempotency keys. The value is the highest log index that the client had seen "
+     "before its first attempt. The request fails with `indeterminate` if the cluster may have forgotten the keys "
+     "since."},
     {"runner", "string", "List only the jobs of this runner."},
     {"search", "string",
      "Select entries whose type, message, key, group, error or worker contains this text, ignoring ASCII case."},

@@ -104,6 +104,8 @@ result<void> check_item(const queue_item& item, const limits& max) {
     return fail(errc::bad_argument,
                 "the traceparent is not valid: use the W3C format, e.g. "
                 "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01");
+  if (!is_tracestate(item.tracestate))
+    return fail(errc::bad_argument, "the tracestate is not valid: use the W3C format, e.g. congo=t61rcWkgMzE");
   if (const auto r = check_span("the handler timeout", item.handler_timeout, max); !r) return r;
   if (!item.key.empty())
     if (const auto r = check_name("key", item.key); !r) return r;
@@ -113,12 +115,20 @@ result<void> check_item(const queue_item& item, const limits& max) {
     return fail(errc::bad_argument,
                 fmt::format("a queue entry's priority must be 0 to {}, not {}", priorities - 1, item.priority));
   if (const auto r = check_span("the delay", item.delay, max); !r) return r;
+  if (item.not_before != wall_time() && item.delay != milliseconds(0))
+    return fail(errc::bad_argument, "a queue entry cannot have both a delay and a not_before time: omit one of them");
+  if (item.not_before < wall_time() || item.not_before >= std::chrono::sys_days(std::chrono::year(2200) / 1 / 1))
+    return fail(errc::bad_argument, "a queue entry's not_before time must be in the years 1970 to 2199");
   if (const auto r = check_span("the entry's TTL", item.expires, max); !r) return r;
   if (item.expires > milliseconds(0) && item.expires <= item.delay)
     return fail(errc::bad_argument,
                 "the queue entry would expire before its delay is over: set a TTL longer than the delay (both are "
                 "measured from when the entry is added)");
   return {};
+}
+
+result<void> resent_without_key() {
+  return fail(errc::bad_argument, "a resent write needs an idempotency key for every entry: send the original keys");
 }
 
 result<void> check_token(const token_record& t, const limits& max) {
@@ -346,6 +356,7 @@ struct checker {
       if (const auto r = check_name("key", c.key); !r) return r;
     if (c.guard)
       if (const auto r = check_name("lock", c.guard->lock); !r) return r;
+    if (c.resent_after && c.key.empty()) return resent_without_key();
     if (c.items.empty()) return fail(errc::bad_argument, "there is nothing to append: give at least one entry");
     if (c.items.size() > max.items_per_append)
       return fail_too_large(
@@ -425,8 +436,10 @@ struct checker {
     if (c.items.size() > max.items_per_add)
       return fail_too_large(
           fmt::format("{} entries at once, at most {} are allowed", c.items.size(), max.items_per_add));
-    for (const auto& item : c.items)
+    for (const auto& item : c.items) {
+      if (c.resent_after && item.key.empty()) return resent_without_key();
       if (const auto r = check_item(item, max); !r) return r;
+    }
     return {};
   }
   result<void> operator()(const queue_work& c) const {
@@ -519,6 +532,15 @@ result<void> check_name(std::string_view what, std::string_view name) {
 result<void> check_journal(std::string_view name, std::string_view what) { return check_identifier(name, what, false); }
 
 result<void> check_queue(std::string_view name) { return check_identifier(name, "queue", true); }
+
+result<void> check_backoff(const queue_options& o) {
+  if (o.pause <= o.longest_pause || o.pause == queue_options().pause) return {};
+  return fail(
+      errc::bad_argument,
+      fmt::format(
+          "the backoff of {} ms is longer than the maximum backoff of {} ms: raise the maximum, or shorten the backoff",
+          o.pause.count(), o.longest_pause.count()));
+}
 
 void fit_to_limits(entry_end& e, const limits& max) {
   if (e.pause) e.pause = std::clamp(*e.pause, milliseconds(0), max.queue_span_max);

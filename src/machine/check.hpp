@@ -16,6 +16,9 @@ result<void> check_name(std::string_view what, std::string_view name);  ///< 1-2
 result<void> check_journal(std::string_view name, std::string_view what = "journal");
 /// Accepts 1 to 255 characters from [a-z0-9_.-]. The name may also need a feature level; see queue_level().
 result<void> check_queue(std::string_view name);
+/// Refuses a backoff, other than the default, that its maximum would cut. Only the node that receives the request
+/// checks this, because earlier versions have committed such options.
+result<void> check_backoff(const queue_options&);
 result<void> check(const command_body&, const limits&);
 /// Shortens the message and the backoff of a worker's outcome, which must never be refused.
 void fit_to_limits(entry_end&, const limits&);

@@ -152,10 +152,11 @@ answer client_table::set_passive(const turn& t, const passivate_instance& c) {
   return done();
 }
 
-std::uint64_t client_table::position(const instance_id& id, std::string_view journal, std::string_view consumer) const {
+std::optional<std::uint64_t> client_table::position(const instance_id& id, std::string_view journal,
+                                                    std::string_view consumer) const {
   const auto it = instances_.find(id);
   const auto* cursor = it == instances_.end() ? nullptr : cursor_in(it->second, journal, consumer);
-  return cursor == nullptr ? 0 : cursor->position;
+  return cursor == nullptr ? std::nullopt : std::optional(cursor->position);
 }
 
 answer client_table::use(const turn& t, const use_cursor& c, const journal_record* journal) {
@@ -175,6 +176,9 @@ answer client_table::use(const turn& t, const use_cursor& c, const journal_recor
                                              "consumer names, or wait until unused cursors expire",
                                              instance->cursors.size()));
     cursor = &instance->cursors.emplace_back(instance_cursor{c.journal, c.consumer});
+    if (journal != nullptr && t.level >= level_with::retained_cursor_start &&
+        t.max.bug != planted_bug::cursor_from_zero)
+      cursor->position = journal->trimmed;
   }
   if (cursor->holder && cursor->holder != t.session)
     return refuse(errc::held, fmt::format("another process of the instance '{}' is processing the journal '{}'",
@@ -183,7 +187,7 @@ answer client_table::use(const turn& t, const use_cursor& c, const journal_recor
   cursor->holder = c.release ? session_epoch() : t.session;
   cursor->used = t.lived;
   changed_instances_.mark(client->instance);
-  return done(cursor->position, journal != nullptr ? journal->trimmed : 0);
+  return done(cursor->position, journal != nullptr ? journal->trimmed_for(cursor->position) : 0);
 }
 
 // ---- storage -------------------------------------------------------------------------------------------------------

@@ -26,8 +26,8 @@ class client_table {
   /// Returns the open session that has this key, or zero.
   session_epoch with_key(std::uint64_t key) const;
   std::vector<session_epoch> sessions_of(const instance_id&) const;
-  /// Returns the position of an instance's cursor, or 0 if it has none.
-  std::uint64_t position(const instance_id&, std::string_view journal, std::string_view consumer) const;
+  /// Returns the position of an instance's cursor, or nullopt if it has none.
+  std::optional<std::uint64_t> position(const instance_id&, std::string_view journal, std::string_view consumer) const;
 
   /// Returns a refusal if the cluster or the token has too many sessions.
   std::optional<answer> no_room_for(const open_client&, const limits&) const;

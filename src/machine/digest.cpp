@@ -77,6 +77,8 @@ void digest_builder::add(const global_record& r) {
   if (r.grants_ahead != 0) field(r.grants_ahead);  // earlier versions know none
   if (r.last_entry_id != 0) fields('e', r.last_entry_id);
   if (!r.lead_zone.empty()) fields('z', std::string_view(r.lead_zone));
+  if (r.level >= level_with::safe_resends)
+    fields(r.keys_tracked_since, r.removed.last_journal_id, r.removed.forgotten_key);
 }
 
 void digest_builder::add(const member_record& r, bool with_level) {
@@ -137,6 +139,7 @@ void digest_builder::add(const job_record& r) {
 void digest_builder::add(const journal_record& r) {
   fields('q', std::string_view(r.name), r.first, r.last, r.count, r.trimmed, r.total, r.keep, r.last_created,
          r.message_points);
+  if (r.forgotten_key || r.origin != 0) fields(r.forgotten_key, r.origin);
 }
 
 void digest_builder::add(const journal_bucket& r) {
@@ -149,6 +152,7 @@ void digest_builder::add(std::string_view key, const kv_value& v) {
 
 void digest_builder::add(const journal_key& r) {
   fields('k', std::string_view(r.journal), std::string_view(r.key), r.first, r.last);
+  if (r.stored) field(r.stored);
 }
 
 void digest_builder::field(const lane_record& r) {
@@ -170,12 +174,20 @@ void digest_builder::add(const queue_record& r) {
   fields(r.totals.cancelled, r.totals.timed_out, r.finished, r.finished_bytes, r.last_finished);
   for (const auto& bucket : r.recent) fields(bucket.last, bucket.count);
   for (const auto& [fence, d] : r.detached) fields(fence, d.session, d.id, d.timed_out, d.since);
+  if (r.scheduled_grown != 0) fields(r.scheduled, r.scheduled_grown, r.scheduled_lowest);
+  if (r.forgotten_removal != 0 || r.forgotten_key) fields(r.forgotten_removal, r.forgotten_key);
+}
+
+void digest_builder::add(const queue_removal& r) {
+  fields('r', r.clock, r.time);
+  for (const auto id : r.ids) number(id);
 }
 
 void digest_builder::add(const queue_group& r) { fields('p', std::string_view(r.name), r.head, r.behind); }
 
 void digest_builder::add(const queue_key& r) {
   fields('d', std::string_view(r.queue), std::string_view(r.key), r.id, r.until);
+  if (r.stored) field(r.stored);
 }
 
 void digest_builder::add(const token_record& r) {
@@ -189,6 +201,9 @@ void digest_builder::add(const entry_card& c) {
   const auto& d = c.details;
   fields(d.handler_timeout, d.started, d.fate, d.decided, std::string_view(d.worker), std::string_view(d.progress));
   for (const auto session : d.failed_by) field(session);
+  if (d.keeps_timeout) field('k');
+  for (const auto stamp : {c.due_stamp, d.started_stamp, d.decided_stamp})
+    if (stamp != wall_time()) field(stamp);
 }
 
 }  // namespace coterie::machine

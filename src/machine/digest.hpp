@@ -27,6 +27,7 @@ class digest_builder {
   void add(const queue_record&);
   void add(const queue_group&);
   void add(const queue_key&);
+  void add(const queue_removal&);
   void add(const entry_card&);
   void add(const token_record&);
   void add(const client_record&);

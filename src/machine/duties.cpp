@@ -248,7 +248,7 @@ due_work machine::duties(const outlook& look, std::size_t max) const {
   for (auto& trim : journals_.trims_due(lived_now, list.room())) list.add(std::move(trim));
   if (const auto next = jobs_.next_forget(); globals_.level >= level_with::forgotten_jobs && next && *next <= lived_now)
     list.add(forget_jobs{});
-  const bool stamps_for_queues = lived_now - lived() >= longest_unstamped && queues_.waits_for_time(lived());
+  const bool stamps_for_queues = lived_now - lived() >= longest_unstamped && queues_.waits_for_time(lived(), max_);
   if (const auto next = queues_.next_forget(); stamps_for_queues || (next && *next <= lived_now))
     list.add(queue_forget_keys{});
   const auto over = kv_.count_over(lived_now, max_ended_values);

@@ -24,6 +24,11 @@ std::int64_t window_of(wall_time t, milliseconds width) { return t.time_since_ep
 
 wall_time expiry(wall_time newest, milliseconds keep) { return newest + keep + milliseconds(1); }
 
+/// The journal with the oldest last entry is freed first, and those that still wait for their first entry last.
+std::pair<std::uint64_t, std::string_view> freeing_order(const journal_record& j) {
+  return {j.last == j.origin ? ~0ull : j.last, j.name};
+}
+
 }  // namespace
 
 void journal_table::link(const journal_record& j, const detail& d) {
@@ -38,12 +43,56 @@ void journal_table::unlink(const journal_record& j, const detail& d) {
 journal_record* journal_table::find_or_create(turn& t, const std::string& name) {
   const auto it = journals_.find(name);
   if (it != journals_.end()) return &it->second;
-  if (journals_.size() >= t.max.journals) return nullptr;
+  if (!has_room_for(t, {name})) return nullptr;
+  if (journals_.size() >= t.max.journals) free_one(t);
   auto& j = journals_.emplace(name, journal_record{}).first->second;
   j.name = name;
   j.keep = t.max.journal_keep;
+  j.origin = j.last = j.trimmed = j.total = t.removed.last_journal_id;
+  j.forgotten_key = t.removed.forgotten_key;
   details_.emplace(name, detail{});
   return &j;
+}
+
+bool journal_table::has_room_for(const turn& t, const std::set<std::string_view>& names) const {
+  const bool frees = t.level >= level_with::freed_journals;
+  const auto needed = static_cast<std::size_t>(std::ranges::count_if(names, [&](std::string_view name) {
+    const auto it = journals_.find(name);
+    return it == journals_.end() || (frees && freeable_.contains(freeing_order(it->second)));
+  }));
+  return needed == 0 || journals_.size() + needed <= t.max.journals + (frees ? freeable_.size() : 0);
+}
+
+answer journal_table::too_many(const turn& t) const {
+  return refuse_limit(
+      t, limit_kind::stored_data,
+      fmt::format("the cluster has {} journals, which is the limit: use an existing one{}", journals_.size(),
+                  t.level >= level_with::freed_journals
+                      ? ", or let the entries of an unused journal expire, and do not raise its retention or message "
+                        "length limit above the default"
+                      : ""));
+}
+
+// A journal with raised options stays, because with the defaults it would lose or refuse entries.
+void journal_table::note_freeable(const journal_record& j, const limits& max) {
+  if (j.count == 0 && j.keep <= max.journal_keep && j.message_points == 0)
+    freeable_.insert(freeing_order(j));
+  else
+    freeable_.erase(freeing_order(j));
+}
+
+void journal_table::free_one(turn& t) {
+  const auto it = journals_.find(freeable_.extract(freeable_.begin()).value().second);
+  t.removed = {std::max(t.removed.last_journal_id, it->second.last),
+               std::max(t.removed.forgotten_key, it->second.forgotten_key)};
+  changed_.mark(it->first);
+  details_.erase(it->first);
+  journals_.erase(it);
+}
+
+log_index journal_table::forgotten_key(const turn& t, const std::string& journal) const {
+  const auto it = journals_.find(journal);
+  return it == journals_.end() ? t.removed.forgotten_key : it->second.forgotten_key;
 }
 
 bool journal_table::knows(const std::string& journal, const std::string& key) const {
@@ -56,13 +105,12 @@ answer journal_table::append(turn& t, journal_append&& c, std::uint64_t& last_id
     const auto d = details_.find(c.journal);
     if (d != details_.end())
       if (const auto known = d->second.keys.find(c.key); known != d->second.keys.end())
-        return done(known->second.first, known->second.last);
+        return done(known->second.ids.first, known->second.ids.last);
   }
   auto* j = find_or_create(t, c.journal);
-  if (j == nullptr)
-    return refuse(errc::limit, fmt::format("the cluster has {} journals, which is the limit: use an existing one",
-                                           journals_.size()));
+  if (j == nullptr) return too_many(t);
   auto& d = details_.find(c.journal)->second;
+  if (j->count == 0) freeable_.erase(freeing_order(*j));
   limit_ages(*j, d, t.lived);
   const auto created = std::max(t.stamp, j->last_created);
   const auto first = last_id + 1;
@@ -83,7 +131,7 @@ answer journal_table::append(turn& t, journal_append&& c, std::uint64_t& last_id
   j->last_created = created;
   add_to_bucket(t, *j, d, first, last_id, t.lived);
   if (due_changes) link(*j, d);
-  if (!c.key.empty()) remember_key(t, c.journal, d, c.key, {first, last_id});
+  if (!c.key.empty()) remember_key(t, *j, d, c.key, {first, last_id});
   changed_.mark(c.journal);
   t.happened.emplace_back(journal_grew{c.journal, last_id});
   return done(first, last_id);
@@ -124,17 +172,17 @@ void journal_table::add_to_bucket(turn& t, const journal_record& j, detail& d, s
   changed_buckets_.mark(std::pair(j.name, it->first));
 }
 
-void journal_table::remember_key(turn& t, const std::string& journal, detail& d, const std::string& key, id_range ids) {
-  const auto it = d.keys.emplace(key, ids).first;
+void journal_table::remember_key(turn& t, journal_record& j, detail& d, const std::string& key, id_range ids) {
+  const auto it = d.keys.emplace(key, known_key{ids, t.key_index()}).first;
   d.keys_by_age.emplace(ids.first, it->first);
-  changed_keys_.mark(std::pair(journal, key));
-  if (d.keys.size() > t.max.keys_per_journal) forget_oldest_key(journal, d);
+  changed_keys_.mark(std::pair(j.name, key));
+  if (d.keys.size() > t.max.keys_per_journal) forget_oldest_key(j, d);
 }
 
-void journal_table::forget_oldest_key(const std::string& journal, detail& d) {
+void journal_table::forget_oldest_key(journal_record& j, detail& d) {
   const auto oldest = d.keys_by_age.begin();
-  changed_keys_.mark(std::pair(journal, std::string(oldest->second)));
-  d.keys.erase(d.keys.find(oldest->second));
+  changed_keys_.mark(std::pair(j.name, std::string(oldest->second)));
+  j.forgotten_key = std::max(j.forgotten_key, d.keys.extract(d.keys.find(oldest->second)).mapped().stored);
   d.keys_by_age.erase(oldest);
 }
 
@@ -162,7 +210,8 @@ answer journal_table::trim(turn& t, const journal_trim& c) {
     d.block_bytes = 0;
   }
   j.first = d.buckets.empty() ? 0 : d.buckets.begin()->first;
-  while (!d.keys_by_age.empty() && d.keys_by_age.begin()->first <= j.trimmed) forget_oldest_key(j.name, d);
+  while (!d.keys_by_age.empty() && d.keys_by_age.begin()->first <= j.trimmed) forget_oldest_key(j, d);
+  note_freeable(j, t.max);
   changed_.mark(j.name);
   t.happened.emplace_back(journal_trimmed{j.name, j.count == 0 ? j.last + 1 : j.first});
   return done(j.trimmed);
@@ -170,23 +219,21 @@ answer journal_table::trim(turn& t, const journal_trim& c) {
 
 answer journal_table::retain(turn& t, const journal_retention& c) {
   auto* j = find_or_create(t, c.journal);
-  if (j == nullptr)
-    return refuse(errc::limit, fmt::format("the cluster has {} journals, which is the limit: use an existing one",
-                                           journals_.size()));
+  if (j == nullptr) return too_many(t);
   const auto& d = details_.find(c.journal)->second;
   unlink(*j, d);
   j->keep = c.keep;
   link(*j, d);
+  note_freeable(*j, t.max);
   changed_.mark(c.journal);
   return done();
 }
 
 answer journal_table::limit_messages(turn& t, const journal_message_limit& c) {
   auto* j = find_or_create(t, c.journal);
-  if (j == nullptr)
-    return refuse(errc::limit, fmt::format("the cluster has {} journals, which is the limit: use an existing one",
-                                           journals_.size()));
+  if (j == nullptr) return too_many(t);
   j->message_points = c.points == t.max.journal_message_points ? 0 : c.points;
+  note_freeable(*j, t.max);
   changed_.mark(c.journal);
   return done();
 }
@@ -219,24 +266,30 @@ void journal_table::restore(const journal_bucket& r) {
   details_[r.journal].buckets[r.first] = {r.last, r.count, r.newest};
 }
 
-void journal_table::restore(const journal_key& r) { details_[r.journal].keys[r.key] = {r.first, r.last}; }
+void journal_table::restore(const journal_key& r) { details_[r.journal].keys[r.key] = {{r.first, r.last}, r.stored}; }
 
-void journal_table::restored() {
+void journal_table::restored(const limits& max) {
   for (auto it = details_.begin();
        it != details_.end();)  // parts without their journal were not written by this machine
     it = journals_.contains(it->first) ? std::next(it) : details_.erase(it);
   for (const auto& [name, j] : journals_) {
     auto& d = details_[name];
     buckets_ += d.buckets.size();
-    for (const auto& [key, ids] : d.keys) d.keys_by_age.emplace(ids.first, key);
+    for (const auto& [key, known] : d.keys) d.keys_by_age.emplace(known.ids.first, key);
+    note_freeable(j, max);
     link(j, d);
   }
 }
 
 void journal_table::collect(std::vector<write>& out) {
+  const detail freed;
+  const auto parts_of = [&](const std::string& name) -> const detail& {
+    const auto it = details_.find(name);
+    return it == details_.end() ? freed : it->second;
+  };
   changed_buckets_.drain([&](const std::pair<std::string, std::uint64_t>& key) {
     journal_bucket r{key.first, key.second, 0, 0, {}};
-    const auto& buckets = details_.find(key.first)->second.buckets;
+    const auto& buckets = parts_of(key.first).buckets;
     const auto it = buckets.find(key.second);
     if (it == buckets.end()) return void(out.emplace_back(erase{key_of(r)}));
     r.last = it->second.last;
@@ -245,16 +298,20 @@ void journal_table::collect(std::vector<write>& out) {
     out.emplace_back(put{std::move(r)});
   });
   changed_.drain([&](const std::string& name) {
-    out.emplace_back(put{journals_.find(name)->second});
+    const auto it = journals_.find(name);
+    if (it == journals_.end())
+      return void(out.emplace_back(erase{key_of(journal_record{name, 0, 0, 0, 0, 0, {}, {}})}));
+    out.emplace_back(put{it->second});
     write_block(out, name, details_.find(name)->second);
   });
   changed_keys_.drain([&](const std::pair<std::string, std::string>& key) {
     journal_key r{key.first, key.second, 0, 0};
-    const auto& keys = details_.find(key.first)->second.keys;
+    const auto& keys = parts_of(key.first).keys;
     const auto it = keys.find(key.second);
     if (it == keys.end()) return void(out.emplace_back(erase{key_of(r)}));
-    r.first = it->second.first;
-    r.last = it->second.last;
+    r.first = it->second.ids.first;
+    r.last = it->second.ids.last;
+    r.stored = it->second.stored;
     out.emplace_back(put{std::move(r)});
   });
 }
@@ -263,7 +320,7 @@ void journal_table::add_to(digest_builder& d) const {
   for (const auto& [name, j] : journals_) d.add(j);
   for (const auto& [name, parts] : details_) {
     for (const auto& [first, b] : parts.buckets) d.add(journal_bucket{name, first, b.last, b.count, b.newest});
-    for (const auto& [key, ids] : parts.keys) d.add(journal_key{name, key, ids.first, ids.last});
+    for (const auto& [key, k] : parts.keys) d.add(journal_key{name, key, k.ids.first, k.ids.last, k.stored});
   }
 }
 

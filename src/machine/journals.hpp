@@ -24,9 +24,15 @@ class journal_table {
 
   /// `last_id` is the counter that ids come from.
   answer append(turn&, journal_append&&, std::uint64_t& last_id);
-  /// Removes whole age classes up to the id, and of these only what is older than the journal keeps.
-  /// What was appended with that key is remembered.
+  /// Returns true if the journal remembers this idempotency key.
   bool knows(const std::string& journal, const std::string& key) const;
+  /// Returns journal_record::forgotten_key, also for a journal that does not exist.
+  log_index forgotten_key(const turn&, const std::string& journal) const;
+  /// Returns true if all of these journals exist or can be created.
+  bool has_room_for(const turn&, const std::set<std::string_view>& names) const;
+  /// Returns the refusal for a journal that cannot be created.
+  answer too_many(const turn&) const;
+  /// Removes whole age classes up to the id, and of these only what is older than the journal keeps.
   answer trim(turn&, const journal_trim&);
   answer retain(turn&, const journal_retention&);
   answer limit_messages(turn&, const journal_message_limit&);
@@ -40,7 +46,7 @@ class journal_table {
   void restore(const journal_bucket&);
   void restore(const journal_key&);
   /// After the last restore.
-  void restored();
+  void restored(const limits&);
   void collect(std::vector<write>&);
   std::size_t unsaved() const { return changed_.size() + changed_buckets_.size() + changed_keys_.size(); }
   void add_to(digest_builder&) const;
@@ -50,20 +56,26 @@ class journal_table {
     std::uint64_t last = 0, count = 0;
     wall_time newest;
   };
+  struct known_key {
+    id_range ids;
+    log_index stored;
+  };
   struct detail {
     std::map<std::uint64_t, age_class> buckets;  // by first id
-    std::map<std::string, id_range, std::less<>> keys;
+    std::map<std::string, known_key, std::less<>> keys;
     std::map<std::uint64_t, std::string_view> keys_by_age;  // first id -> key of `keys`; derived
     std::vector<journal_entry> block;                       // the newest entries, until the block is full or collected
     std::size_t block_bytes = 0;
   };
 
   journal_record* find_or_create(turn&, const std::string& name);
+  void note_freeable(const journal_record&, const limits&);
+  void free_one(turn&);
   void write_block(std::vector<write>&, const std::string& journal, detail&);
   void add_to_bucket(turn&, const journal_record&, detail&, std::uint64_t first, std::uint64_t last, wall_time lived);
   void limit_ages(const journal_record&, detail&, wall_time lived);
-  void remember_key(turn&, const std::string& journal, detail&, const std::string& key, id_range);
-  void forget_oldest_key(const std::string& journal, detail&);
+  void remember_key(turn&, journal_record&, detail&, const std::string& key, id_range);
+  void forget_oldest_key(journal_record&, detail&);
   void link(const journal_record&, const detail&);
   void unlink(const journal_record&, const detail&);
 
@@ -72,6 +84,7 @@ class journal_table {
   std::size_t buckets_ = 0;                             // the total over all journals; derived
   std::set<std::pair<wall_time, std::string_view>>
       by_expiry_;  // when the oldest age class becomes removable; derived, keys of journals_
+  std::set<std::pair<std::uint64_t, std::string_view>> freeable_;  // in the order of freeing; derived
   dirty_keys<std::string> changed_;
   dirty_keys<std::pair<std::string, std::uint64_t>> changed_buckets_;
   dirty_keys<std::pair<std::string, std::string>> changed_keys_;

@@ -106,8 +106,9 @@ struct step_kv {
   std::size_t parts() const { return conditions.size() + ops.size() + additions() + (delivery ? 1 : 0); }
   command_traits traits() const {
     const auto stores = [](const kv_op& op) { return op.what == kv_action::put || op.what == kv_action::add; };
-    return {.level = additions() != 0 || delivery ? level_with::cross_service_transactions : level_with::kv_steps,
-            .grows_data = additions() != 0 || std::any_of(ops.begin(), ops.end(), stores)};
+    auto level = additions() != 0 || delivery ? level_with::cross_service_transactions : level_with::kv_steps;
+    for (const auto& e : entries) level = std::max(level, level_of(e.item));
+    return {.level = level, .grows_data = additions() != 0 || std::any_of(ops.begin(), ops.end(), stores)};
   }
 };
 

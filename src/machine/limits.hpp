@@ -77,6 +77,9 @@ struct limits {
   /// A queue keeps this many finished entries, with this total size. Beyond that, it evicts the oldest.
   std::uint64_t finished_entries = 1'000'000, finished_bytes = 1u << 30;
   std::size_t entries_per_change = 1'000;
+  /// A queue remembers this many removed entries for this long, to tell which reads of its disk are still valid.
+  std::size_t remembered_removals = 16'384;
+  milliseconds removal_keep{10'000};
   /// A handler that timed out has this long to stop before its entry is retried regardless.
   milliseconds stop_grace{5'000};
   /// How long a retry waits for a worker that makes no progress.

@@ -229,8 +229,9 @@ applied machine::apply(log_index index, term_number term, command c) {
       return out;
     }
   }
-  turn t{index,          term,    globals_.last_stamp,  c.session, c.seq, max_, out.happened, data_,
-         globals_.level, lived(), globals_.grants_ahead};
+  turn t{index,          term,    globals_.last_stamp, c.session,
+         c.seq,          max_,    out.happened,        data_,
+         globals_.level, lived(), globals_.removed,    globals_.grants_ahead};
   t.is_measured = t.term == measured_term_;
   if (level_of(c.body) > globals_.level)
     out.result =
@@ -250,6 +251,7 @@ applied machine::apply(log_index index, term_number term, command c) {
 answer machine::execute(turn& t, command_body&& body) {
   const auto view = globals_.view, journal_id = globals_.last_journal_id, revision = globals_.revision,
              entry_id = globals_.last_entry_id;
+  const auto removed = globals_.removed;
   auto result =
       std::visit(overloaded{
                      [&](const add_member& c) {
@@ -303,14 +305,14 @@ answer machine::execute(turn& t, command_body&& body) {
                      [&](const assign_job& c) { return jobs_.assign(t, c, registry_); },
                      [&](const fire_job& c) { return jobs_.fire(t, c, registry_); },
                      [&](const finish_run& c) { return jobs_.finish(t, c); },
-                     [&](journal_append& c) { return append(t, std::move(c), globals_.last_journal_id); },
+                     [&](journal_append& c) { return append(t, std::move(c)); },
                      [&](const journal_trim& c) { return journals_.trim(t, c); },
                      [&](const journal_retention& c) { return journals_.retain(t, c); },
                      [&](change_kv& c) { return change(t, std::move(c)); },
                      [&](step_kv& c) { return step(t, std::move(c)); },
                      [&](const end_kv&) { return kv_.end(t, globals_.revision); },
                      [&](const journal_message_limit& c) { return journals_.limit_messages(t, c); },
-                     [&](queue_add& c) { return queues_.add(t, std::move(c), registry_, globals_.last_entry_id); },
+                     [&](queue_add& c) { return enqueue(t, std::move(c)); },
                      [&](queue_work& c) { return queues_.set_worker(t, c, worker_name(t.session), registry_); },
                      [&](listed_in<queue_commands> auto& c) { return queues_.apply(t, std::move(c), registry_); },
                      [&](const token_add& c) { return tokens_.add(t, c); },
@@ -319,7 +321,8 @@ answer machine::execute(turn& t, command_body&& body) {
                  },
                  body);
   globals_changed_ |= view != globals_.view || journal_id != globals_.last_journal_id ||
-                      revision != globals_.revision || entry_id != globals_.last_entry_id;
+                      revision != globals_.revision || entry_id != globals_.last_entry_id ||
+                      removed != globals_.removed;
   return result;
 }
 
@@ -327,6 +330,8 @@ answer machine::execute(turn& t, command_body&& body) {
 // same on every node.
 answer machine::raise(turn& t, const raise_level& c) {
   if (c.level <= globals_.level) return done(globals_.level);
+  if (globals_.level < level_with::safe_resends && c.level >= level_with::safe_resends)
+    globals_.keys_tracked_since = t.index;
   globals_.level = c.level;
   leap(c.leap);
   t.level = c.level;
@@ -437,10 +442,29 @@ answer machine::remove(turn& t, const remove_member& c) {
   return result;
 }
 
-answer machine::append(turn& t, journal_append&& c, std::uint64_t& last_id) {
-  if (!journals_.knows(c.journal, c.key))
+/// Checks a write whose key is not known. The refusal's value is 1, which marks it as final. An index that this log has
+/// not reached comes from another cluster.
+std::optional<answer> machine::refuse_resend(const turn& t, log_index resent_after, log_index forgotten_key) const {
+  if (!resent_after || max_.bug == planted_bug::blind_resend) return std::nullopt;
+  if (std::max(forgotten_key, globals_.keys_tracked_since) <= resent_after && resent_after < t.index)
+    return std::nullopt;
+  return answer{errc::indeterminate, 1, 0,
+                "the write was not applied again, because the cluster may have forgotten its idempotency key: check "
+                "whether the first attempt took effect"};
+}
+
+answer machine::append(turn& t, journal_append&& c) {
+  if (!journals_.knows(c.journal, c.key)) {
+    if (auto no = refuse_resend(t, c.resent_after, journals_.forgotten_key(t, c.journal))) return *no;
     if (auto no = forbids(c.guard)) return *no;
-  return journals_.append(t, std::move(c), last_id);
+  }
+  return journals_.append(t, std::move(c), globals_.last_journal_id);
+}
+
+answer machine::enqueue(turn& t, queue_add&& c) {
+  if (const auto forgotten = c.resent_after ? queues_.forgotten_key(t, c) : std::nullopt)
+    if (auto no = refuse_resend(t, c.resent_after, *forgotten)) return *no;
+  return queues_.add(t, std::move(c), registry_, globals_.last_entry_id);
 }
 
 answer machine::change(turn& t, change_kv&& c) {
@@ -511,6 +535,7 @@ void machine::restore(const std::vector<record>& records, const std::function<vo
                    [&](const queue_record& q) { queues_.restore(q); },
                    [&](const queue_group& g) { queues_.restore(g); },
                    [&](const queue_key& k) { queues_.restore(k); },
+                   [&](const queue_removal& x) { queues_.restore(x); },
                    [&](const filed_card& c) { queues_.restore(c); },
                    [&](const token_record& x) { tokens_.restore(x); },
                    [&](const client_record& c) { clients_.restore(c); },
@@ -526,7 +551,7 @@ void machine::restore(const std::vector<record>& records, const std::function<vo
   for (const auto& r : records) add(r);
   if (more) more(add);
   jobs_.restored(registry_);
-  journals_.restored();
+  journals_.restored(max_);
   queues_.restored(max_);
   for (const auto& owners : {locks_.owners(), kv_.owners()})
     for (const auto owner : owners)

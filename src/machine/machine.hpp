@@ -142,7 +142,9 @@ class machine {
   bool owns(session_epoch) const;
   answer activity(turn&, const set_activity&);
   answer cancel(turn&, const lock_cancel&);
-  answer append(turn&, journal_append&&, std::uint64_t& last_id);
+  std::optional<answer> refuse_resend(const turn&, log_index resent_after, log_index forgotten_key) const;
+  answer append(turn&, journal_append&&);
+  answer enqueue(turn&, queue_add&&);
   answer change(turn&, change_kv&&);
   std::string worker_name(session_epoch) const;
   std::optional<answer> forbids(const std::optional<lock_guard>&);
@@ -152,7 +154,7 @@ class machine {
 
   // transactions.cpp defines these.
   answer step(turn&, step_kv&&);
-  std::optional<answer> no_room_for(const std::vector<command_body>& appends) const;
+  std::optional<answer> no_room_for(const turn&, const std::vector<command_body>& appends) const;
 
   // client_commands.cpp defines these.
   answer execute_for_client(turn&, command_body&&);

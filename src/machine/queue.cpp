@@ -35,6 +35,7 @@ milliseconds pause_after(const queue_options& o, std::uint64_t id, std::uint32_t
 
 queue::queue(const turn& t, std::string name) {
   lanes_.record.name = std::move(name);
+  lanes_.record.forgotten_key = t.removed.forgotten_key;
   lanes_.begin(t);
 }
 
@@ -54,10 +55,15 @@ void queue::add(turn& t, std::uint64_t id, queue_item&& item) {
   ++r.entries;
   ++r.totals.added;
   r.bytes += c.size;
-  texts_.emplace_hint(texts_.end(), id,
-                      std::make_shared<const entry_text>(entry_text{
-                          r.name, id, t.stamp, std::move(item.type), std::move(item.message), std::move(item.key),
-                          item.delay, item.expires, std::move(item.traceparent), item.binary}));
+  texts_.emplace_hint(
+      texts_.end(), id,
+      std::make_shared<const entry_text>(
+          entry_text{r.name, id, t.stamp, std::move(item.type), std::move(item.message), std::move(item.key),
+                     item.delay, item.expires, std::move(item.traceparent), item.binary, std::move(item.tracestate)}));
+  if (item.not_before > t.stamp && t.max.bug == planted_bug::paused_schedule)
+    item.delay = item.not_before - elapsed_at(t.stamp, {});
+  else if (item.not_before > t.stamp)
+    return lanes_.schedule(t, std::move(c), item.not_before);
   if (item.delay == milliseconds(0)) return lanes_.arrive(t, std::move(c));
   c.due = elapsed_at(t.lived, item.delay);
   lanes_.postpone(t, std::move(c));
@@ -73,6 +79,7 @@ void queue::give_places(session_epoch session, std::uint32_t places, std::string
 }
 
 bool queue::load(turn& t, queue_load&& c) {
+  if (t.max.bug != planted_bug::stale_load) lanes_.cut_at_removed(c);
   return c.lane.place == entry_place::finished ? evict_finished(t, c) : lanes_.load(t, std::move(c));
 }
 
@@ -144,7 +151,7 @@ void queue::end_delivery(turn& t, const entry_card& c, entry_end&& e, std::strin
 }
 
 void queue::detach(const turn& t, const entry_card& c) {
-  const detached_delivery d{c.session, c.id, c.details.fate == entry_fate::timed_out, t.index};
+  const detached_delivery d{c.session, c.id, c.details.fate != entry_fate::none, t.index};
   if (lanes_.record.detached.try_emplace(c.fence, d).second) deliveries_.add(c.fence, d);
 }
 
@@ -194,6 +201,7 @@ void queue::put_aside(turn& t, entry_card c) {
   c.session = {};
   c.details.failed_by.clear();
   if (t.level >= level_with::queue_control) c.details.decided = t.lived;
+  c.details.decided_stamp = stamp_of_event(t);
   t.happened.emplace_back(entry_put_aside{record().name, c.id, c.error});
   lanes_.put_aside(t, std::move(c));
 }
@@ -210,6 +218,8 @@ void queue::finish(turn& t, entry_card c, entry_fate fate) {
   c.session = {};
   c.details.fate = fate;
   c.details.decided = t.lived;
+  c.details.decided_stamp = stamp_of_event(t);
+  if (c.due_stamp == wall_time()) fix_due(t, c);
   t.happened.emplace_back(entry_finished{c.id});
   lanes_.keep_finished(t, std::move(c));
 }
@@ -269,10 +279,11 @@ void queue::erase_rows(turn& t) {
   const auto& cards = lanes_.in_memory();
   if (record().totals.added <= small_queue_entries && record().entries == cards.size() &&
       record().finished.count == 0) {
+    lanes_.forget_removals(wall_time::max(), 0);
     while (!cards.empty()) forget(t, lanes_.extract(cards.begin()->first));
     lanes_.collect(t.data);
   } else {
-    for (const char letter : {'L', 'P', 'T', 'p', 't'}) {
+    for (const char letter : {'L', 'P', 'T', 'p', 'r', 't'}) {
       auto [from, to] = queue_keys(letter, record().name);
       t.data.emplace_back(erase_range{std::move(from), std::move(to)});
     }

@@ -23,6 +23,11 @@ milliseconds pause_after(const queue_options&, std::uint64_t id, std::uint32_t a
 /// Stamps are rounded down, so a duration that begins at one has certainly passed a millisecond later.
 constexpr wall_time elapsed_at(wall_time begin, milliseconds span) { return begin + span + milliseconds(1); }
 
+/// Returns the stamp to record for an event of an entry.
+inline wall_time stamp_of_event(const turn& t) {
+  return t.level >= level_with::absolute_entry_times && t.max.bug != planted_bug::moving_past ? t.stamp : wall_time();
+}
+
 inline bool needs_particular_worker(const entry_card& c) { return c.losses != 0 || !c.details.failed_by.empty(); }
 
 class queue {
@@ -32,6 +37,7 @@ class queue {
   queue(const turn&, std::string name);
 
   void set(const turn&, const queue_options&);
+  void set_forgotten_key(log_index stored) { lanes_.record.forgotten_key = stored; }
   /// Erases the stored rows of a queue that is being dropped.
   void erase_rows(turn&);
   void add(turn&, std::uint64_t id, queue_item&&);
@@ -55,7 +61,7 @@ class queue {
   answer change(turn&, queue_change&);
   void enforce_timeouts(turn&);
   /// Returns the time at which the queue needs a queue_tick.
-  std::optional<wall_time> next_tick() const;
+  std::optional<wall_time> next_tick(const limits&) const;
   /// Returns the time at which the leader should load the oldest finished entries, so that they are erased.
   std::optional<wall_time> next_eviction(const limits&) const;
   bool has_too_many_finished(const limits&, std::uint64_t percent = 100) const;

@@ -39,18 +39,20 @@ answer queue::order(turn& t, const queue_order& o) {
   }
   if (o.card && (retry ? o.card->place != entry_place::aside : o.card->place == entry_place::finished))
     return came_to(order_outcome::nothing);
-  if (!o.card || !lanes_.is_still_filed(*o.card, o.seen) || !lanes_.extract_filed(t, *o.card))
+  if (!o.card || !lanes_.is_still_filed(*o.card, lanes_.removals_since(o.seen)) || !lanes_.extract_filed(t, *o.card))
     return came_to(order_outcome::moved);
   act_on(t, *o.card, retry ? entry_action::retry : entry_action::purge);
   return came_to(order_outcome::done);
 }
 
-// All targets are checked first, because removing one card invalidates the read of the others.
+// All targets are checked first, because below level 6 removing one card invalidates the read of the others.
 answer queue::change(turn& t, queue_change& c) {
   std::uint64_t moved = 0;
+  const auto since_read =
+      t.max.bug == planted_bug::stale_change ? later_removals{c.seen} : lanes_.removals_since(c.seen);
   std::erase_if(c.targets, [&](const entry_target& target) {
     const auto* card = lanes_.find(target.id);
-    if (card == nullptr && target.card && lanes_.is_still_filed(*target.card, c.seen)) card = &*target.card;
+    if (card == nullptr && target.card && lanes_.is_still_filed(*target.card, since_read)) card = &*target.card;
     if (card == nullptr && moved == 0) moved = target.id;
     if (card == nullptr) return true;
     if (moved != 0 && (c.action == entry_action::retry || card->place == entry_place::taken)) return true;
@@ -97,6 +99,9 @@ const entry_card& queue::set_fate(const turn& t, std::uint64_t id, entry_fate fa
   deliveries_.remove(c, deadline_of(c, t.max));
   c.details.fate = fate;
   c.details.decided = t.lived;
+  c.details.decided_stamp = stamp_of_event(t);
+  c.details.keeps_timeout = fate == entry_fate::cancelled && t.level >= level_with::cancelled_timeouts &&
+                            t.max.bug != planted_bug::endless_cancel;
   deliveries_.add(c, deadline_of(c, t.max));
   return c;
 }
@@ -115,8 +120,12 @@ milliseconds queue::timeout_of(const entry_card& c) const {
 
 std::optional<wall_time> queue::deadline_of(const entry_card& c, const limits& max) const {
   if (c.details.fate == entry_fate::timed_out) return elapsed_at(c.details.decided, max.stop_grace);
-  if (c.details.fate != entry_fate::none || timeout_of(c).count() == 0) return std::nullopt;
-  return elapsed_at(c.details.started, timeout_of(c));
+  if (timeout_of(c).count() == 0) return std::nullopt;
+  const auto timeout = elapsed_at(c.details.started, timeout_of(c));
+  if (c.details.fate == entry_fate::none) return timeout;
+  // The handler of a cancelled entry has already been asked to stop, so only the end of its grace period remains.
+  if (!c.details.keeps_timeout) return std::nullopt;
+  return elapsed_at(std::max(timeout, c.details.decided), max.stop_grace);
 }
 
 void queue::enforce_timeouts(turn& t) {
@@ -124,7 +133,7 @@ void queue::enforce_timeouts(turn& t) {
   for (std::size_t n = 0; n < t.max.entries_per_change && !deadlines.empty() && deadlines.begin()->first <= t.lived;
        ++n) {
     auto& c = lanes_.change(deadlines.begin()->second);
-    if (c.details.fate == entry_fate::timed_out) {
+    if (c.details.fate != entry_fate::none) {
       detach(t, c);
       end_delivery(t, c, {});
     } else {
@@ -135,10 +144,12 @@ void queue::enforce_timeouts(turn& t) {
   }
 }
 
-std::optional<wall_time> queue::next_tick() const {
-  const auto& deadlines = deliveries_.deadlines();
-  if (deadlines.empty()) return resume_at_;
-  return std::min(deadlines.begin()->first, resume_at_.value_or(wall_time::max()));
+std::optional<wall_time> queue::next_tick(const limits& max) const {
+  auto next = resume_at_;
+  const auto consider = [&](wall_time at) { next = std::min(next.value_or(at), at); };
+  if (const auto& deadlines = deliveries_.deadlines(); !deadlines.empty()) consider(deadlines.begin()->first);
+  if (const auto last = lanes_.last_removal()) consider(elapsed_at(*last, max.removal_keep));
+  return next;
 }
 
 // ---- finished entries ----------------------------------------------------------------------------------------------

@@ -128,6 +128,7 @@ void count_delivery(queue_record& r, wall_time lived) {
 
 void queue::serve(turn& t, const registry& who) {
   resume_at_.reset();
+  lanes_.forget_removals(t.lived - t.max.removal_keep, t.max.remembered_removals);
   worker_choice choice(t, who, *this);
   line_skips skipped{};
   for (std::size_t skips = 0; skips < max_skips;) {
@@ -172,6 +173,7 @@ void queue::deliver(turn& t, std::uint64_t id, session_epoch session) {
   c.fence = worker.served = lanes_.tick(t);
   if (t.level >= level_with::queue_control) {
     c.details.started = worker.served_at = t.lived;
+    c.details.started_stamp = stamp_of_event(t);
     c.details.worker = worker.name;
     c.details.progress.clear();
   }

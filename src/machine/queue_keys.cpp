@@ -1,5 +1,7 @@
 #include "machine/queue_keys.hpp"
 
+#include <algorithm>
+
 namespace coterie::machine {
 namespace {
 
@@ -17,7 +19,14 @@ std::uint64_t queue_key_table::find(const std::string& queue, const std::string&
   const auto q = queues_.find(queue);
   if (q == queues_.end()) return 0;
   const auto it = q->second.by_key.find(key);
-  return it != q->second.by_key.end() && lived <= it->second.first + q->second.shift ? it->second.second : 0;
+  return it != q->second.by_key.end() && lived <= it->second.when.first + q->second.shift ? it->second.when.second : 0;
+}
+
+log_index queue_key_table::stored_at(const std::string& queue, const std::string& key) const {
+  const auto q = queues_.find(queue);
+  if (q == queues_.end()) return {};
+  const auto it = q->second.by_key.find(key);
+  return it == q->second.by_key.end() ? log_index() : it->second.stored;
 }
 
 queue_key_table::head queue_key_table::head_of(const key_sets::value_type& q) {
@@ -25,7 +34,7 @@ queue_key_table::head queue_key_table::head_of(const key_sets::value_type& q) {
   return {until + q.second.shift, id, q.first};
 }
 
-void queue_key_table::insert(key_sets::iterator q, const std::string& key, expiry when) {
+void queue_key_table::insert(key_sets::iterator q, const std::string& key, expiry when, log_index stored) {
   auto& order = q->second.by_expiry;
   const auto [it, is_new] = q->second.by_key.try_emplace(key);
   const bool moves_head = !is_new || order.empty() || when < order.begin()->first;
@@ -33,8 +42,8 @@ void queue_key_table::insert(key_sets::iterator q, const std::string& key, expir
   if (is_new)
     ++size_;
   else
-    order.erase(it->second);
-  it->second = when;
+    order.erase(it->second.when);
+  it->second = {when, stored};
   order.emplace_hint(order.end(), when, it);
   if (moves_head) heads_.insert(head_of(*q));
 }
@@ -54,14 +63,14 @@ void queue_key_table::remove(key_sets::iterator q, expiry when) {
 void queue_key_table::restore(const queue_key& k) {
   const auto q = queues_.try_emplace(k.queue).first;
   // An entry has one key, so a second one was not written by this machine.
-  if (!q->second.by_expiry.contains({k.until, k.id})) insert(q, k.key, {k.until, k.id});
+  if (!q->second.by_expiry.contains({k.until, k.id})) insert(q, k.key, {k.until, k.id}, k.stored);
 }
 
-void queue_key_table::remember(const queue_record& r, const std::string& key, std::uint64_t id, wall_time lived) {
+void queue_key_table::remember(const turn& t, const queue_record& r, const std::string& key, std::uint64_t id) {
   release_dropped(1);
   const auto [q, is_new] = queues_.try_emplace(r.name);
   if (is_new) q->second.shift = r.key_shift;
-  insert(q, key, {lived + r.options.key_window - r.key_shift, id});
+  insert(q, key, {t.lived + r.options.key_window - r.key_shift, id}, t.key_index());
   changed_.mark(name(r.name, key));
 }
 
@@ -73,13 +82,18 @@ void queue_key_table::set_shift(const queue_record& r) {
   heads_.insert(head_of(*q));
 }
 
-void queue_key_table::forget(wall_time lived) {
+std::map<std::string, log_index> queue_key_table::forget(wall_time lived) {
+  std::map<std::string, log_index> newest;
   release_dropped(dropped_at_once);
   for (std::size_t i = 0; i < forgotten_at_once && !heads_.empty(); ++i) {
-    if (std::get<wall_time>(*heads_.begin()) >= lived) return;
+    if (std::get<wall_time>(*heads_.begin()) >= lived) break;
     const auto q = queues_.find(std::get<std::string>(*heads_.begin()));
-    remove(q, q->second.by_expiry.begin()->first);
+    const auto key = q->second.by_expiry.begin()->second->second;
+    auto& highest = newest[q->first];
+    highest = std::max(highest, key.stored);
+    remove(q, key.when);
   }
+  return newest;
 }
 
 bool queue_key_table::release(const std::string& queue, const std::string& key) {
@@ -87,7 +101,7 @@ bool queue_key_table::release(const std::string& queue, const std::string& key) 
   if (q == queues_.end()) return false;
   const auto it = q->second.by_key.find(key);
   if (it == q->second.by_key.end()) return false;
-  remove(q, it->second);
+  remove(q, it->second.when);
   return true;
 }
 
@@ -105,7 +119,7 @@ bool queue_key_table::drop_some(const std::string& queue) {
   for (std::size_t i = 0; i < dropped_at_once; ++i) {
     const auto q = queues_.find(queue);
     if (q == queues_.end()) break;
-    remove(q, q->second.by_key.begin()->second);
+    remove(q, q->second.by_key.begin()->second.when);
   }
   return !queues_.contains(queue);
 }
@@ -134,14 +148,15 @@ void queue_key_table::collect(std::vector<write>& out) {
   changed_.drain([&](const name& n) {
     if (const auto q = queues_.find(n.first); q != queues_.end())
       if (const auto it = q->second.by_key.find(n.second); it != q->second.by_key.end())
-        return void(out.emplace_back(put{queue_key{n.first, n.second, it->second.second, it->second.first}}));
+        return void(out.emplace_back(
+            put{queue_key{n.first, n.second, it->second.when.second, it->second.when.first, it->second.stored}}));
     out.emplace_back(erase{key_of(queue_key{n.first, n.second})});
   });
 }
 
 void queue_key_table::add_to(digest_builder& d) const {
   for (const auto& [queue_name, keys] : queues_)
-    for (const auto& [key, when] : keys.by_key) d.add(queue_key{queue_name, key, when.second, when.first});
+    for (const auto& [key, k] : keys.by_key) d.add(queue_key{queue_name, key, k.when.second, k.when.first, k.stored});
 }
 
 }  // namespace coterie::machine

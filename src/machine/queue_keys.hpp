@@ -24,11 +24,13 @@ class queue_key_table {
   std::size_t size(const std::string& queue) const;
   /// Returns the entry that has the key at that time, or 0.
   std::uint64_t find(const std::string& queue, const std::string& key, wall_time lived) const;
-  void remember(const queue_record&, const std::string& key, std::uint64_t id, wall_time lived);
+  /// Returns the index at which a key was stored, even if it has expired, or 0.
+  log_index stored_at(const std::string& queue, const std::string& key) const;
+  void remember(const turn&, const queue_record&, const std::string& key, std::uint64_t id);
   /// Adopts the queue's key_shift. Must be called when that changes, and after the last restore().
   void set_shift(const queue_record&);
-  /// Removes a limited number of expired keys.
-  void forget(wall_time lived);
+  /// Removes a limited number of expired keys. Returns the highest stored_at() among them for each queue.
+  std::map<std::string, log_index> forget(wall_time lived);
   /// Removes a key, and returns whether it was there.
   bool release(const std::string& queue, const std::string& key);
   /// Removes the key of a single add, or the keys KEY/0, KEY/1... of a batch.
@@ -48,16 +50,20 @@ class queue_key_table {
  private:
   using name = std::pair<std::string, std::string>;    // queue and key
   using expiry = std::pair<wall_time, std::uint64_t>;  // the stored time, and the entry
+  struct known_key {
+    expiry when;
+    log_index stored;
+  };
   struct key_set {
-    std::map<std::string, expiry> by_key;
-    std::map<expiry, std::map<std::string, expiry>::iterator> by_expiry;
+    std::map<std::string, known_key> by_key;
+    std::map<expiry, std::map<std::string, known_key>::iterator> by_expiry;
     milliseconds shift{0};
   };
   using key_sets = std::map<std::string, key_set>;
   using head = std::tuple<wall_time, std::uint64_t, std::string>;  // the shifted time, the entry, and the queue
 
   static head head_of(const key_sets::value_type&);
-  void insert(key_sets::iterator, const std::string& key, expiry);
+  void insert(key_sets::iterator, const std::string& key, expiry, log_index stored);
   void remove(key_sets::iterator, expiry);
   void release_dropped(std::size_t count);
 

@@ -14,6 +14,10 @@ void note_blocked_due(const turn& t, lane_record& lane, const entry_card& c) {
 
 }  // namespace
 
+void fix_due(const turn& t, entry_card& c) {
+  if (t.level >= level_with::absolute_entry_times) c.due_stamp = c.due + t.leapt();
+}
+
 std::uint64_t queue_lanes::tick(const turn& t) {
   record.clock = std::max(record.clock + 1, fence_of(t.grant()));
   return record.clock;
@@ -41,6 +45,7 @@ bool queue_lanes::may_begin(const entry_card& c, const limits& max) const {
 void queue_lanes::arrive(turn& t, entry_card c) {
   c.place = entry_place::line;
   c.order = 0;
+  fix_due(t, c);
   if (is_head(c)) return keep(std::move(c));
   if (record.lines[c.priority].count == 0 && lines_[c.priority].size() < t.max.line_cards && may_begin(c, t.max))
     return admit(t, std::move(c));
@@ -69,8 +74,20 @@ void queue_lanes::admit(turn& t, entry_card c) {
 void queue_lanes::postpone(turn& t, entry_card c) {
   c.place = entry_place::later;
   c.order = order_of_time(c.due);
+  c.due_stamp = {};
   record.later_grown = tick(t);
   record.later_lowest = std::min(record.later_lowest, c.order);
+  file(t, std::move(c));
+}
+
+void queue_lanes::schedule(turn& t, entry_card c, wall_time not_before) {
+  if (record.scheduled_grown == 0) record.scheduled = new_lane();  // the queue may be older than level 6
+  c.place = entry_place::scheduled;
+  c.order = order_of_time(not_before);
+  c.due = not_before - t.leapt();
+  c.due_stamp = not_before;
+  record.scheduled_grown = tick(t);
+  record.scheduled_lowest = std::min(record.scheduled_lowest, c.order);
   file(t, std::move(c));
 }
 
@@ -104,6 +121,7 @@ void queue_lanes::link(const entry_card& c) {
 const lane_record* queue_lanes::find_lane(const lane_name& name) const {
   if (name.place == entry_place::line) return &record.lines[name.priority];
   if (name.place == entry_place::later) return &record.later;
+  if (name.place == entry_place::scheduled) return &record.scheduled;
   if (name.place == entry_place::aside) return &record.aside;
   if (name.place == entry_place::finished) return &record.finished;
   const auto g = name.place == entry_place::behind ? groups_.find(name.group) : groups_.end();
@@ -199,17 +217,62 @@ void queue_lanes::unfile_loaded(turn& t, lane_record& lane, const entry_card& c)
   lane.loaded = std::max(lane.loaded, c.order + 1);
 }
 
+later_removals queue_lanes::removals_since(std::uint64_t seen) const {
+  if (seen < record.forgotten_removal) return {seen, false};
+  later_removals out{seen};
+  for (auto it = removals_.upper_bound(seen); it != removals_.end(); ++it)
+    out.ids.insert(out.ids.end(), it->second.ids.begin(), it->second.ids.end());
+  std::ranges::sort(out.ids);
+  return out;
+}
+
+void queue_lanes::note_removal(turn& t, std::uint64_t id) {
+  if (t.removal == 0) {
+    t.removal = tick(t);
+    removals_.emplace(t.removal, queue_removal{record.name, t.removal, t.lived});
+    changed_removals_.added(t.removal);
+  }
+  removals_.at(t.removal).ids.push_back(id);
+  ++removed_ids_;
+}
+
+void queue_lanes::forget_removals(wall_time before, std::size_t max_ids) {
+  while (!removals_.empty() && (removals_.begin()->second.time < before || removed_ids_ > max_ids)) {
+    const auto oldest = removals_.extract(removals_.begin());
+    record.forgotten_removal = oldest.key();
+    removed_ids_ -= oldest.mapped().ids.size();
+    changed_removals_.removed(oldest.key());
+  }
+}
+
+std::optional<wall_time> queue_lanes::last_removal() const {
+  return removals_.empty() ? std::nullopt : std::optional(removals_.rbegin()->second.time);
+}
+
+// The card cannot be skipped, because it may have returned to the lane before the leader read it.
+void queue_lanes::cut_at_removed(queue_load& load) const {
+  const auto removals = removals_since(load.seen);
+  const auto first = std::ranges::find_if(load.cards, [&](const entry_card& c) { return removals.may_include(c.id); });
+  if (first == load.cards.end()) return;
+  load.next = first->order;
+  load.cards.erase(first, load.cards.end());
+}
+
 // A busy lane is loaded all the time. That concerns only the cards at its front.
-bool queue_lanes::is_still_filed(const entry_card& c, std::uint64_t seen) const {
+bool queue_lanes::is_still_filed(const entry_card& c, const later_removals& since) const {
   const auto* lane = find_lane(lane_of(c));
-  return lane != nullptr && lane->removed <= seen && (lane->shrunk <= seen || c.order >= lane->loaded);
+  return lane != nullptr && lane->removed <= since.seen && !since.may_include(c.id) &&
+         (lane->shrunk <= since.seen || c.order >= lane->loaded);
 }
 
 bool queue_lanes::extract_filed(turn& t, const entry_card& c) {
   auto* lane = change_lane(lane_of(c));
   if (lane == nullptr || lane->count == 0) return false;
   unfile(t, *lane, c);
-  lane->shrunk = lane->removed = tick(t);
+  if (t.level >= level_with::exact_removals)
+    note_removal(t, c.id);
+  else
+    lane->shrunk = lane->removed = tick(t);
   lane->blocked = false;
   if (c.place == entry_place::behind)
     if (const auto g = groups_.find(c.group); g->second.head == 0) on_headless(g);
@@ -235,7 +298,7 @@ bool queue_lanes::load(turn& t, queue_load&& c) {
   else if (c.lane.place == entry_place::behind)
     load_group(t, groups_.find(c.lane.group), std::move(c.cards));
   else
-    load_later(t, std::move(c));
+    load_delayed(t, *lane, std::move(c));
   return true;
 }
 
@@ -267,18 +330,20 @@ void queue_lanes::load_group(turn& t, groups::iterator it, std::vector<entry_car
 }
 
 // Cards become later in any order. Those that did since the leader read may stand before what it saw next.
-void queue_lanes::load_later(turn& t, queue_load&& c) {
-  auto next = record.later_grown > c.seen ? std::min(c.next, record.later_lowest) : c.next;
-  record.later_lowest = ~0ull;
+void queue_lanes::load_delayed(turn& t, lane_record& lane, queue_load&& c) {
+  const bool is_scheduled = c.lane.place == entry_place::scheduled;
+  const auto lowest = std::exchange(is_scheduled ? record.scheduled_lowest : record.later_lowest, ~0ull);
+  auto next = (is_scheduled ? record.scheduled_grown : record.later_grown) > c.seen ? std::min(c.next, lowest) : c.next;
   for (auto& card : c.cards) {
+    if (is_scheduled) card.due = card.due_stamp - t.leapt();
     if (card.due > t.lived) {
       next = std::min(next, card.order);
       break;
     }
-    unfile_loaded(t, record.later, card);
+    unfile_loaded(t, lane, card);
     arrive(t, std::move(card));
   }
-  record.later.from = next;
+  lane.from = next;
 }
 
 bool queue_lanes::is_short(std::size_t priority, const limits& max) const {
@@ -344,6 +409,10 @@ std::optional<blocked_group> queue_lanes::longest_blocked() const {
 
 void queue_lanes::restore(const queue_group& r) { groups_[r.name] = {r.head, r.behind}; }
 
+void queue_lanes::restore(const queue_removal& r) {
+  if (removals_.emplace(r.clock, r).second) removed_ids_ += r.ids.size();
+}
+
 void queue_lanes::restored() {
   for (const auto& [id, c] : cards_) link(c);
   for (const auto& [name, g] : groups_)
@@ -356,6 +425,10 @@ void queue_lanes::collect(std::vector<write>& out) {
     if (it == groups_.end()) return void(out.emplace_back(erase{key_of(queue_group{record.name, name})}));
     out.emplace_back(put{queue_group{record.name, name, it->second.head, it->second.behind}});
   });
+  changed_removals_.drain([&](std::uint64_t clock) {
+    if (const auto it = removals_.find(clock); it != removals_.end()) return void(out.emplace_back(put{it->second}));
+    out.emplace_back(erase{key_of(queue_removal{record.name, clock})});
+  });
   changed_cards_.drain([&](std::uint64_t id) {
     const auto* c = find(id);
     if (c != nullptr) return void(out.emplace_back(put{filed_card{record.name, filing::in_memory, *c}}));
@@ -367,6 +440,7 @@ void queue_lanes::add_to(digest_builder& d) const {
   d.add(record);
   for (const auto& [name, g] : groups_) d.add(queue_group{record.name, name, g.head, g.behind});
   for (const auto& [id, c] : cards_) d.add(c);
+  for (const auto& [clock, removal] : removals_) d.add(removal);
 }
 
 }  // namespace coterie::machine

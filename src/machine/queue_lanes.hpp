@@ -3,6 +3,7 @@
 // keys.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <map>
@@ -36,6 +37,18 @@ struct blocked_group {
   wall_time since{};
 };
 
+/// The entries that were removed from the disk since the queue's clock stood at `seen`.
+struct later_removals {
+  std::uint64_t seen = 0;
+  bool are_known = true;             ///< It is false if the queue has forgotten some of them.
+  std::vector<std::uint64_t> ids{};  ///< They are sorted.
+
+  bool may_include(std::uint64_t id) const { return !are_known || std::binary_search(ids.begin(), ids.end(), id); }
+};
+
+/// Records the stamp that corresponds to the card's `due` now, so that later outages do not move it.
+void fix_due(const turn&, entry_card&);
+
 class queue_lanes {
  public:
   /// The lanes change its clock and its lane records, and nothing else of it.
@@ -50,6 +63,8 @@ class queue_lanes {
   void arrive(turn&, entry_card);
   /// It waits until `due`, and its group with it if it is the head.
   void postpone(turn&, entry_card);
+  /// Makes a new entry wait until the stamp `not_before`.
+  void schedule(turn&, entry_card, wall_time not_before);
   void put_aside(turn&, entry_card);
   void keep_finished(turn&, entry_card);
   /// The entry is over, or aside: if it was the head of its group, the next one is.
@@ -65,10 +80,18 @@ class queue_lanes {
   entry_card& give_back(std::uint64_t id);
   /// Takes a card out of memory.
   entry_card extract(std::uint64_t id);
-  /// Returns false if a card that was read from disk at the clock value `seen` may have left its lane since.
-  bool is_still_filed(const entry_card&, std::uint64_t seen) const;
-  /// Takes such a card from the disk, which invalidates all earlier reads of its lane. Fails if the lane is empty.
+  later_removals removals_since(std::uint64_t seen) const;
+  /// Returns false if a card that was read from disk before these removals may have left its lane since.
+  bool is_still_filed(const entry_card&, const later_removals&) const;
+  /// Takes such a card from the disk, which invalidates earlier reads of it (below level 6, of its whole lane). Fails
+  /// if the lane is empty.
   bool extract_filed(turn&, const entry_card&);
+  /// Shortens a load so that it ends before the first card that may have been removed since it was read.
+  void cut_at_removed(queue_load&) const;
+  /// Forgets the removals from before that time, and the oldest ones beyond `max_ids` entries.
+  void forget_removals(wall_time before, std::size_t max_ids);
+  /// Returns the time of the newest removal that is remembered.
+  std::optional<wall_time> last_removal() const;
   /// Takes the first finished card from the disk. Like a load, this invalidates only reads of the lane's front.
   void evict(turn&, const entry_card&);
   /// False when it is void.
@@ -88,11 +111,12 @@ class queue_lanes {
 
   void restore(const entry_card& c) { cards_.insert_or_assign(c.id, c); }
   void restore(const queue_group&);
+  void restore(const queue_removal&);
   /// After the last restore.
   void restored();
-  /// Cards and groups.
+  /// Collects cards, groups and removals.
   void collect(std::vector<write>&);
-  std::size_t unsaved() const { return changed_cards_.size() + changed_groups_.size(); }
+  std::size_t unsaved() const { return changed_cards_.size() + changed_groups_.size() + changed_removals_.size(); }
   void add_to(digest_builder&) const;
 
  private:
@@ -111,6 +135,7 @@ class queue_lanes {
   void keep(entry_card);
   void link(const entry_card&);
   void file(turn&, entry_card);
+  void note_removal(turn&, std::uint64_t id);
   void unfile(turn&, lane_record&, const entry_card&);
   void unfile_loaded(turn&, lane_record&, const entry_card&);
   const lane_record* find_lane(const lane_name&) const;
@@ -118,15 +143,17 @@ class queue_lanes {
   void on_headless(groups::iterator);
   void load_line(turn&, lane_record&, std::vector<entry_card>&&);
   void load_group(turn&, groups::iterator, std::vector<entry_card>&&);
-  void load_later(turn&, queue_load&&);
+  void load_delayed(turn&, lane_record&, queue_load&&);
 
   std::map<std::uint64_t, entry_card> cards_;
   groups groups_;
+  std::map<std::uint64_t, queue_removal> removals_;  // by clock
   // Derived.
+  std::size_t removed_ids_ = 0;
   std::array<std::set<std::pair<wall_time, std::uint64_t>>, priorities> lines_;  // since when due, and id
   std::set<std::pair<std::uint64_t, std::string>> headless_;  // groups that wait for a load, by lane_record::from
   std::size_t behind_ = 0;                                    // cards in memory behind a head
-  passing_keys<std::uint64_t> changed_cards_;
+  passing_keys<std::uint64_t> changed_cards_, changed_removals_;
   passing_keys<std::string> changed_groups_;
 };
 

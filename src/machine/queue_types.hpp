@@ -1,5 +1,6 @@
-// Queues as plain data: commands and records (docs/services/queues.md, docs/internals/decisions/0022). All times but
-// `created` go by turn::lived. Knows nothing of how they are applied, or of how bytes look.
+// Queues as plain data: commands and records (docs/services/queues.md, docs/internals/decisions/0022). Times go by
+// turn::lived, except for `created`, `not_before` and those named `..._stamp`, which go by turn::stamp. This file must
+// not depend on how commands are applied or encoded.
 #pragma once
 
 #include <algorithm>
@@ -49,11 +50,13 @@ struct queue_item {
   milliseconds delay{0}, expires{0};  ///< from when it is added; it never expires with 0
   milliseconds handler_timeout{0};    ///< If it is not 0, it overrides the queue's.
   std::string traceparent{};
-  bool binary = false;  ///< The message need not be UTF-8.
+  bool binary = false;     ///< The message need not be UTF-8.
+  wall_time not_before{};  ///< If it is not 0, it takes the place of `delay`.
+  std::string tracestate{};
 };
 /// What counts for queue_options::most_bytes.
 inline std::size_t bytes_of(const queue_item& i) {
-  return i.type.size() + i.message.size() + i.key.size() + i.group.size() + i.traceparent.size();
+  return i.type.size() + i.message.size() + i.key.size() + i.group.size() + i.traceparent.size() + i.tracestate.size();
 }
 
 /// Where an entry is.
@@ -63,8 +66,11 @@ enum class entry_place : std::uint8_t {
   later,   ///< it waits for its time
   aside,   ///< it waits for a person
   taken,
-  finished,  ///< It is kept only for queue_controls::result_ttl.
+  finished,   ///< It is kept only for queue_controls::result_ttl.
+  scheduled,  ///< It waits for queue_item::not_before, which an outage does not postpone.
 };
+/// Returns true if the lane is sorted by the time at which its entries become ready.
+constexpr bool is_delayed(entry_place p) { return p == entry_place::later || p == entry_place::scheduled; }
 
 /// How a finished entry ended, or why the handler of an active entry was asked to stop.
 enum class entry_fate : std::uint8_t { none, timed_out, cancelled, completed, expired };
@@ -74,10 +80,12 @@ struct entry_details {
   milliseconds handler_timeout{0};
   wall_time started{};  ///< The time of the last delivery.
   entry_fate fate = entry_fate::none;
-  wall_time decided{};                     ///< When the entry got its fate, or was dead-lettered.
-  std::vector<session_epoch> failed_by{};  ///< The last few workers at which it failed, the most recent one last.
-  std::string worker{}, progress{};        ///< Both belong to the last delivery.
-  std::string result{};                    ///< Only the row that is filed by id has it.
+  wall_time decided{};                         ///< When the entry got its fate, or was dead-lettered.
+  std::vector<session_epoch> failed_by{};      ///< The last few workers at which it failed, the most recent one last.
+  std::string worker{}, progress{};            ///< Both belong to the last delivery.
+  std::string result{};                        ///< Only the row that is filed by id has it.
+  wall_time started_stamp{}, decided_stamp{};  ///< These are set from level 6 on.
+  bool keeps_timeout = false;  ///< The entry was cancelled at level 6 or above, so its handler timeout still applies.
   friend bool operator==(const entry_details&, const entry_details&) = default;
   bool empty() const { return *this == entry_details{}; }
 };
@@ -86,7 +94,7 @@ struct entry_details {
 struct entry_card {
   std::uint64_t id = 0;
   entry_place place = entry_place::line;
-  std::uint64_t order = 0;  ///< in its lane: a tick of the queue; its time when it is later; its id when it is aside
+  std::uint64_t order = 0;  ///< in its lane: a tick of the queue; its time if is_delayed(); its id when it is aside
   std::uint8_t priority = 0;
   std::string group{};
   std::uint32_t size = 0;  ///< as of bytes_of()
@@ -97,6 +105,7 @@ struct entry_card {
   session_epoch session{};  ///< who has taken it
   std::uint64_t fence = 0;  ///< of that taking
   entry_details details{};
+  wall_time due_stamp{};  ///< From level 6 on, it is set as soon as an outage can no longer postpone `due`.
 };
 
 /// The state of an entry as users see it.
@@ -112,8 +121,8 @@ using entry_states = std::uint8_t;
 inline constexpr entry_states all_entry_states = 0xff;
 constexpr entry_states bit_of(entry_state s) { return static_cast<entry_states>(1u << static_cast<unsigned>(s)); }
 
-/// Names the cards that follow one another on the disk: those of one priority, of one group, or all that are later or
-/// aside.
+/// Names the cards that follow one another on the disk: those of one priority, of one group, or all in one of the
+/// other places.
 struct lane_name {
   entry_place place = entry_place::line;
   std::uint8_t priority = 0;  ///< only of a line
@@ -133,11 +142,19 @@ constexpr feature_level queue_level(std::string_view name) {
   return name.find('-') == name.npos ? level_with::queues : level_with::queue_hyphens;
 }
 
-inline feature_level level_for_add(std::string_view queue, const std::vector<queue_item>& items) {
-  const auto is_recent = [](const queue_item& i) {
-    return i.handler_timeout.count() != 0 || !i.traceparent.empty() || i.binary;
-  };
-  return std::any_of(items.begin(), items.end(), is_recent) ? level_with::queue_control : queue_level(queue);
+/// Returns the feature level that the item's options need.
+inline feature_level level_of(const queue_item& i) {
+  return std::max(
+      {level_if(i.handler_timeout.count() != 0 || !i.traceparent.empty() || i.binary, level_with::queue_control),
+       level_if(i.not_before != wall_time(), level_with::absolute_entry_times),
+       level_if(!i.tracestate.empty(), level_with::trace_states)});
+}
+
+inline feature_level level_for_add(std::string_view queue, const std::vector<queue_item>& items,
+                                   log_index resent_after) {
+  auto level = std::max(queue_level(queue), level_if(bool(resent_after), level_with::safe_resends));
+  for (const auto& item : items) level = std::max(level, level_of(item));
+  return level;
 }
 
 struct queue_set {
@@ -157,7 +174,8 @@ struct queue_drop {
 struct queue_add {
   std::string queue;
   std::vector<queue_item> items{};
-  command_traits traits() const { return {.level = level_for_add(queue, items), .grows_data = true}; }
+  log_index resent_after{};  ///< See journal_append::resent_after.
+  command_traits traits() const { return {.level = level_for_add(queue, items, resent_after), .grows_data = true}; }
 };
 
 /// The header's session does so many entries at a time; 0 = no more.
@@ -189,8 +207,9 @@ struct queue_end {
   command_traits traits() const { return {.level = queue_level(queue)}; }
 };
 
-/// By the leader: the first cards of a lane, as it read them from its disk when the queue's clock stood at `seen`. Void
-/// when a card has left that lane since. The cards of finished entries are erased instead of loaded.
+/// By the leader: the first cards of a lane, as it read them from its disk when the queue's clock stood at `seen`. It
+/// is void if the lane was loaded since, and ends before the first card that was removed since. The cards of finished
+/// entries are erased instead of loaded.
 struct queue_load {
   std::string queue;
   lane_name lane{};
@@ -292,8 +311,8 @@ using queue_commands =
 struct lane_record {
   std::uint64_t count = 0;
   std::uint64_t from = 0;     ///< none of them has a lower order
-  std::uint64_t shrunk = 0;   ///< the queue's clock when a card last left the lane
-  std::uint64_t removed = 0;  ///< the same, but not by a load
+  std::uint64_t shrunk = 0;   ///< The queue's clock when the lane was last loaded, or `removed` if that is later.
+  std::uint64_t removed = 0;  ///< The clock when the lane began, or when a card was removed from it below level 6.
   std::uint64_t loaded = 0;   ///< no card of this order, or a higher one, has ever been loaded
   bool blocked = false;       ///< its first card begins a group, and there were too many of them
   wall_time blocked_due{};    ///< when that card, or about the first of a group, became due; from level 5 on
@@ -307,8 +326,8 @@ struct queue_worker {
   std::string name{};
 };
 
-/// A delivery whose entry has timed out, or was completed by a transaction, while its handler was still running. It
-/// occupies a slot of its session until the worker reports an outcome, which is ignored.
+/// A delivery that outlasted its timeout, or whose entry was completed by a transaction, while its handler was still
+/// running. It occupies a slot of its session until the worker reports an outcome, which is ignored.
 struct detached_delivery {
   session_epoch session{};
   std::uint64_t id = 0;
@@ -351,6 +370,19 @@ struct queue_record {
   std::map<std::uint64_t, detached_delivery> detached{};  ///< By fencing token.
   lane_record finished{};
   std::uint64_t finished_bytes = 0, last_finished = 0;  ///< The latter is the highest order in that lane.
+  // The remaining members are set from level 6 on.
+  lane_record scheduled{};
+  std::uint64_t scheduled_grown = 0, scheduled_lowest = ~0ull;  ///< These work like later_grown and later_lowest.
+  std::uint64_t forgotten_removal = 0;  ///< The clock of the newest queue_removal that is no longer stored.
+  log_index forgotten_key{};            ///< See journal_record::forgotten_key.
+};
+
+/// The entries that one command took from the disk other than by a load. Earlier reads of them are out of date.
+struct queue_removal {
+  std::string queue;
+  std::uint64_t clock = 0;
+  wall_time time{};
+  std::vector<std::uint64_t> ids{};
 };
 
 /// A group with an entry in line, taken or waiting for its retry: its head. Without one the next is on the disk.
@@ -364,6 +396,7 @@ struct queue_key {
   std::string queue, key;
   std::uint64_t id = 0;
   wall_time until{};
+  log_index stored{};  ///< It is set from level 6 on.
 };
 
 /// How a card is filed. One that is on the disk alone stands twice there.
@@ -383,6 +416,7 @@ struct entry_text {
   milliseconds delay{0}, expires{0};
   std::string traceparent{};
   bool binary = false;
+  std::string tracestate{};
 };
 
 /// The cards of a lane from this order on begin here.

@@ -22,9 +22,9 @@ const queue* queue_table::find(std::string_view name) const {
 std::optional<answer> queue_table::no_room_for(const turn& t, const std::string& name,
                                                std::size_t other_new_queues) const {
   if (queues_.size() + other_new_queues < t.max.queues || queues_.contains(name)) return std::nullopt;
-  return refuse(errc::limit,
-                fmt::format("the cluster has {} queues, which is the limit: use one of them, or remove one",
-                            queues_.size() + other_new_queues));
+  return refuse_limit(t, limit_kind::stored_data,
+                      fmt::format("the cluster has {} queues, which is the limit: use one of them, or remove one",
+                                  queues_.size() + other_new_queues));
 }
 
 queue& queue_table::find_or_make(const turn& t, const std::string& name) {
@@ -41,7 +41,7 @@ void queue_table::settle(turn& t, queue& q, const registry& who) {
 void queue_table::note_wants(const queue& q, const limits& max) {
   const auto& r = q.record();
   constexpr auto none = wall_time::max();
-  const auto next = std::min({r.later.count > 0 ? time_of_order(r.later.from) : none, q.next_tick().value_or(none),
+  const auto next = std::min({r.later.count > 0 ? time_of_order(r.later.from) : none, q.next_tick(max).value_or(none),
                               q.next_eviction(max).value_or(none)});
   const bool wants = q.lanes().wants_load(max), is_timed = next != none;
   if (wants)
@@ -52,13 +52,17 @@ void queue_table::note_wants(const queue& q, const limits& max) {
     timed_[r.name] = next;
   else
     news_ += timed_.erase(r.name);
-  if (wants || is_timed) ++news_;
+  if (r.scheduled.count > 0)
+    scheduled_[r.name] = time_of_order(r.scheduled.from);
+  else
+    news_ += scheduled_.erase(r.name);
+  if (wants || is_timed || r.scheduled.count > 0) ++news_;
 }
 
-bool queue_table::waits_for_time(wall_time lived) const {
+bool queue_table::waits_for_time(wall_time lived, const limits& max) const {
   return std::ranges::any_of(queues_, [&](const auto& q) {
     const auto& r = q.second.record();
-    return r.later.count > 0 || (r.entries > 0 && r.last_expiry > lived) || q.second.next_tick();
+    return r.later.count > 0 || (r.entries > 0 && r.last_expiry > lived) || q.second.next_tick(max);
   });
 }
 
@@ -76,12 +80,34 @@ answer queue_table::refuse_keys(const turn& t, const std::string& name) const {
     return refuse(errc::limit, fmt::format("the cluster holds {} idempotency keys, at most {} are allowed: wait, or "
                                            "shorten the queues' deduplication windows",
                                            keys_.size(), t.max.queue_keys));
-  return refuse(
-      errc::limit,
+  return refuse_limit(
+      t, limit_kind::temporary,
       fmt::format(
           "too many idempotency keys: the queue '{}' holds {} of the cluster's {} idempotency keys and has room for {} "
           "more; wait for keys to expire, or shorten the deduplication window of the queues that hold the most",
           name, keys_.size(name), keys_.size(), key_room(name, t.max, t.level)));
+}
+
+std::optional<log_index> queue_table::forgotten_key(const turn& t, const queue_add& c) const {
+  const auto* q = find(c.queue);
+  const auto removed = q != nullptr ? q->record().forgotten_key : t.removed.forgotten_key;
+  std::optional<log_index> newest;
+  for (const auto& item : c.items)
+    if (keys_.find(c.queue, item.key, t.lived) == 0)
+      newest = std::max(newest.value_or(removed), keys_.stored_at(c.queue, item.key));
+  return newest;
+}
+
+void queue_table::note_forgotten_key(const std::string& name, log_index stored) {
+  const auto it = queues_.find(name);
+  if (it == queues_.end() || stored <= it->second.record().forgotten_key) return;
+  it->second.set_forgotten_key(stored);
+  changed_.insert(name);
+}
+
+void queue_table::release_key(const std::string& name, const std::string& key) {
+  note_forgotten_key(name, keys_.stored_at(name, key));
+  keys_.release(name, key);
 }
 
 // ---- commands ------------------------------------------------------------------------------------------------------
@@ -101,6 +127,8 @@ answer queue_table::apply(turn& t, const queue_drop& c, const registry&) {
   if (!it->second.record().workers.empty() || it->second.deliveries().active() != 0)
     return refuse(errc::held,
                   fmt::format("the queue '{}' cannot be removed while it has workers: stop them first", c.queue));
+  t.removed.forgotten_key =
+      std::max(t.removed.forgotten_key, keys_.size(c.queue) != 0 ? t.key_index() : it->second.record().forgotten_key);
   // Else the same key would add nothing to the next queue of this name.
   if (t.level >= level_with::atomic_queue_drops)
     keys_.drop_all(t, c.queue);
@@ -108,7 +136,7 @@ answer queue_table::apply(turn& t, const queue_drop& c, const registry&) {
     return {errc::unavailable, 1, 0, "some idempotency keys of the queue remain: retry the call"};
   it->second.erase_rows(t);
   changed_.erase(c.queue);
-  news_ += wanting_.erase(c.queue) + timed_.erase(c.queue);
+  news_ += wanting_.erase(c.queue) + timed_.erase(c.queue) + scheduled_.erase(c.queue);
   queues_.erase(it);
   return done(1);
 }
@@ -119,6 +147,10 @@ std::optional<answer> queue_table::no_room_for(const turn& t, const queue_add& c
   std::set<std::string_view> keys;
   for (const auto& item : c.items) {
     if (!item.key.empty() && (keys_.find(c.queue, item.key, t.lived) != 0 || !keys.insert(item.key).second)) continue;
+    if (item.expires > milliseconds(0) && t.stamp + item.expires <= item.not_before)
+      return refuse(errc::bad_argument,
+                    "the queue entry would expire before its not_before time: set a longer TTL (it is measured from "
+                    "when the entry is added)");
     ++entries;
     size += bytes_of(item);
   }
@@ -128,8 +160,8 @@ std::optional<answer> queue_table::no_room_for(const turn& t, const queue_add& c
   const auto* q = find(c.queue);
   const auto& r = q != nullptr ? q->record() : empty;
   if (r.entries + entries > r.options.most_entries || r.bytes + size > r.options.most_bytes)
-    return refuse(
-        errc::limit,
+    return refuse_limit(
+        t, limit_kind::temporary,
         fmt::format("the queue '{}' is full: it would have {} entries totalling {} bytes, but its limits are {} "
                     "entries and {} bytes; add workers, remove dead letters, or raise the limits",
                     c.queue, r.entries + entries, r.bytes + size, r.options.most_entries, r.options.most_bytes));
@@ -160,7 +192,7 @@ answer queue_table::insert(turn& t, queue_add&& c, const registry& who, std::uin
     if (has_keys) out.ids.push_back(known != 0 ? known : last_id + 1);
     if (known != 0) continue;
     ++last_id;
-    if (!item.key.empty()) keys_.remember(q.record(), item.key, last_id, t.lived);
+    if (!item.key.empty()) keys_.remember(t, q.record(), item.key, last_id);
     q.add(t, last_id, std::move(item));
   }
   out.value2 = last_id;
@@ -212,7 +244,7 @@ answer queue_table::apply(turn& t, const queue_order& c, const registry& who) {
 }
 
 answer queue_table::apply(const turn& t, const queue_forget_keys&, const registry&) {
-  keys_.forget(t.lived);
+  for (const auto& [name, stored] : keys_.forget(t.lived)) note_forgotten_key(name, stored);
   return done();
 }
 
@@ -252,14 +284,15 @@ answer queue_table::apply(turn& t, queue_change&& c, const registry& who) {
   if (it == queues_.end()) return done();
   auto out = it->second.change(t, c);
   for (const auto& target : c.targets)
-    if (!target.key.empty() && keys_.find(c.queue, target.key, t.lived) == target.id)
-      keys_.release(c.queue, target.key);
+    if (!target.key.empty() && keys_.find(c.queue, target.key, t.lived) == target.id) release_key(c.queue, target.key);
   settle(t, it->second, who);
   return out;
 }
 
 answer queue_table::apply(const turn& t, const queue_release_key& c, const registry&) {
-  return done(keys_.find(c.queue, c.key, t.lived) != 0 && keys_.release(c.queue, c.key) ? 1 : 0);
+  if (keys_.find(c.queue, c.key, t.lived) == 0) return done(0);
+  release_key(c.queue, c.key);
+  return done(1);
 }
 
 // ---- sessions ------------------------------------------------------------------------------------------------------

@@ -32,6 +32,9 @@ class queue_table {
   answer add(turn&, queue_add&&, const registry&, std::uint64_t& last_id);
   /// Returns the refusal unless all of these adds, each for a different queue, fit.
   std::optional<answer> no_room_for(const turn&, std::span<const queue_add>) const;
+  /// Returns nullopt if all keys of the add are known. Otherwise, returns the highest index at which one of the others
+  /// may have been stored.
+  std::optional<log_index> forgotten_key(const turn&, const queue_add&) const;
   /// Adds entries after no_room_for() has accepted them.
   answer insert(turn&, queue_add&&, const registry&, std::uint64_t& last_id);
   answer set_worker(turn&, const queue_work&, std::string worker_name, const registry&);
@@ -53,23 +56,27 @@ class queue_table {
   void end_session(turn&, session_epoch, bool expired, const registry&);
   /// The header's session has ended. Its `started` entries (all, if that is null) are lost, and the others handed back.
   void end_client(turn&, const std::vector<std::uint64_t>* started, const registry&);
+  /// Forgets an automatic key whose client has confirmed the outcome, and will therefore never resend the write.
   void forget_request_key(const std::string& name, const std::string& key) { keys_.forget_request_key(name, key); }
 
   /// Queues with a line or a group that wants cards from the disk.
   const std::set<std::string, std::less<>>& wanting() const { return wanting_; }
   /// Queues that need a load or a tick at some time, with the earliest such time.
   const std::map<std::string, wall_time, std::less<>>& timed() const { return timed_; }
-  /// It is another number after each change of those two, or of a queue that they name.
+  /// Queues with scheduled entries, with the earliest stamp at which one may be due.
+  const std::map<std::string, wall_time, std::less<>>& scheduled() const { return scheduled_; }
+  /// It is another number after each change of those three, or of a queue that they name.
   std::uint64_t news() const { return news_; }
   std::optional<wall_time> next_forget() const { return keys_.next_forget(); }
   /// Returns true if an entry is delayed, or may expire after that time, or a queue needs a tick.
-  bool waits_for_time(wall_time lived) const;
+  bool waits_for_time(wall_time lived, const limits&) const;
   std::size_t key_count(const std::string& name) const { return keys_.size(name); }
   /// Returns how many more idempotency keys the queue may add now.
   std::size_t key_room(const std::string& name, const limits&, feature_level) const;
 
   void restore(const queue_record& r) { queues_[r.name].restore(r); }
   void restore(const queue_group& r) { queues_[r.queue].restore(r); }
+  void restore(const queue_removal& r) { queues_[r.queue].restore(r); }
   void restore(const queue_key& r) { keys_.restore(r); }
   void restore(const filed_card&);
   /// After the last restore.
@@ -82,6 +89,8 @@ class queue_table {
   std::optional<answer> no_room_for(const turn&, const std::string& name, std::size_t other_new_queues = 0) const;
   std::optional<answer> no_room_for(const turn&, const queue_add&) const;
   answer refuse_keys(const turn&, const std::string& name) const;
+  void note_forgotten_key(const std::string& name, log_index stored);
+  void release_key(const std::string& name, const std::string& key);
   queue& find_or_make(const turn&, const std::string& name);
   void settle(turn&, queue&, const registry&);
   void note_wants(const queue&, const limits&);
@@ -90,7 +99,7 @@ class queue_table {
   queue_key_table keys_;
   // Derived.
   std::set<std::string, std::less<>> wanting_;
-  std::map<std::string, wall_time, std::less<>> timed_;
+  std::map<std::string, wall_time, std::less<>> timed_, scheduled_;
   std::uint64_t news_ = 0;
   std::set<std::string, std::less<>> changed_;
 };

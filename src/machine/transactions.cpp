@@ -29,13 +29,16 @@ struct grouped_entries {
 
 }  // namespace
 
-std::optional<answer> machine::no_room_for(const std::vector<command_body>& appends) const {
-  std::set<std::string_view> created;
+std::optional<answer> machine::no_room_for(const turn& t, const std::vector<command_body>& appends) const {
+  std::set<std::string_view> names;
   for (const auto& a : appends) {
-    if (const auto ok = allows(a); !ok) return refuse(ok.error().code, ok.error().message);
-    if (const auto& name = std::get<journal_append>(a).journal; !journals().contains(name)) created.insert(name);
+    if (const auto ok = allows(a); !ok)
+      return ok.error().code == errc::limit ? refuse_limit(t, limit_kind::request_too_large, ok.error().message)
+                                            : refuse(ok.error().code, ok.error().message);
+    names.insert(std::get<journal_append>(a).journal);
   }
-  if (created.empty() || journals().size() + created.size() <= max_.journals) return std::nullopt;
+  if (journals_.has_room_for(t, names)) return std::nullopt;
+  if (t.level >= level_with::freed_journals) return journals_.too_many(t);
   return refuse(errc::limit, fmt::format("a cluster can have at most {} journals: use an existing one", max_.journals));
 }
 
@@ -55,7 +58,7 @@ answer machine::step(turn& t, step_kv&& s) {
   appends.reserve(s.appends.size());
   for (auto& a : s.appends)
     appends.emplace_back(journal_append{std::move(a.journal), {}, {{std::move(a.type), std::move(a.message)}}});
-  if (auto no = no_room_for(appends)) return *no;
+  if (auto no = no_room_for(t, appends)) return *no;
 
   auto out = kv_.step(t, std::move(s.ops), globals_.revision);
   if (!out.ok()) return out;

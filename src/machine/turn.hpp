@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/counters.hpp"
+#include "base/limit_kind.hpp"
 #include "machine/happening.hpp"
 #include "machine/limits.hpp"
 #include "machine/types.hpp"
@@ -23,19 +24,30 @@ struct turn {
   request_seq seq;
   const limits& max;
   std::vector<happening>& happened;
-  std::vector<write>& data;  ///< changes of records that are on disk alone, in order
-  feature_level level;       ///< the state's level: a rule that came with a level holds from it on
-  wall_time lived;           ///< the stamp without leaps: only time that passed makes anything older by it
-  std::uint64_t ahead = 0;   ///< a copy of global_record::grants_ahead
-  std::uint64_t fences = 0;  ///< handed out in this entry
-  bool is_measured = false;  ///< See machine::measure_term(). It differs between nodes, so no state may depend on it.
+  std::vector<write>& data;   ///< changes of records that are on disk alone, in order
+  feature_level level;        ///< the state's level: a rule that came with a level holds from it on
+  wall_time lived;            ///< the stamp without leaps: only time that passed makes anything older by it
+  removed_names& removed;     ///< global_record::removed
+  std::uint64_t ahead = 0;    ///< a copy of global_record::grants_ahead
+  std::uint64_t fences = 0;   ///< handed out in this entry
+  std::uint64_t removal = 0;  ///< The clock of the queue_removal that this command has begun, or 0.
+  bool is_measured = false;   ///< See machine::measure_term(). It differs between nodes, so no state may depend on it.
 
+  /// Returns the difference between the two time scales.
+  milliseconds leapt() const { return stamp - lived; }
+  /// Returns the index to store with an idempotency key.
+  log_index key_index() const { return level >= level_with::safe_resends ? index : log_index(); }
   grant_id grant() const { return grant_id(index.value + ahead); }
   std::uint64_t next_fence() { return fence_of(log_index(grant().value), fences++); }
 };
 
 inline answer done(std::uint64_t value = 0, std::uint64_t value2 = 0) { return {errc{}, value, value2, {}}; }
 inline answer refuse(errc code, std::string text) { return {code, 0, 0, std::move(text)}; }
+/// Refuses with errc::limit. From level 6 on, the answer's value2 is 1 plus the kind.
+inline answer refuse_limit(const turn& t, limit_kind kind, std::string text) {
+  return {errc::limit, 0, t.level >= level_with::limit_kinds ? 1 + static_cast<std::uint64_t>(kind) : 0,
+          std::move(text)};
+}
 
 /// Keys of records that changed since they were last collected.
 template <class Key>

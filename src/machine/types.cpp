@@ -53,6 +53,7 @@ struct letter_of {
   char operator()(const queue_record&) const { return 'u'; }
   char operator()(const queue_group&) const { return 'p'; }
   char operator()(const queue_key&) const { return 'd'; }
+  char operator()(const queue_removal&) const { return 'r'; }
   char operator()(const filed_card& r) const {
     if (r.how == filing::in_memory) return 't';
     return r.how == filing::in_lane ? 'L' : 'P';
@@ -107,6 +108,7 @@ struct key_maker {
   bytes operator()(const queue_record& r) const { return named(r, r.name); }
   bytes operator()(const queue_group& r) const { return named(r, r.queue, r.name); }
   bytes operator()(const queue_key& r) const { return named(r, r.queue, r.key); }
+  bytes operator()(const queue_removal& r) const { return name_number_key(letter_of{}(r), r.queue, r.clock); }
   bytes operator()(const filed_card& r) const {
     return r.how == filing::in_lane ? lane_key(r.queue, r.card) : name_number_key(letter_of{}(r), r.queue, r.card.id);
   }
@@ -172,6 +174,7 @@ entry_state state_of(const entry_card& c) {
     case entry_place::behind:
       return entry_state::blocked;
     case entry_place::later:
+    case entry_place::scheduled:
       return entry_state::delayed;
     case entry_place::aside:
       return entry_state::dead;

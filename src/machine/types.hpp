@@ -345,8 +345,13 @@ struct journal_append {
   std::string key;
   std::vector<journal_item> items;
   std::optional<lock_guard> guard{};  ///< from level 3 on
+  /// If this is not 0, an earlier copy of the write may have been applied after this index. Unless its key is known,
+  /// the write is then applied only if no key that was stored after the index has been forgotten (see refuse_resend()).
+  log_index resent_after{};
   command_traits traits() const {
-    return {.level = level_if(bool(guard), level_with::lock_guards), .grows_data = true};
+    return {.level = std::max(level_if(bool(guard), level_with::lock_guards),
+                              level_if(bool(resent_after), level_with::safe_resends)),
+            .grows_data = true};
   }
 };
 
@@ -413,6 +418,13 @@ struct id_range {
   std::uint64_t first = 0, last = 0;
 };
 
+/// What remains of all removed journals and queues. Each new one inherits it, because it may have the same name.
+struct removed_names {
+  std::uint64_t last_journal_id = 0;
+  log_index forgotten_key{};
+  friend bool operator==(const removed_names&, const removed_names&) = default;
+};
+
 struct global_record {
   std::uint64_t view = 0;
   std::uint64_t last_journal_id = 0;
@@ -428,6 +440,10 @@ struct global_record {
   std::uint64_t grants_ahead = 0;   ///< so much larger is a grant's number than the index of its entry; from level 4 on
   std::uint64_t last_entry_id = 0;  ///< of all queues
   std::string lead_zone{};
+  /// The index at which the cluster reached level 6 or was restored. Keys from before may have been lost without a
+  /// trace.
+  log_index keys_tracked_since{};
+  removed_names removed{};
 };
 
 struct member_record {
@@ -569,6 +585,13 @@ struct journal_record {
   milliseconds keep{0};
   wall_time last_created;
   std::uint32_t message_points = 0;  ///< that a message may have; 0 = as everywhere
+  log_index forgotten_key{};         ///< The highest index at which a key was stored that has since been forgotten.
+  /// The initial value of `last`, `trimmed` and `total`: removed_names::last_journal_id when the journal was created. A
+  /// position from a removed journal of the same name is therefore reported as a gap.
+  std::uint64_t origin = 0;
+
+  /// Returns the highest id that a consumer at this position should regard as expired.
+  std::uint64_t trimmed_for(std::uint64_t position) const { return position == 0 && trimmed == origin ? 0 : trimmed; }
 };
 
 /// An age class of a journal, for retention.
@@ -582,6 +605,7 @@ struct journal_bucket {
 struct journal_key {
   std::string journal, key;
   std::uint64_t first = 0, last = 0;
+  log_index stored{};  ///< It is set from level 6 on.
 };
 
 struct journal_entry {
@@ -600,7 +624,7 @@ struct journal_block {
 struct record : wide_variant<global_record, member_record, session_record, lock_record, job_record, journal_record,
                              journal_bucket, journal_key, journal_block, job_run_record, job_output_record, kv_record,
                              queue_record, queue_group, queue_key, filed_card, entry_text, kv_text, token_record,
-                             client_record, instance_record> {
+                             client_record, instance_record, queue_removal> {
   using compiled_once::compiled_once;
 };
 
@@ -610,7 +634,7 @@ struct record : wide_variant<global_record, member_record, session_record, lock_
 ///   journal, key E journal, last entry id  H job, run number  O job, run number  v key of the kv store
 ///   u queue name   p queue, group   d queue, key   t queue, entry id   L queue, lane, order, entry id
 ///   P queue, entry id   T queue, entry id   V key of the kv store   o token id
-///   c session epoch   i application, instance
+///   c session epoch   i application, instance   r queue, clock
 char class_of(const record&);
 bytes key_of(const record&);
 /// The first block at or behind it is the one that has the entry.

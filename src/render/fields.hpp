@@ -13,6 +13,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/overloaded.hpp"
+#include "base/time_text.hpp"
 
 namespace coterie::render {
 
@@ -20,7 +21,7 @@ template <class Struct>
 struct field {
   const char* key;
   std::variant<std::string Struct::*, std::chrono::milliseconds Struct::*, std::uint8_t Struct::*,
-               std::uint32_t Struct::*, std::uint64_t Struct::*, bool Struct::*>
+               std::uint32_t Struct::*, std::uint64_t Struct::*, bool Struct::*, wall_time Struct::*>
       member;
   std::string_view help;  ///< It completes the sentence "`key` is ...".
   bool required = false;  ///< The schema lists it as required. The route must check that it is present.
@@ -34,6 +35,7 @@ nlohmann::ordered_json object_of(const field<Struct> (&fields)[N], const Struct&
   for (const auto& f : fields)
     std::visit(overloaded{
                    [&](std::chrono::milliseconds Struct::*m) { out[f.key] = (from.*m).count(); },
+                   [&](wall_time Struct::*m) { out[f.key] = rfc3339(from.*m); },
                    [&](auto m) { out[f.key] = from.*m; },
                },
                f.member);

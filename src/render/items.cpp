@@ -43,6 +43,7 @@ json to_json(const std::string& queue, const wire::queue_entry& e) {
          {"error", or_null(e.error)}};
   if (e.item.binary) j["binary"] = true;
   if (!e.item.traceparent.empty()) j["traceparent"] = e.item.traceparent;
+  if (!e.item.tracestate.empty()) j["tracestate"] = e.item.tracestate;
   if (e.item.handler_timeout.count() != 0) j["handler_timeout_ms"] = e.item.handler_timeout.count();
   return j;
 }

@@ -9,7 +9,8 @@ namespace coterie::render {
 inline constexpr field<machine::queue_options> queue_option_fields[] = {
     {"attempts", &machine::queue_options::attempts, "the number of attempts before an entry is dead-lettered"},
     {"pause_ms", &machine::queue_options::pause, "the initial retry backoff"},
-    {"longest_pause_ms", &machine::queue_options::longest_pause, "the maximum retry backoff"},
+    {"longest_pause_ms", &machine::queue_options::longest_pause,
+     "the maximum retry backoff; the default is 1 hour, or `pause_ms` if that is longer"},
     {"key_window_ms", &machine::queue_options::key_window, "the deduplication window"},
     {"most_entries", &machine::queue_options::most_entries, "the maximum number of entries"},
     {"most_bytes", &machine::queue_options::most_bytes, "the maximum total size of the entries"},
@@ -38,10 +39,13 @@ inline constexpr field<machine::queue_item> queue_item_fields[] = {
      .help = "from 0 (lowest) to 9 (highest)",
      .max = machine::priorities - 1},
     {"delay_ms", &machine::queue_item::delay, "the delay before the entry becomes ready"},
+    {"not_before", &machine::queue_item::not_before,
+     "the time at which the entry becomes ready, instead of `delay_ms`"},
     {"expires_ms", &machine::queue_item::expires, "the time after which an undelivered entry is dropped"},
     {"handler_timeout_ms", &machine::queue_item::handler_timeout,
      "the entry's handler timeout, instead of the queue's"},
     {"traceparent", &machine::queue_item::traceparent, "the W3C trace context, instead of the request's"},
+    {"tracestate", &machine::queue_item::tracestate, "the vendor-specific part of the W3C trace context"},
     {"binary", &machine::queue_item::binary, "whether `message` holds arbitrary bytes as hexadecimal digits"},
 };
 

@@ -28,6 +28,9 @@ void put(GlobalRecord::Builder b, const machine::global_record& v) {
   b.setGrantsAhead(v.grants_ahead);
   b.setLastEntryId(v.last_entry_id);
   if (!v.lead_zone.empty()) b.setLeadZone(text(v.lead_zone));
+  b.setKeysTrackedSince(v.keys_tracked_since.value);
+  b.setRemovedJournalId(v.removed.last_journal_id);
+  b.setRemovedKey(v.removed.forgotten_key.value);
 }
 machine::global_record get(GlobalRecord::Reader r) {
   return {r.getView(),
@@ -41,7 +44,9 @@ machine::global_record get(GlobalRecord::Reader r) {
           get_list(r.getOtherIds()),
           r.getGrantsAhead(),
           r.getLastEntryId(),
-          get_text(r.getLeadZone())};
+          get_text(r.getLeadZone()),
+          log_index(r.getKeysTrackedSince()),
+          {r.getRemovedJournalId(), log_index(r.getRemovedKey())}};
 }
 
 void put(MemberRecord::Builder b, const machine::member_record& v) {
@@ -192,6 +197,8 @@ void put(JournalRecord::Builder b, const machine::journal_record& v) {
   b.setKeep(v.keep.count());
   b.setLastCreated(put_time(v.last_created));
   b.setMessagePoints(v.message_points);
+  b.setForgottenKey(v.forgotten_key.value);
+  b.setOrigin(v.origin);
 }
 machine::journal_record get(JournalRecord::Reader r) {
   return {get_text(r.getName()),
@@ -202,7 +209,9 @@ machine::journal_record get(JournalRecord::Reader r) {
           r.getTotal(),
           get_duration(r.getKeep()),
           get_time(r.getLastCreated()),
-          r.getMessagePoints()};
+          r.getMessagePoints(),
+          log_index(r.getForgottenKey()),
+          r.getOrigin()};
 }
 
 void put(JournalBucket::Builder b, const machine::journal_bucket& v) {
@@ -221,9 +230,10 @@ void put(JournalKey::Builder b, const machine::journal_key& v) {
   b.setKey(text(v.key));
   b.setFirst(v.first);
   b.setLast(v.last);
+  b.setStored(v.stored.value);
 }
 machine::journal_key get(JournalKey::Reader r) {
-  return {get_text(r.getJournal()), get_text(r.getKey()), r.getFirst(), r.getLast()};
+  return {get_text(r.getJournal()), get_text(r.getKey()), r.getFirst(), r.getLast(), log_index(r.getStored())};
 }
 
 void put(JournalBlock::Builder b, const machine::journal_block& v) {
@@ -407,6 +417,9 @@ struct encode_record {
   shared_bytes operator()(const machine::queue_record& v) const { return encode_as<QueueRecord>(v); }
   shared_bytes operator()(const machine::queue_group& v) const { return encode_as<QueueGroup>(v); }
   shared_bytes operator()(const machine::queue_key& v) const { return encode_as<QueueKey>(v); }
+  shared_bytes operator()(const machine::queue_removal& v) const {
+    return encode_as<QueueRemoval>(v, 512 + 8 * v.ids.size());
+  }
   shared_bytes operator()(const machine::filed_card& v) const { return encode_as<FiledCard>(v); }
   shared_bytes operator()(const machine::token_record& v) const { return encode_as<Token>(v); }
   shared_bytes operator()(const machine::client_record& v) const { return encode_as<ClientRecord>(v); }
@@ -455,6 +468,8 @@ result<machine::record> decode_record(byte_view key, byte_view value) {
       return schema::decode_as<schema::QueueGroup, machine::queue_group>(value);
     case 'd':
       return schema::decode_as<schema::QueueKey, machine::queue_key>(value);
+    case 'r':
+      return schema::decode_as<schema::QueueRemoval, machine::queue_removal>(value);
     case 't':
     case 'L':
     case 'P':

@@ -50,9 +50,12 @@ struct append_journal {
   std::string journal, key;
   std::vector<machine::journal_item> items;
   std::optional<machine::lock_guard> guard{};
+  log_index resent_after{};  ///< See machine::journal_append::resent_after.
 
   using response_type = appended;
-  static constexpr operation traits() { return {.access = access_mode::write}; }
+  operation traits() const {
+    return {.access = access_mode::write, .level = machine::level_if(bool(resent_after), level_with::safe_resends)};
+  }
   std::size_t payload_size() const {
     std::size_t n = 0;
     for (const auto& i : items) n += sizeof i + i.type.size() + i.message.size();

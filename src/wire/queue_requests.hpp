@@ -143,13 +143,17 @@ struct drop_queue {
   operation traits() const { return {.access = access_mode::write, .level = machine::queue_level(queue)}; }
 };
 
-/// Adds entries atomically, and returns an id for each. Below level 5, the node drops their `traceparent`.
+/// Adds entries atomically, and returns an id for each. The node drops the parts of their trace context that the
+/// cluster's level does not support.
 struct add_entries {
   std::string queue;
   std::vector<machine::queue_item> items{};
+  log_index resent_after{};  ///< See machine::journal_append::resent_after.
 
   using response_type = appended;
-  operation traits() const { return {.access = access_mode::write, .level = machine::level_for_add(queue, items)}; }
+  operation traits() const {
+    return {.access = access_mode::write, .level = machine::level_for_add(queue, items, resent_after)};
+  }
   std::size_t payload_size() const {
     std::size_t n = 0;
     for (const auto& i : items) n += sizeof i + bytes_of(i);

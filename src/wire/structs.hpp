@@ -109,9 +109,9 @@ machine::journal_entry get(JournalEntry::Reader);
 /// About how many bytes they take.
 std::size_t size_of(const std::vector<machine::journal_entry>&);
 inline std::size_t size_of(const machine::step_kv& v) {
-  return bytes_of(v) + 24 * v.conditions.size() + 56 * v.ops.size() + 144 * v.additions();
+  return bytes_of(v) + 24 * v.conditions.size() + 56 * v.ops.size() + 168 * v.additions();
 }
-inline std::size_t size_of(const machine::queue_item& v) { return 112 + bytes_of(v); }
+inline std::size_t size_of(const machine::queue_item& v) { return 136 + bytes_of(v); }
 inline std::size_t size_of(const std::vector<machine::queue_item>& items) {
   std::size_t n = 0;
   for (const auto& item : items) n += size_of(item);

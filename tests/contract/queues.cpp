@@ -256,6 +256,25 @@ void keys_add_once(cluster& w) {
   CHECK(eventually([&] { return brief.add({.key = "k"}) != other; }));
 }
 
+void absolute_times_and_long_backoffs_hold(cluster& w) {
+  takings taken;
+  auto q = w.list.back().open_queue(w.name, queue_options{.pause = 24h});
+  CHECK(q.info().options.longest_pause == 24h);
+  CHECK(code_of([&] { w[0].open_queue(w.name, queue_options{.pause = 24h, .longest_pause = 1min}); }) ==
+        errc::bad_argument);
+
+  const auto now = std::chrono::floor<ms>(std::chrono::system_clock::now());
+  const auto id = q.add({.message = "tomorrow", .delay = not_before(now + 24h)});
+  CHECK(q.entry(id)->due == now + 24h);
+  q.add({.message = "past", .delay = not_before(wall_time())});
+  q.add({.message = "soon", .delay = not_before(now + 50ms)});
+  const auto worker =
+      q.work(taken.by(0, [](const queue_entry&, const std::stop_token&) { return work_result::done(); }));
+  CHECK(taken.take().message == "past");
+  CHECK(taken.take().message == "soon");
+  CHECK(q.info().later == 1);
+}
+
 void nothing_comes_early(cluster& w) {
   takings taken;
   auto q = w.list.back().open_queue(w.name, queue_options{.attempts = 4, .pause = 30ms});
@@ -540,6 +559,7 @@ TEST_CASE("queues keep their promises") {
          groups_keep_their_order);
   w.play("a key adds one entry within its window, done or not, on whichever node", keys_add_once);
   w.play("nothing comes before its time or after its end, and pauses grow", nothing_comes_early);
+  w.play("absolute times and long backoffs hold", absolute_times_and_long_backoffs_hold);
   w.play("what failed for good is aside with its error, until it is retried or removed", what_failed_is_aside);
   w.play("a backlog beyond what memory holds comes whole and in order, and so does the list of what is aside",
          a_backlog_comes_whole);

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Queue controls, bulk changes, results and transactions through the CLI and HTTP, with their guards and permissions."""
 
+import itertools
 import json
 import os
 import pathlib
@@ -8,6 +9,7 @@ import pty
 import subprocess
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from api import door
@@ -245,6 +247,54 @@ def transactions(n: Node) -> None:
          [n.entries("single"), [e["id"] for e in n.api("GET", "journals/single").body["items"]]])
 
 
+def limits_and_backoff(n: Node) -> None:
+    def limit(path: str, body: Any) -> tuple[int, bool]:
+        response = n.api("POST", path, body)
+        return response.status, "Retry-After" in response.headers
+
+    n.api("PUT", "queues/full", {"most_entries": 1})
+    n.api("POST", "queues/full", b"first")
+    same("a full queue is a temporary limit, also in a transaction",
+         [limit("queues/full", b"m"), limit("transactions", {"enqueue": [{"queue": "full", "message": "m"}]})], [(429, True)] * 2)
+    same("an oversized journal message is final, also in a transaction",
+         [limit("journals/short", b"m" * 3000), limit("transactions", {"append": [{"journal": "short", "message": "m" * 3000}]})],
+         [(413, False)] * 2)
+    day = 86_400_000
+    same("a long backoff raises the default maximum", n.api("PUT", "queues/slow", {"pause_ms": day}).body["longest_pause_ms"], day)
+    same("a backoff above a given maximum is refused", n.api("PUT", "queues/slow", {"pause_ms": day, "longest_pause_ms": 1}).code, "bad_argument")
+    n.fails("queue set slow --max-backoff 1m", 1, "longer than the maximum backoff")
+
+
+def absolute_times(n: Node) -> None:
+    future = "2100-01-01T00:00:00.000Z"
+    n.api("POST", "queues/timed", b"m", not_before=future)
+    n.api("POST", "queues/timed", {"entries": [{"message": "m", "not_before": future}]}, batch="true")
+    n.api("POST", "transactions", {"then": [], "enqueue": [{"queue": "timed", "message": "m", "not_before": future}]})
+    n.add(f"timed t m --not-before {future}")
+    same("each interface schedules an entry", [due[:19] for due in n.entries("timed --state delayed", "due")], [future[:19]] * 4)
+    same("a time excludes a delay", n.api("POST", "queues/timed", b"m", not_before=future, delay_ms=1).code, "bad_argument")
+    n.out("queue set timed --result-ttl 1h")
+    soon = (datetime.now(timezone.utc) + timedelta(milliseconds=300)).isoformat(timespec="milliseconds")
+    entry = n.api("POST", "queues/timed", b"m", not_before=soon).body["ids"][0]
+    check("a scheduled entry becomes ready", eventually(lambda: n.entry("timed", entry, "state") == ["ready"], PATIENCE))
+
+
+def resends(n: Node) -> None:
+    session = n.api("POST", "sessions", {"key": "5" * 32, "application": "shop", "ttl_ms": 600_000}).body
+    numbers = itertools.count(1)
+
+    def resend(path: str, after: int) -> Any:
+        headers = {"Idempotency-Key": "k", "Coterie-Session": session["handle"], "Coterie-Sequence": f"{next(numbers)} 0 0"}
+        return n.api("POST", path, b"m", headers, resent_after=after)
+
+    for path in ("journals/resent", "queues/resent"):
+        refused = resend(path, 0)
+        same(f"{path}: a resend without a proof has a final outcome",
+             [refused.code, refused.body["repeat"], "Coterie-Index" in refused.headers], ["indeterminate", "no", True])
+        applied = resend(path, session["id"])
+        same(f"{path}: a known key needs no proof", resend(path, 0).body, {"ids": applied.body["ids"]})
+
+
 def permissions(n: Node) -> None:
     entry, = n.add("shop.mail t m")
 
@@ -280,8 +330,9 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         old, new = (Node(pathlib.Path(folder) / name) for name in ("old", "new"))
         try:
-            new.start(level=5)
-            for part in (controls, dead_letters, filters, bulk, concurrent_retries, mistakes, results, stopping, transactions, permissions):
+            new.start(level=6)
+            for part in (controls, dead_letters, filters, bulk, concurrent_retries, mistakes, results, stopping, transactions,
+                         limits_and_backoff, absolute_times, resends, permissions):
                 part(new)
             programs = released(folder, "coterie").values() if os.environ.get("COTERIE_RELEASED") else []
             if program := next((p for p in programs if b" 0.3." in subprocess.check_output([p, "--version"])), None):

@@ -16,6 +16,7 @@ enum class Fault {
   outcome_ignores_fence,
   hasty_cancel,
   retries_cancelled,
+  endless_cancel,
   omits_grace,
   frees_detached_slot,
   keeps_missed,
@@ -72,9 +73,16 @@ struct Model : NamedSteps {
       t.active = 1 << t.fences++;
       emit(t, step("the cluster makes delivery %d", s.fences));
     }
-    // A cancelled delivery has no deadline.
-    if (!(s.active & ~s.cancelled)) return;
+    if (!s.active) return;
     State t = s;
+    if (s.active & s.cancelled) {
+      if (fault == Fault::endless_cancel) return;
+      t.may_overlap |= s.active;
+      t.timed_out |= s.active;
+      detach(t, false);
+      emit(t, step("the timeout and the grace period of the cancelled entry end"));
+      return;
+    }
     t.cancelled |= s.active;
     t.stop |= s.active;
     t.was_cancelled[s.head] = 1;
@@ -165,7 +173,14 @@ struct Model : NamedSteps {
     return s.detached;
   }
 
-  const char* check(const State& s) const {
+  bool is_stuck(const State& s) {
+    bool has_step = false;
+    cluster(s, [&](auto&&...) { has_step = true; });
+    return s.active && !has_step;
+  }
+
+  const char* check(const State& s) {
+    if (is_stuck(s)) return "a hung handler blocks its group forever";
     if (s.late_effect) return "a transaction commits after a cancellation or timeout";
     for (int entry = 0; entry < ENTRIES; entry++)
       if (s.effects[entry] != (entry < s.head && !s.was_cancelled[entry])) return "an effect is lost or repeated";
@@ -184,6 +199,7 @@ int main() {
       {"an outcome needs only an active entry", Fault::outcome_ignores_fence},
       {"a cancellation unblocks the group at once", Fault::hasty_cancel},
       {"a cancelled entry is retried if its handler fails", Fault::retries_cancelled},
+      {"a cancellation removes the timeout", Fault::endless_cancel},
       {"a timeout has no grace period", Fault::omits_grace},
       {"a detached delivery occupies no slot", Fault::frees_detached_slot},
       {"a delivery that the client missed stays detached", Fault::keeps_missed},

@@ -67,6 +67,7 @@ disk::batch first_node(const new_cluster& c, const machine::machine& state) {
   };
   ++globals.view;
   globals.level = newest_level;
+  globals.keys_tracked_since = base.index;
   if (ahead) {
     leave_out(globals, ids.in(since));
     globals.revision += ids.in(since);

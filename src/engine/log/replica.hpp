@@ -71,6 +71,8 @@ class replica {
   bool hold_back(std::vector<machine::command_body>& duties) { return removals_.hold_back(duties, core_.applied()); }
   /// What machine::turn::lived would be now, as far as this node can tell.
   wall_time lived() const;
+  /// Returns the current log time, including its leaps.
+  wall_time log_now() const { return time_.read(core_.voters_time(), ctx_.now).now; }
   /// Leader only, now and then: a log whose time is wrong gets the right one though nothing else is to be said.
   void keep_time() { std::ignore = correct_time(); }
 

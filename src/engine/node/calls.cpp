@@ -24,9 +24,15 @@ result<void> fits_level(const machine::change_kv& c, const std::optional<replica
 
 /// Tracing is often switched on without the application's knowledge, so it must not make adds fail during an upgrade.
 void drop_unsupported_traces(wire::request& request, const std::optional<replica>& r) {
-  auto* add = std::get_if<wire::add_entries>(&request);
-  if (add == nullptr || (r && r->machine().globals().level >= level_with::queue_control)) return;
-  for (auto& item : add->items) item.traceparent.clear();
+  const auto level = r ? r->machine().globals().level : first_level;
+  if (level >= level_with::trace_states) return;
+  if (auto* transaction = std::get_if<wire::step_kv>(&request))
+    for (auto& e : transaction->step.entries) e.item.tracestate.clear();
+  if (auto* add = std::get_if<wire::add_entries>(&request))
+    for (auto& item : add->items) {
+      item.tracestate.clear();
+      if (level < level_with::queue_control) item.traceparent.clear();
+    }
 }
 
 std::size_t value_bytes_in(const machine::command_body& b) {
@@ -42,10 +48,17 @@ std::string node::no_state() const {
   return healer ? healer->situation() : "this node has not received the cluster state yet: see coterie status";
 }
 
+/// Clients have a fallback for each option of level 6, and requests for the features of earlier levels wait.
+result<void> node::level_for_call(feature_level needed, instant asked, bool& for_good) const {
+  return needed >= level_with::safe_resends ? level_for_clients(needed, asked, for_good) : levels.has(needed, for_good);
+}
+
 template <class Go>
 void node::from_level(feature_level needed, call_id id, duration timeout, Go&& go) {
   early.pass(
-      id, timeout, [this, needed](bool& for_good) { return levels.has(needed, for_good); }, std::forward<Go>(go));
+      id, timeout,
+      [this, needed, asked = ctx.now.steady](bool& for_good) { return level_for_call(needed, asked, for_good); },
+      std::forward<Go>(go));
 }
 
 void node::on_call(call& c) {
@@ -194,8 +207,8 @@ void node::on_call(call& c) {
                  },
                  // Journals
                  [&](wire::append_journal& x) {
-                   machine::command_body b =
-                       machine::journal_append{std::move(x.journal), std::move(x.key), std::move(x.items), x.guard};
+                   machine::command_body b = machine::journal_append{std::move(x.journal), std::move(x.key),
+                                                                     std::move(x.items), x.guard, x.resent_after};
                    if (!x.guard) return submit(std::move(b));
                    submit_guarded(id, for_caller(std::move(b)), x.guard, timeout);
                  },
@@ -255,11 +268,12 @@ void node::on_call(call& c) {
                  [&](const wire::watch_kv& x) { read(x); },
                  // Queues
                  [&](const wire::set_queue& x) {
+                   if (const auto ok = machine::check_backoff(x.options); !ok) return ctx.reply(id, ok.error());
                    submit(machine::queue_set{x.queue, x.options});
                  },
                  [&](const wire::drop_queue& x) { submit(machine::queue_drop{x.queue}); },
                  [&](wire::add_entries& x) {
-                   submit(machine::queue_add{std::move(x.queue), std::move(x.items)});
+                   submit(machine::queue_add{std::move(x.queue), std::move(x.items), x.resent_after});
                  },
                  [&](const wire::work_queue& x) { queues.add_worker(id, x); },
                  [&](const wire::add_credit& x) { queues.add_credit(id, x); },
@@ -327,8 +341,8 @@ void node::submit_paced(call_id id, machine::command_body&& body, duration timeo
 // The lock may have been got by a node that is ahead of this one.
 void node::with_lock(call_id id, const machine::lock_guard& guard, duration timeout,
                      std::function<void(duration left)> go, feature_level needed) {
-  const auto ready = [this, guard, needed](bool& for_good) -> result<void> {
-    if (auto ok = levels.has(needed, for_good); !ok) return ok;
+  const auto ready = [this, guard, needed, asked = ctx.now.steady](bool& for_good) -> result<void> {
+    if (auto ok = level_for_call(needed, asked, for_good); !ok) return ok;
     if (guards.knows(guard)) return {};
     return fail(errc::lock_lost, fmt::format("the lock '{}' was never held with fencing token {}: nothing was done",
                                              guard.lock, guard.fence));

@@ -50,16 +50,20 @@ void node::on_client_call(call& c, duration timeout) {
 }
 
 // A new cluster raises its level in a moment. During an upgrade the client falls back instead of waiting.
+result<void> node::level_for_clients(feature_level needed, instant asked, bool& for_good) const {
+  auto ok = levels.has(needed, for_good);
+  if (ok || !replica || !outbox::quorum_contact(&*replica, ctx.now.steady)) return ok;
+  for_good = for_good || (ctx.now.steady >= asked + 250ms && !levels.report().waits_for.empty());
+  return for_good ? result<void>(fail(errc::not_found, ok.error().message)) : ok;
+}
+
 void node::open_client(call_id id, machine::open_client open, duration timeout) {
   if (opt.gossip_only)
     return ctx.refuse(id, errc::not_found, "a node that runs with --gossip-only has no client sessions");
   open.node = ctx.self;
   if (open.job_concurrency == 0) open.job_concurrency = jobs.concurrency();
-  const auto ready = [this, patience = ctx.now.steady + 250ms](bool& for_good) -> result<void> {
-    auto ok = levels.has(level_with::client_sessions, for_good);
-    if (ok || !replica || !outbox::quorum_contact(&*replica, ctx.now.steady)) return ok;
-    for_good = for_good || (ctx.now.steady >= patience && !levels.report().waits_for.empty());
-    return for_good ? result<void>(fail(errc::not_found, ok.error().message)) : ok;
+  const auto ready = [this, asked = ctx.now.steady](bool& for_good) {
+    return level_for_clients(level_with::client_sessions, asked, for_good);
   };
   early.pass(id, timeout, ready,
              [this, id, command = std::move(open)](duration left) { submissions.submit(id, command, left); });

@@ -59,6 +59,7 @@ struct node : parts {
   template <class Read>
   void read_own(call_id, const Read&, instant deadline);
   void serve(call_id, const linearizable_read&, const std::optional<wire::as_of>& = {}, instant deadline = never);
+  result<void> level_for_call(feature_level, instant asked, bool& for_good) const;
   /// `go` gets the time that is left once the cluster has that level.
   template <class Go>
   void from_level(feature_level, call_id, duration timeout, Go&& go);
@@ -76,6 +77,8 @@ struct node : parts {
 
   // ---- client_calls.cpp: the requests of client sessions ----
   void on_client_call(call&, duration timeout);
+  /// Like levels::has(), but fails with errc::not_found during an upgrade, so that the client falls back.
+  result<void> level_for_clients(feature_level, instant asked, bool& for_good) const;
   void open_client(call_id, machine::open_client, duration timeout);
   void settle_renewals();
 

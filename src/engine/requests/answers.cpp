@@ -36,7 +36,8 @@ bool announce_client_outcome(context& ctx, call_id id, const outbox::answered& a
   const auto code = a.what.code;
   if (code == errc::closed) return ctx.reply(id, wire::client_gone{}), false;
   // These answers do not use up the client's sequence number, so another copy of the write may still be executed.
-  if (code != errc::unavailable && code != errc::timeout && code != errc::indeterminate)
+  const bool is_refused_resend = code == errc::indeterminate && a.what.value != 0;
+  if (is_refused_resend || (code != errc::unavailable && code != errc::timeout && code != errc::indeterminate))
     ctx.reply(id, wire::client_committed{applied}, false);
   return true;
 }

@@ -25,6 +25,23 @@ bool may_fill_queue(const machine::command_body& body, const machine::machine& m
   return r.entries + 2 * max.items_per_add > r.options.most_entries ||
          r.bytes + max_append_bytes > r.options.most_bytes;
 }
+
+limit_kind kind_of_limit(const outbox::answered& a, const expectation& expected) {
+  if (!a.is_applied) return limit_kind::temporary;
+  if (a.what.value2 != 0) return static_cast<limit_kind>(a.what.value2 - 1);  // see machine::refuse_limit()
+  // Queues and sessions drain by themselves. The other replicated limits, such as a counter's range, need an
+  // intervention.
+  const bool drains =
+      std::holds_alternative<expects_ids>(expected) || std::holds_alternative<expects_session>(expected);
+  return drains ? limit_kind::temporary : limit_kind::stored_data;
+}
+
+/// For errc::indeterminate, failure::first is 1 if a retry can never succeed.
+failure failure_of(const outbox::answered& a, const expectation& expected) {
+  auto text = a.what.text.empty() ? std::string(describe(a.what.code)) : a.what.text;
+  if (a.what.code == errc::limit) return limit_failure(kind_of_limit(a, expected), std::move(text));
+  return {a.what.code, std::move(text), a.what.code == errc::indeterminate ? a.what.value : 0};
+}
 }  // namespace
 
 void submissions::submit(call_id id, machine::command_body&& body, duration timeout) {
@@ -54,15 +71,10 @@ void submissions::on_answer(const outbox::answered& a) {
     const auto& call = it->second;
     if (const auto by = find_oldest_first(by_call_, call.call); by != by_call_.end()) by_call_.erase(by);
     if (call.is_for_client && !announce_client_outcome(ctx_, call.call, a, replica_->core().applied())) continue;
-    if (a.what.ok()) ctx_.reply(call.call, response_to(call.expected, a.what, replica_->machine(), ctx_));
-    // Queues and sessions drain by themselves. The other replicated limits, such as a counter's range, need an
-    // intervention.
-    else if (a.what.code == errc::limit && !std::holds_alternative<expects_ids>(call.expected) &&
-             !std::holds_alternative<expects_session>(call.expected))
-      ctx_.reply(call.call,
-                 limit_failure(limit_kind::stored_data, a.what.text.empty() ? describe(a.what.code) : a.what.text));
+    if (a.what.ok())
+      ctx_.reply(call.call, response_to(call.expected, a.what, replica_->machine(), ctx_));
     else
-      ctx_.refuse(call.call, a.what.code, a.what.text.empty() ? describe(a.what.code) : a.what.text);
+      ctx_.reply(call.call, failure_of(a, call.expected));
   }
   waiting_.erase(first, last);
 }

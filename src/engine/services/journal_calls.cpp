@@ -162,6 +162,16 @@ std::optional<failure> journal_calls::gap(const std::string& place, const machin
   const std::uint64_t gone = j == nullptr ? 0 : total - j->count;
   const std::uint64_t first = j != nullptr && j->count > 0 ? j->first : last + 1;
   failure f{errc::retention_gap, "", c.id + 1, first};
+  if (j == nullptr ? c.id != 0 && c.id <= m.globals().removed.last_journal_id : c.ordinal < j->origin) {
+    f.message = fmt::format(
+        "the journal {} was removed while it was empty, so the cursor {} may have missed entries that had expired",
+        journal, place);
+    if (j == nullptr)
+      erase_cursor(place, {});
+    else
+      save(place, {j->trimmed, gone}, {});
+    return f;
+  }
   if (c.id > last) {
     f.message = fmt::format(
         "the cursor of {} is at {} but the journal ends at {}: the cluster was restored from an older state", place,
@@ -357,11 +367,16 @@ void journal_calls::remove(call_id id, const wire::remove_consumer& r) {
         id, errc::unavailable,
         fmt::format("{} is waiting for entries and would restart from the oldest one: stop the consumer first",
                     *place));
-  if (cursors_.erase(*place) == 0)
+  if (!cursors_.contains(*place))
     return ctx_.refuse(id, errc::not_found,
                        fmt::format("the journal {} has no consumer {} on this node", r.journal, r.consumer));
-  --named_;
-  disk_.write({disk::erase(disk::space::local, cursor_key(*place))}, true, cursor_saved{id, *place, 0});
+  erase_cursor(*place, id);
+}
+
+void journal_calls::erase_cursor(const std::string& place, call_id call) {
+  cursors_.erase(place);
+  if (is_named(place)) --named_;
+  disk_.write({disk::erase(disk::space::local, cursor_key(place))}, true, cursor_saved{call, place, 0});
 }
 
 // ---- who is told ---------------------------------------------------------------------------------------------------
@@ -372,7 +387,7 @@ void journal_calls::watch(call_id id, const wire::watch_journal& w, const replic
   watchers_[id] = *place;
   ctx_.reply(id, wire::done{}, false);
   const auto* j = record_of(w.journal, rep.machine());
-  if (j != nullptr && j->last > at(*place).id) ctx_.reply(id, wire::journal_ready{}, false);
+  if (j != nullptr && j->last > std::max(at(*place).id, j->origin)) ctx_.reply(id, wire::journal_ready{}, false);
 }
 
 void journal_calls::on_grew(const std::string& journal, std::uint64_t last, replica& rep) {

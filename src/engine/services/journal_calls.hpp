@@ -92,6 +92,7 @@ class journal_calls {
   static bool take(reading&, const disk::item&);
   void answer(reading, replica&);
   void answer_read(reading, replica&);
+  void erase_cursor(const std::string& place, call_id);
   void save(const std::string& place, cursor, call_id, std::uint64_t token = 0);
   cursor at(std::string_view place) const;
   std::uint64_t left(std::string_view place, const machine::journal_record*) const;

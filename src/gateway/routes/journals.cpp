@@ -47,7 +47,7 @@ class journal_lines final : public activity {
 };
 
 void append(exchange& x) {
-  wire::append_journal a{x.name, x.asked.idempotency_key.value_or(""), {}, x.guard()};
+  wire::append_journal a{x.name, x.asked.idempotency_key.value_or(""), {}, x.guard(), resent_after_in(x.query)};
   if (x.query.flag("batch")) {
     for (const auto& e : x.body("journal_batch").list("entries", "new_journal_entry")) {
       e.need({"message"});
@@ -142,12 +142,17 @@ void remove_consumer(exchange& x) {
 
 }  // namespace
 
+// The indexes 0 and 1 are equivalent, because no key is stored at index 1.
+log_index resent_after_in(const arguments& query) {
+  return log_index(query.has("resent_after") ? std::max<std::uint64_t>(query.number("resent_after"), 1) : 0);
+}
+
 std::span<const route> journal_routes() {
   // clang-format off
   static constexpr route rows[] = {
       {.method = "POST", .path = "journals/", .needs = role::write, .serve = append,
        .help = "Append an entry or a batch to a journal. For a single entry, the body is the message.",
-       .options = "type batch lock fence Idempotency-Key", .body = "bytes journal_batch", .answer = "added",
+       .options = "type batch lock fence resent_after Idempotency-Key", .body = "bytes journal_batch", .answer = "added",
        .status = 201, .most_body = most_batch_bytes, .session = session_use::optional},
       {.method = "GET", .path = "journals/", .needs = role::read, .serve = read_journal,
        .help = "Read or watch a journal, starting after a given entry ID or at the oldest entry.",

@@ -1,4 +1,6 @@
 // Queues, and what they have put aside. Their workers are in work_kinds.cpp.
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "base/traceparent.hpp"
@@ -66,7 +68,9 @@ void show_queue(exchange& x) {
 
 void add_entries(exchange& x) {
   auto items = x.query.flag("batch") ? batch_of(x) : std::vector{single_item(x)};
-  x.ask(wire::add_entries{x.name, std::move(items)}, [&x](const wire::appended& a) { x.reply({{"ids", a.ids}}); });
+  x.ask(wire::add_entries{x.name, std::move(items), resent_after_in(x.query)}, [&x](const wire::appended& a) {
+    x.reply({{"ids", a.ids}});
+  });
 }
 
 void set_queue(exchange& x) {
@@ -74,7 +78,9 @@ void set_queue(exchange& x) {
     refuse(errc::bad_argument,
            "the body is empty: send the queue's options as a JSON object, or send the empty object {} to reset all of "
            "them");
-  const auto o = x.body("queue_options").parse(render::queue_option_fields);
+  const auto given = x.body("queue_options");
+  auto o = given.parse(render::queue_option_fields);
+  if (!given.has("longest_pause_ms")) o.longest_pause = std::max(o.longest_pause, o.pause);
   x.ask(wire::set_queue{x.name, o}, [&x, o](const wire::done&) { x.reply(render::to_json(o)); });
 }
 
@@ -133,7 +139,8 @@ std::span<const route> queue_routes() {
        .help = "Get a queue's statistics and options.", .answer = "queue"},
       {.method = "POST", .path = "queues/", .needs = role::write, .serve = add_entries,
        .help = "Add an entry or a batch to a queue. For a single entry, the body is the message.",
-       .options = "type group priority delay_ms expires_ms handler_timeout_ms binary batch Idempotency-Key Traceparent",
+       .options = "type group priority delay_ms not_before expires_ms handler_timeout_ms binary batch resent_after "
+                  "Idempotency-Key Traceparent",
        .body = "bytes queue_batch",
        .answer = "added", .status = 201, .most_body = most_batch_bytes, .session = session_use::optional},
       {.method = "PUT", .path = "queues/", .needs = role::write, .serve = set_queue,

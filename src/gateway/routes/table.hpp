@@ -18,6 +18,8 @@ inline constexpr std::size_t most_batch_bytes = 24u << 20;
 wire::acquire_lock lock_request_in(const exchange&);
 /// Returns the queue entry that a JSON object describes.
 machine::queue_item queue_item_in(const exchange&, const arguments&);
+/// Returns the parameter `resent_after`, or 0 if it is absent.
+log_index resent_after_in(const arguments&);
 
 std::span<const route> lock_routes();
 std::span<const route> value_routes();

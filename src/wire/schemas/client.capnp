@@ -99,6 +99,7 @@ struct Request $C.variant("wire") {
         lock @95 :Text $C.name;  # empty = whoever holds what
         fence @96 :UInt64;
       }
+      resentAfter @203 :UInt64;
     }
     peekJournal :group {
       journal @26 :Text $C.name;

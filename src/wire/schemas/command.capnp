@@ -300,6 +300,7 @@ struct Command $C.variant("machine") {
         lock @70 :Text $C.name;  # empty = none
         fence @71 :UInt64;
       }
+      resentAfter @115 :UInt64;
     }
     journalTrim :group {
       journal @42 :Text $C.name;

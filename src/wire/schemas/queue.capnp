@@ -36,6 +36,8 @@ struct QueueItem {
   handlerTimeout @7 :Int64;
   traceparent @8 :Text $C.name $C.omitEmpty;
   binary @9 :Bool;
+  notBefore @10 :Int64;
+  tracestate @11 :Text $C.omitEmpty;
 }
 
 struct EntryDetails {
@@ -47,11 +49,14 @@ struct EntryDetails {
   worker @5 :Text $C.omitEmpty;
   progress @6 :Text $C.omitEmpty;
   result @7 :Data $C.omitEmpty;
+  startedStamp @8 :Int64;
+  decidedStamp @9 :Int64;
+  keepsTimeout @10 :Bool;
 }
 
 struct EntryCard {
   id @0 :UInt64;
-  place @1 :UInt8 $C.last("finished");
+  place @1 :UInt8 $C.last("scheduled");
   order @2 :UInt64;
   priority @3 :UInt8 $C.via("get_priority");
   group @4 :Text $C.name $C.omitEmpty;
@@ -64,6 +69,7 @@ struct EntryCard {
   session @11 :UInt64;
   fence @12 :UInt64;
   details @13 :EntryDetails $C.omitEmpty;
+  dueStamp @14 :Int64;
 }
 
 struct EntryEnd {
@@ -87,6 +93,7 @@ struct QueueSet {
 struct QueueAdd {
   queue @0 :Text $C.name;
   items @1 :List(QueueItem);
+  resentAfter @2 :UInt64;
 }
 
 struct QueueWork {
@@ -101,7 +108,7 @@ struct QueueEnd {
 
 struct QueueLoad {
   queue @0 :Text $C.name;
-  place @1 :UInt8 $C.member("lane.place") $C.last("finished");
+  place @1 :UInt8 $C.member("lane.place") $C.last("scheduled");
   priority @2 :UInt8 $C.member("lane.priority");
   group @3 :Text $C.name $C.member("lane.group");
   seen @4 :UInt64;
@@ -243,6 +250,18 @@ struct QueueRecord {  # u, queue
   finished @21 :LaneRecord;
   finishedBytes @22 :UInt64;
   lastFinished @23 :UInt64;
+  scheduled @24 :LaneRecord;
+  scheduledGrown @25 :UInt64;
+  scheduledLowest @26 :UInt64 = 0xffffffffffffffff;
+  forgottenRemoval @27 :UInt64;
+  forgottenKey @28 :UInt64;
+}
+
+struct QueueRemoval {  # r, queue, clock
+  queue @0 :Text $C.name;
+  clock @1 :UInt64;
+  time @2 :Int64;
+  ids @3 :List(UInt64);
 }
 
 struct QueueGroup {  # p, queue, group
@@ -257,6 +276,7 @@ struct QueueKey {  # d, queue, key
   key @1 :Text $C.name;
   id @2 :UInt64;
   until @3 :Int64;
+  stored @4 :UInt64;
 }
 
 # In memory: t, queue, id. Else both L, queue, place (u8), priority of a line (u8), group of those behind, order, id;
@@ -278,6 +298,7 @@ struct EntryText {  # T, queue, id
   expires @7 :Int64;
   traceparent @8 :Text $C.name $C.omitEmpty;
   binary @9 :Bool;
+  tracestate @10 :Text $C.omitEmpty;
 }
 
 # ---- requests and answers ----

@@ -22,6 +22,9 @@ struct GlobalRecord {  # g: what there is once
   grantsAhead @10 :UInt64;     # of the log
   lastEntryId @11 :UInt64;     # of all queues
   leadZone @12 :Text;
+  keysTrackedSince @13 :UInt64;
+  removedJournalId @14 :UInt64;
+  removedKey @15 :UInt64;
 }
 
 struct IdRange {
@@ -208,6 +211,8 @@ struct JournalRecord {  # q, name
   keep @6 :Int64;
   lastCreated @7 :Int64;
   messagePoints @8 :UInt32;  # characters that a message may have; 0 = 2047
+  forgottenKey @9 :UInt64;
+  origin @10 :UInt64;
 }
 
 struct JournalBucket {  # b, journal, first id: an age class, for retention
@@ -223,6 +228,7 @@ struct JournalKey {  # k, journal, key: the ids that an idempotency key stands f
   key @1 :Text;
   first @2 :UInt64;
   last @3 :UInt64;
+  stored @4 :UInt64;
 }
 
 struct JournalBlock {  # E, journal, last entry id

@@ -1,6 +1,7 @@
 // Journals as the callers of one node see them: reading, processing in turns, cursors, gaps, watching.
 #include <algorithm>
 
+#include "base/limit_kind.hpp"
 #include "catch.hpp"
 #include "machine/types.hpp"
 #include "unit/engine/expect.hpp"
@@ -13,7 +14,7 @@ using namespace coterie::test;
 using Catch::Matchers::ContainsSubstring;
 
 struct journal_world : active_nodes {
-  explicit journal_world(std::size_t entries = 0) : active_nodes(1) {
+  explicit journal_world(std::size_t entries = 0, const engine::options& o = {}) : active_nodes(1, o) {
     for (std::size_t i = 0; i < entries; ++i) append();
   }
   std::uint64_t append(const std::string& journal = "orders") {
@@ -267,6 +268,29 @@ TEST_CASE("a node that never processed a journal begins at its oldest entry, and
   REQUIRE(w.run_until([&] { return w[0].look().machine->journals().at("orders").count == 0; }));
   const auto id = w.append();
   REQUIRE(w.process().list.front().id == id);
+}
+
+TEST_CASE("a position in a journal that was removed to make room is told once, as a gap") {
+  engine::options o;
+  o.limits.journals = 1;
+  journal_world w(1, o);
+  const auto batch = w.process();
+  const auto seen = batch.list.front().id;
+  REQUIRE(is<wire::done>(w.finish(batch.token, seen)));
+  w.append();
+  REQUIRE(is_limit(*failure_in(w.ask(0, wire::keep_journal{"other", 1s})), limit_kind::stored_data));
+  REQUIRE(is<wire::done>(w.ask(0, wire::keep_journal{"orders", 1s})));
+  REQUIRE(w.run_until([&] { return w[0].look().machine->journals().at("orders").count == 0; }));
+  REQUIRE(is<wire::done>(w.ask(0, wire::keep_journal{"other", 1s})));
+
+  const bool is_recreated = GENERATE(false, true);
+  if (is_recreated) w.append();
+  REQUIRE(expect<wire::entries>(w.ask(0, wire::read_journal{"orders", seen})).gap);
+  REQUIRE(!expect<wire::entries>(w.ask(0, wire::read_journal{"orders", 0})).gap);
+  REQUIRE(refusal(w.ask(0, wire::begin_process{"orders"})) == errc::retention_gap);
+  if (!is_recreated) w.append();
+  REQUIRE(w.count().count == 1);
+  REQUIRE(w.process().list.size() == 1);
 }
 
 TEST_CASE("a cursor beyond the journal's end says that the cluster was restored, and goes back") {

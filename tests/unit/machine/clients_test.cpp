@@ -221,7 +221,18 @@ TEST_CASE("clients: a cursor has one holder, outlives it, and expires only while
   w.pass(max.cursor_keep + 1s);
   CHECK(w.next(other, take).ok());
   w.restart();
-  CHECK(w.m.clients().position({"shop", "web"}, "j", "") == 0);
+  CHECK(!w.m.clients().position({"shop", "web"}, "j", ""));
+}
+
+TEST_CASE("clients: a new cursor starts at the oldest retained entry") {
+  client_world w;
+  const auto expired = w.ask(w.proxy, journal_append{"j", "", {{"t", "m"}}}).value;
+  w.pass(limits().journal_keep + 1s);
+  w.do_duties();
+  auto c = w.connect();
+  CHECK(w.next(c, use_cursor{"j", "old"}) == done(0, expired));
+  w.duty(raise_level{level_with::retained_cursor_start});
+  CHECK(w.next(c, use_cursor{"j", "new"}) == done(expired, expired));
 }
 
 TEST_CASE("clients: sessions and their locks have limits that do not affect nodes") {

@@ -12,6 +12,7 @@ sources = files(
   'queues_test.cpp',
   'random_test.cpp',
   'registry_test.cpp',
+  'resends_test.cpp',
   'sessions_test.cpp',
   'time_test.cpp',
   'kv_test.cpp',

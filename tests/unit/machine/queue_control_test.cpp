@@ -272,3 +272,80 @@ TEST_CASE("transactions: keys, queues, journals and the delivery change together
   queue_world old({}, level_with::queues);
   CHECK(old.send(step_kv{.entries = {{"q", plain()}}}).code == errc::unavailable);
 }
+
+TEST_CASE("queues: removing an entry invalidates only the reads of that entry", "[queues]") {
+  queue_world w(few_cards());
+  w.add(std::vector(6, delayed(1s)));
+  w.pass(2s);
+  const auto load = w.read_later();
+  const auto purge = w.change_for(entry_action::purge, {5, 4, 3});
+  const auto removal = w.order_for(6, entry_order::remove);
+  REQUIRE(w.send(w.change_for(entry_action::cancel, {3})) == changed({3}));
+  w.restart();
+  SECTION("while the queue remembers the removal") {
+    CHECK(w.send(purge) == changed({5, 4}, 3));
+    CHECK(w.order(removal) == order_outcome::done);
+    CHECK(w.duty(load) == done(1));
+    CHECK(w.q().lanes().due() == 2);
+  }
+  SECTION("but all earlier reads once it has forgotten it") {
+    w.pass(w.max.removal_keep + 1s);
+    w.duty(queue_tick{"q"});
+    CHECK(w.disk.all<queue_removal>().empty());
+    CHECK(w.send(purge) == changed({}, 5));
+    w.duty(load);
+    CHECK(w.q().lanes().due() == 0);
+    w.work(w.c, 1);
+    CHECK(w.drain() == ids{1, 2, 4, 5, 6});
+  }
+}
+
+TEST_CASE("queues: a cancelled entry keeps its handler timeout", "[queues]") {
+  const auto level = GENERATE(level_with::queue_control, level_with::cancelled_timeouts);
+  queue_world w({}, level);
+  w.send(queue_control{.queue = "q", .max_concurrency = 1, .handler_timeout = 1s});
+  w.add({plain(), plain()});
+  w.work(w.c, 8);
+  w.advance(GENERATE(0s, 2s));  // before or after the timeout
+  w.send(w.change_for(entry_action::cancel, {1}));
+  w.restart();
+  w.advance(4s);
+  CHECK(w.given_ids() == ids{1});
+  w.advance(3s);
+  const bool recovers = level == level_with::cancelled_timeouts;
+  CHECK(w.given_ids() == (recovers ? ids{1, 2} : ids{1}));
+  CHECK(w.q().deliveries().find(w.c.epoch)->stopping.size() == 1);
+  CHECK(w.q().record().totals.cancelled == (recovers ? 1 : 0));
+}
+
+TEST_CASE("queues: an outage postpones a delay, but neither not_before nor past times", "[queues]") {
+  queue_world w;
+  const auto begin = w.now;
+  const auto load_scheduled = [&] {
+    w.noted(w.duty(w.read({{entry_place::scheduled}, w.q().record().scheduled.from, w.max.line_cards})));
+  };
+  w.send(queue_control{.queue = "q", .result_ttl = 24h});
+  w.work(w.c, 8);
+  w.add({{.not_before = begin - 1h}, {.not_before = begin + 1h}, {.not_before = begin + 3h}, delayed(1h)});
+  w.pass(1s);
+  w.end(w.c, 1);
+  load_scheduled();
+  CHECK(w.given.empty());
+
+  w.restart();
+  w.pass(2h);
+  w.duty(set_time{w.now, 2h});
+  load_scheduled();
+  CHECK(w.given_ids() == ids{2});
+  CHECK(w.given.front().due_stamp == begin + 1h);
+  CHECK(w.m.queues().scheduled().at("q") == begin + 3h);
+  CHECK(w.q().record().later.count == 1);
+  const auto finished = *w.filed(1);
+  CHECK((finished.due_stamp == begin && finished.details.started_stamp == begin));
+  CHECK(finished.details.decided_stamp == begin + 1s);
+
+  CHECK(w.send(w.change_for(entry_action::retry, {3})) == changed({3}));
+  CHECK(w.given_ids() == ids{2, 3});
+  CHECK(w.add({{.delay = 1s, .not_before = begin}}).code == errc::bad_argument);
+  CHECK(w.add({{.expires = 1s, .not_before = w.now + 2s}}).code == errc::bad_argument);
+}

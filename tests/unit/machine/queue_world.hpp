@@ -74,7 +74,7 @@ struct queue_world : world {
       const auto wanted = q().lanes().wanted_loads(max, 10);
       const auto timed = m.queues().timed().find("q");
       const bool is_due = timed != m.queues().timed().end() && timed->second <= now;
-      if (const auto tick = q().next_tick(); is_due && tick && *tick <= now) {
+      if (const auto tick = q().next_tick(max); is_due && tick && *tick <= now) {
         noted(duty(queue_tick{"q"}));
         continue;
       }

@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "commands.hpp"
+#include "commands/queue.hpp"
 #include "commands/queue_environment.hpp"
 #include "node/restarts.hpp"
 #include "shell/output.hpp"
@@ -46,10 +47,12 @@ wire::kv_set change(const common& c, const std::string& key, std::optional<std::
 }
 
 wire::kv_stepped take_step(const common& c, const machine::step_kv& step) {
-  const auto level = step.traits().level;
-  auto node = level < level_with::cross_service_transactions
+  const bool is_scheduled =
+      std::ranges::any_of(step.entries, [](const auto& e) { return e.item.not_before != wall_time(); });
+  auto node = is_scheduled ? connect_for_not_before(c)
+              : step.traits().level < level_with::cross_service_transactions
                   ? c.connect()
-                  : c.connect_since(level,
+                  : c.connect_since(level_with::cross_service_transactions,
                                     "this node's version does not support queues and journals in transactions: upgrade "
                                     "it to 0.4.0 or later");
   const auto s = node.ask(wire::step_kv{step}, c.patience());

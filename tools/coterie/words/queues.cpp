@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "commands/queue_entries.hpp"
+#include "render/documents.hpp"
 #include "words/grammar.hpp"
 
 namespace coterie::command {
@@ -311,6 +312,12 @@ class queue_words : word_group {
 
 std::vector<CLI::Option*> add_entry_options(CLI::App* s, machine::queue_item& to) {
   const auto set_priority = [&to](unsigned priority) { to.priority = static_cast<std::uint8_t>(priority); };
+  const auto set_not_before = [&to](const std::string& text) {
+    const auto time = render::parse_rfc3339(text);
+    if (!time)
+      throw CLI::ValidationError("--not-before", fmt::format("'{}' is not a time such as 2026-12-31T18:00:00Z", text));
+    to.not_before = std::max(*time, wall_time(ms(1)));
+  };
   return {
       s->add_option("--group", to.group,
                     "Put the entry in this group; a group's entries are processed one at a time, in order")
@@ -322,6 +329,10 @@ std::vector<CLI::Option*> add_entry_options(CLI::App* s, machine::queue_item& to
           ->check(CLI::Range(0, static_cast<int>(machine::priorities) - 1))
           ->default_str(std::to_string(to.priority)),
       add_span(s, "--delay", to.delay, "Delay delivery for this long"),
+      s->add_option_function<std::string>("--not-before", set_not_before,
+                                          "Delay delivery until this RFC 3339 time, which an outage does not postpone")
+          ->type_name("TIME")
+          ->excludes("--delay"),
       add_span(s, "--expires", to.expires,
                "Expire the entry this long after it is added; an expired entry is dropped instead of delivered "
                "[default: never]"),
@@ -357,7 +368,8 @@ void add_queue_words(grammar& g) {
              "dead-lettered, cancelled, expired or not found.");
   g.add_example("queue wait", "coterie queue wait reports 17 --max-wait 5m");
   g.add_note("queue cancel",
-             "An active entry stays active, and its group stays blocked, until its handler has stopped. With --all, "
+             "An active entry stays active, and its group stays blocked, until its handler has stopped or "
+             "has outlasted its timeout. With --all, "
              "you must confirm by typing the queue's name, or with --yes.");
   g.add_note("queue purge",
              "Without a filter, this also deletes dead letters and stored results, and cancels active entries. You "

@@ -54,8 +54,10 @@ void client_lists::get_cursor(call_id id, const machine::client_header& header, 
   if (standing_of(header, r) != client_standing::live) return ctx_.reply(id, wire::client_gone{});
   const auto& m = r.machine();
   const auto journal = m.journals().find(c.journal);
-  ctx_.reply(id, wire::cursor_position{m.clients().position(m.clients().find(header)->instance, c.journal, c.consumer),
-                                       journal == m.journals().end() ? 0 : journal->second.trimmed});
+  const auto stored = m.clients().position(m.clients().find(header)->instance, c.journal, c.consumer);
+  if (journal == m.journals().end()) return ctx_.reply(id, wire::cursor_position{stored.value_or(0), 0});
+  const auto position = stored.value_or(journal->second.trimmed);
+  ctx_.reply(id, wire::cursor_position{position, journal->second.trimmed_for(position)});
 }
 
 void client_lists::watch(call_id id, const wire::watch_clients& w) {

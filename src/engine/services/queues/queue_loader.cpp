@@ -43,6 +43,13 @@ void queue_loader::look() {
     else
       next_ = std::min(next_, ctx_.now.steady + std::min(from - lived, longest_wait));
   }
+  const auto stamp = all.scheduled().empty() ? wall_time() : replica_->log_now();
+  for (const auto& [name, from] : all.scheduled()) {
+    if (const auto& q = *all.find(name); from <= stamp)
+      begin_delayed(q, machine::entry_place::scheduled, q.record().scheduled, stamp);
+    else
+      next_ = std::min(next_, ctx_.now.steady + std::min(from - stamp, longest_wait));
+  }
   const auto& wanting = all.wanting();
   auto name = wanting.upper_bound(last_served_);
   for (auto left = wanting.size(); left > 0 && under_way_.size() < max_under_way; --left, ++name) {
@@ -53,23 +60,29 @@ void queue_loader::look() {
   }
 }
 
+void queue_loader::begin_delayed(const machine::queue& q, machine::entry_place place, const machine::lane_record& l,
+                                 wall_time now) {
+  const auto from = machine::time_of_order(l.from);
+  if (l.count == 0 || from > now) return;
+  const auto max_cards = ctx_.opt->limits.line_cards;
+  begin(q, {{place}, l.from, now - from > far_behind ? max_cards : std::min(few_cards, max_cards)});
+}
+
 void queue_loader::begin_timed(const machine::queue& q, wall_time lived) {
   const auto& r = q.record();
   const auto& max = ctx_.opt->limits;
-  if (const auto from = machine::time_of_order(r.later.from); r.later.count > 0 && from <= lived) {
-    const auto most = std::min(lived - from > far_behind ? max.line_cards : few_cards, max.line_cards);
-    begin(q, {{machine::entry_place::later}, r.later.from, most});
-  }
+  begin_delayed(q, machine::entry_place::later, r.later, lived);
   if (const auto at = q.next_eviction(max); at && *at <= lived)
     begin(q, {{machine::entry_place::finished}, r.finished.from, max.line_cards});
   const lane ticks{r.name, {machine::entry_place::taken}};  // no load uses this lane
-  if (const auto at = q.next_tick(); at && *at <= lived && under_way_.try_emplace(ticks).second)
+  if (const auto at = q.next_tick(max); at && *at <= lived && under_way_.try_emplace(ticks).second)
     to_propose_.emplace_back(ticks, machine::queue_tick{r.name});
 }
 
 /// Returns the order up to which the lane's cards are due.
 std::uint64_t queue_loader::last_order_for(const machine::queue_load& load) const {
   if (load.lane.place == machine::entry_place::later) return machine::order_of_time(replica_->lived());
+  if (load.lane.place == machine::entry_place::scheduled) return machine::order_of_time(replica_->log_now());
   const auto* q = replica_->machine().queues().find(load.queue);
   if (load.lane.place != machine::entry_place::finished || q == nullptr || q->has_too_many_finished(ctx_.opt->limits))
     return ~0ull;

@@ -28,6 +28,7 @@ class queue_loader {
   void propose();
   void look();
   void begin_timed(const machine::queue&, wall_time lived);
+  void begin_delayed(const machine::queue&, machine::entry_place, const machine::lane_record&, wall_time now);
   std::uint64_t last_order_for(const machine::queue_load&) const;
   void begin(const machine::queue&, const machine::wanted_load&);
 

@@ -49,8 +49,18 @@ std::string limit_warning(const machine::queue_record& r, const machine::machine
 }  // namespace
 
 wire::queue_entry entry_of(const machine::entry_card& c, machine::entry_text t) {
-  return {{std::move(t.type), std::move(t.message), std::move(t.key), c.group, c.priority, t.delay, t.expires,
-           c.details.handler_timeout, std::move(t.traceparent), t.binary},
+  return {{std::move(t.type),
+           std::move(t.message),
+           std::move(t.key),
+           c.group,
+           c.priority,
+           t.delay,
+           t.expires,
+           c.details.handler_timeout,
+           std::move(t.traceparent),
+           t.binary,
+           {},
+           std::move(t.tracestate)},
           c.id,
           c.fence,
           c.attempt,
@@ -59,16 +69,19 @@ wire::queue_entry entry_of(const machine::entry_card& c, machine::entry_text t) 
 }
 
 wire::entry_status status_of(machine::entry_card c, machine::entry_text t, machine::milliseconds leapt) {
-  const auto time_of_day = [leapt](wall_time lived) { return lived == wall_time() ? lived : lived + leapt; };
+  // A time without a stamp is the end of a delay, which an outage postpones, or was stored below level 6.
+  const auto time_of_day = [leapt](wall_time lived, wall_time stamp) {
+    return stamp != wall_time() || lived == wall_time() ? stamp : lived + leapt;
+  };
   const auto state = machine::state_of(c);
   auto& d = c.details;
   return {.entry = entry_of(c, std::move(t)),
           .state = state,
           .stopping = state == machine::entry_state::active && d.fate != machine::entry_fate::none,
           .losses = c.losses,
-          .due = time_of_day(c.due),
-          .started = time_of_day(d.started),
-          .finished = is_final(state) ? time_of_day(d.decided) : wall_time(),
+          .due = time_of_day(c.due, c.due_stamp),
+          .started = time_of_day(d.started, d.started_stamp),
+          .finished = is_final(state) ? time_of_day(d.decided, d.decided_stamp) : wall_time(),
           .worker = std::move(d.worker),
           .progress = std::move(d.progress),
           .result = std::move(d.result)};
@@ -91,7 +104,8 @@ std::vector<wire::worker_info> workers_of(const machine::queue& q) {
 wire::queue_info described(const machine::queue& q, const replica& log) {
   const auto& r = q.record();
   const auto lived = log.lived();
-  wire::queue_info out{.name = r.name, .options = r.options, .due = q.lanes().due(), .later = r.later.count};
+  wire::queue_info out{
+      .name = r.name, .options = r.options, .due = q.lanes().due(), .later = r.later.count + r.scheduled.count};
   out.taken = q.deliveries().active();
   out.controls = r.controls;
   out.finished = r.finished.count;
