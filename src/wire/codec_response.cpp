@@ -1,9 +1,10 @@
 // What a node answers its clients.
 #include "wire/codec.hpp"
 #include "wire/frame_building.hpp"
+#include "wire/structs.hpp"
+// These come last. They use the enum codecs of other schemas, which argument-dependent lookup does not find.
 #include "wire/schemas/client.codec.h"
 #include "wire/schemas/session_calls.codec.h"
-#include "wire/structs.hpp"
 
 namespace coterie::wire {
 namespace schema {
