@@ -70,8 +70,7 @@ class building {
       if (!r)
         return fail(errc::bad_argument,
                     "a record in the saved state cannot be decoded: it is damaged or was written by a newer version");
-      if (std::holds_alternative<machine::global_record>(*r) || std::holds_alternative<machine::member_record>(*r) ||
-          std::holds_alternative<machine::token_record>(*r))
+      if (engine::concerns_first_node(*r) || std::holds_alternative<machine::token_record>(*r))
         memory_.push_back(std::move(*r));
     }
     return store_->install_chunk(part);
@@ -100,7 +99,8 @@ class building {
     return restored{c.cluster, found->state.acceptor.id.str(), from.index.value, with_token_warning(from.warning, m)};
   }
 
-  /// Returns only the globals, members and tokens. The new cluster takes all other records as they are.
+  /// Returns only the tokens and the records that founding changes. The new cluster takes all other records as they
+  /// are.
   machine::machine memory() const {
     machine::machine m;
     m.restore(memory_);

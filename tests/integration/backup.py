@@ -5,7 +5,9 @@ import pathlib
 import shutil
 import tempfile
 
+from api import door
 from nodes import check, cluster, eventually, finish
+from session_routes import session
 
 
 def fence_of(c, name):
@@ -43,6 +45,7 @@ def main():
             old.run("b", "job", "add", "nightly", "--every", "10m", "--runner", "nobody")
             fence = fence_of(old, "c")
             old_id = old.json("a", "status")["cluster_id"]
+            client = session(door(home / "a" / "api.sock"))
             file = pathlib.Path(folder) / "state.snapshot"
             taken = old.json("b", "cluster", "snapshot", str(file))
             check("a snapshot is a file", taken and file.exists() and taken["bytes"] == file.stat().st_size, taken)
@@ -69,6 +72,7 @@ def main():
                 check("the journal is there", messages(new, "x") == said, messages(new, "x"))
                 check("the job is there", [j["id"] for j in new.json("x", "job", "list") or []] == ["nightly"], new.json("x", "job", "list"))
                 check("fences go on rising", fence_of(new, "x") > fence, (fence_of(new, "x"), fence))
+                check("client sessions are revoked", client.renew(door(new_home / "x" / "api.sock")).code == "session_ended")
                 check("it has an id of its own", new.json("x", "status")["cluster_id"] != old_id)
                 new.start("y")
                 check("others join", new.wait(2) == [0, 0], new.run("y", "status"))

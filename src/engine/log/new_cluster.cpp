@@ -38,6 +38,11 @@ void leave_out(machine::global_record& g, std::uint64_t count) {
 
 }  // namespace
 
+bool concerns_first_node(const machine::record& r) {
+  return std::holds_alternative<machine::global_record>(r) || std::holds_alternative<machine::member_record>(r) ||
+         std::holds_alternative<machine::session_record>(r) || std::holds_alternative<machine::client_record>(r);
+}
+
 disk::batch first_node(const new_cluster& c, const machine::machine& state) {
   using disk::put;
   using disk::space;

@@ -32,5 +32,7 @@ struct new_cluster {
 /// clients remember is given again: entries (of which fences are made), ids of journals and revisions of the kv store
 /// go on far behind. Only a program of this version makes the first node, so the state has the newest feature level.
 disk::batch first_node(const new_cluster&, const machine::machine& state);
+/// Returns true if first_node() needs this record in its state. A caller may omit the others to save memory.
+bool concerns_first_node(const machine::record&);
 
 }  // namespace coterie::engine
