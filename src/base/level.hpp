@@ -97,7 +97,7 @@ inline constexpr feature_level cross_service_transactions = 5;
 
 /// Data directories have stored format 9.
 inline constexpr feature_level format_9 = 6;
-/// Narrowing a token, or its expiry, revokes the client sessions that were opened with it.
+/// Narrowing a token revokes the client sessions that were opened with it.
 inline constexpr feature_level token_revocation = 6;
 /// A keyed write can be resent in a later session, because the state records how recent its forgotten keys are.
 inline constexpr feature_level safe_resends = 6;

@@ -17,6 +17,9 @@ enum class planted_bug : std::uint8_t {
   skip_read_confirmation,     ///< raft: serves a linearizable read without asking a quorum
   lost_fsync,                 ///< engine: tells the disk that nothing has to be synced
   unordered_apply,            ///< engine: applies what was committed together in another order
+  silent_isolation,           ///< engine: a node that has lost its quorum does not tell the callers that require one
+  minority_confirmation,      ///< engine: an invalidation that requires a quorum trusts the node's own gossip
+  surviving_session,          ///< machine: a session outlives the narrowing of its token
   stale_lease,                ///< engine: counts a session's validity from the answer, not from the question
   reused_token,               ///< machine: hands a lock on under the fence of the one before
   missing_incarnation_check,  ///< swim: believes statements of an older incarnation
@@ -55,13 +58,16 @@ enum class planted_bug : std::uint8_t {
   moving_past,           ///< machine: an entry does not record when its events happened, so an outage moves them
 };
 
-inline constexpr std::array<std::string_view, 43> planted_bug_names{"none",
+inline constexpr std::array<std::string_view, 46> planted_bug_names{"none",
                                                                     "double_vote",
                                                                     "commit_old_term",
                                                                     "early_ack",
                                                                     "skip_read_confirmation",
                                                                     "lost_fsync",
                                                                     "unordered_apply",
+                                                                    "silent_isolation",
+                                                                    "minority_confirmation",
+                                                                    "surviving_session",
                                                                     "stale_lease",
                                                                     "reused_token",
                                                                     "missing_incarnation_check",

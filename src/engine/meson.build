@@ -57,6 +57,7 @@ sources = files(
   'requests/forwards.cpp',
   'requests/freshness.cpp',
   'requests/outbox.cpp',
+  'requests/quorum_watch.cpp',
   'requests/reads.cpp',
   'requests/submissions.cpp',
   'services/journal_calls.cpp',

@@ -47,7 +47,7 @@ caller shown_in(const request& r) {
 
 // How long comparing takes tells of a hash, and nothing of the token that has it.
 bool is_valid(const caller& shown, const machine::token_record* known, wall_time now) {
-  return known != nullptr && known->hash == shown.hash && (known->ends == wall_time() || now < known->ends);
+  return known != nullptr && known->hash == shown.hash && !has_expired(*known, now);
 }
 
 bool reaches(const caller& who, std::string_view name) {

@@ -168,6 +168,25 @@ void exchange::let_in() {
       refuse(errc::bad_argument, fmt::format("this route does not support the {} header: remove it", header));
   if (route_->needs && (route_->has_name() || route_->sees_all)) check_reach(name);
   read_session();
+  requires_quorum() ? follow_quorum() : read_body();
+}
+
+bool exchange::requires_quorum() const {
+  const auto value = lowered(asked.require_quorum.value_or("false"));
+  if (value != "true" && value != "false") refuse(errc::bad_argument, "Coterie-Require-Quorum must be true or false");
+  return value == "true";
+}
+
+// A change that the node has received keeps its own outcome, because `no_quorum` promises that nothing was done.
+void exchange::follow_quorum() {
+  follow(wire::follow_quorum{}, [this, is_admitted = false](const wire::response& r, bool) mutable {
+    const auto* f = std::get_if<failure>(&r);
+    if (!std::exchange(is_admitted, true)) return f != nullptr ? fail(problem_of(*f)) : read_body();
+    if (f != nullptr && f->code == errc::no_quorum && (lasts() || !has_written_)) throw problem_of(*f);
+  });
+}
+
+void exchange::read_body() {
   client_->read_body(route_->body.empty() ? most_unwanted_body : route_->most_body,
                      route_->body_goes_on && asked.chunked);
 }
@@ -194,11 +213,12 @@ void exchange::serve(std::string whole_body) {
       refuse(errc::bad_argument, "this route does not accept a body: pass parameters in the query string");
     const bool may_shed = route_->sheddable && asked.body.size() > sizeable_body;
     if (may_shed) shed_if_backlogged();
+    for (const auto required : parts_of(route_->required, ' '))
+      if (required != "body") query.need({std::string(required).c_str()});
     route_->serve(*this);
     if (may_shed && !is_finished_ && !lasts())
       unanswered_ = account_->unanswered.insert(account_->unanswered.end(), all.now());
-    if (!lasts()) return;
-    body_memory_.release();
+    if (lasts()) body_memory_.release();
     watch_expiry();
   });
   std::string().swap(asked.body);
@@ -217,13 +237,18 @@ void exchange::need_token() {
   if (who.id.empty()) return;
   const auto* known = all.token(who.id);
   if (known == nullptr && all.token_lists() == token_lists_) known = &who;
-  if (!is_valid(who, known, all.node.now().wall) || known->may < who.may || known->names != who.names)
-    throw problem{"no_token", "the token has been removed or changed, or has expired"};
-  who.ends = known->ends;
+  if (is_valid(who, known, all.node.now().wall) && !narrows(who, *known)) {
+    who.ends = known->ends;
+  } else if (has_written_ && !lasts()) {
+    throw problem{"indeterminate",
+                  "the token ended during the request, so the change may or may not have been applied"};
+  } else {
+    throw problem{"no_token", "the token has been removed or narrowed, or has expired"};
+  }
 }
 
 void exchange::check_token() {
-  if (is_in_ && client_ != nullptr && lasts()) guard_run([this] { watch_expiry(); });
+  if (is_in_) guard_run([this] { watch_expiry(); });
 }
 
 // The wall clock may jump, so a distant expiry is checked periodically.
@@ -260,6 +285,20 @@ std::uint32_t exchange::limit() const {
   const auto n = query.number<std::uint32_t>("limit", 100);
   if (n < 1 || n > 10'000) refuse(errc::bad_argument, fmt::format("'limit' must be from 1 to 10000, but is {}", n));
   return n;
+}
+
+// A client that was generated from the OpenAPI document can send a typed batch and forget the parameter.
+bool exchange::is_batch(std::string_view shape, std::string_view entry_shape) const {
+  if (query.has("batch") || !asked.is_json) return query.flag("batch");
+  if (std::string_view(asked.body).substr(0, 64).find("\"entries\"") == std::string_view::npos) return false;
+  try {
+    const auto entries = body(shape).list("entries", entry_shape);
+    if (entries.empty()) return false;
+  } catch (const problem&) {
+    return false;
+  }
+  refuse(errc::bad_argument,
+         "the body has the form of a batch: pass batch=true, or batch=false to store it as a single message");
 }
 
 std::string exchange::client_id() const {
@@ -332,6 +371,8 @@ call_number exchange::submit(wire::request r, std::optional<milliseconds> timeou
   if (is_finished_) return 0;
   if (timeout_) timeout = timeout_;
   r.client = session;
+  // An invalidation that has reached only some nodes is as harmless as one that has reached none.
+  has_written_ = has_written_ || (traits_of(r).writes() && !std::holds_alternative<wire::invalidate_cache>(r));
   const auto own = std::make_shared<call_number>();
   *own = all.call(std::move(r), timeout, [this, own, f = std::move(f)](const wire::response& a, bool last) {
     if (last) std::erase_if(calls_, [&](const auto& c) { return c.first == *own; });

@@ -67,6 +67,9 @@ class exchange : public std::enable_shared_from_this<exchange> {
   std::optional<wire::staleness> staleness() const;
   std::optional<machine::lock_guard> guard() const;
   std::uint32_t limit() const;
+  /// Returns the parameter `batch`. Without it, a JSON body that has exactly these shapes is refused as ambiguous.
+  bool is_batch(std::string_view shape, std::string_view entry_shape) const;
+  bool requires_quorum() const;
   /// Returns the parameter `client`, by which a client library identifies itself without a session.
   std::string client_id() const;
 
@@ -166,6 +169,8 @@ class exchange : public std::enable_shared_from_this<exchange> {
   void look_up_token();
   void let_in();
   void read_session();
+  void follow_quorum();
+  void read_body();
   void need_token();
   void write_end(const problem*);
   void log(unsigned status, std::string_view more);
@@ -188,6 +193,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   alarm memory_deadline_{all, guarded([this] { on_waited_too_long(); })};
   alarm token_expiry_{all, guarded([this] { watch_expiry(); })};
   bool is_in_ = false, streams_ = false, has_spoken_ = false, is_finished_ = false, is_long_poll_ = false;
+  bool has_written_ = false;  // The node has received a call that may change something.
   std::unique_ptr<activity> activity_;
 };
 

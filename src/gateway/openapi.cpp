@@ -55,6 +55,13 @@ json content_of(std::string_view types, const char* as_json = "application/json"
   return j;
 }
 
+bool is_required(const route& r, std::string_view name) {
+  if (name == "Coterie-Session") return r.session > session_use::optional;
+  if (name == "Coterie-Sequence") return r.session == session_use::write;
+  const auto required = parts_of(r.required, ' ');
+  return std::ranges::find(required, name) != required.end();
+}
+
 json parameters_of(const route& r) {
   auto all = json::array();
   if (r.has_name())
@@ -68,6 +75,7 @@ json parameters_of(const route& r) {
   auto names = parts_of(r.options, ' ');
   if (r.session != session_use::none) names.emplace_back("Coterie-Session");
   if (r.session != session_use::none && r.session != session_use::read) names.emplace_back("Coterie-Sequence");
+  names.emplace_back("Coterie-Require-Quorum");
   names.emplace_back("timeout_ms");
   for (const auto name : names) {
     const auto& o = option_called(name);
@@ -75,6 +83,11 @@ json parameters_of(const route& r) {
                    {"in", o.name == lowered(o.name) ? "query" : "header"},
                    {"description", o.help},
                    {"schema", schema_of(o.type)}});
+    if (is_required(r, name)) all.back()["required"] = true;
+    if (name == "If-None-Match" && r.method == "GET") {
+      all.back()["description"] = "Respond with status 304 if the key has one of these revisions (its ETag).";
+      all.back()["schema"] = schema_of("string");
+    }
     // Responses give most positions as integers, and callers pass them back unchanged.
     if (name == "after") all.back()["schema"] = member("anyOf", json::array({schema_of(o.type), schema_of("integer")}));
   }
@@ -117,10 +130,11 @@ json operation_of(const route& r) {
   if (!r.body.empty())
     j["requestBody"] =
         member("content", content_of(r.body, r.body_goes_on ? "application/x-ndjson" : "application/json"));
+  if (is_required(r, "body")) j["requestBody"]["required"] = true;
   if (r.body.ends_with("_batch"))
     j["requestBody"]["description"] =
-        "The JSON form requires `batch=true`. Without it, the whole body becomes the message of one entry, whatever "
-        "its Content-Type.";
+        "The JSON form requires `batch=true`, and is refused without that parameter. Any other body becomes the "
+        "message of one entry.";
   j["responses"][fmt::to_string(r.status)] = success_of(r);
   if (r.method == "GET" && r.path == "values/")
     j["responses"]["304"] = {

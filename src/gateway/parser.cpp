@@ -46,6 +46,7 @@ struct parser::beast final : bh::basic_parser<true> {
     if (name == "if-none-match") return &head.if_none_match;
     if (name == "coterie-session") return &head.session;
     if (name == "coterie-sequence") return &head.sequence;
+    if (name == "coterie-require-quorum") return &head.require_quorum;
     return name == "idempotency-key" ? &head.idempotency_key : nullptr;
   }
   // NOLINTNEXTLINE(modernize-use-override): only recent versions of Beast declare it
@@ -58,6 +59,7 @@ struct parser::beast final : bh::basic_parser<true> {
       wrong = "unsupported Transfer-Encoding: only chunked is supported";
     if (known == bh::field::content_encoding && lowered(said) != "identity")
       wrong = "Content-Encoding is not supported: send the body uncompressed";
+    if (known == bh::field::content_type) head.is_json = lowered(said).starts_with("application/json");
     if (known == bh::field::content_range) wrong = "Content-Range is not supported: send the whole body";
     const auto field = lowered({name.data(), name.size()});
     if (field == "traceparent") head.traceparent += said;  // a repeated header becomes invalid, and is then ignored

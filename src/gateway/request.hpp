@@ -17,6 +17,8 @@ struct request {
   std::uint64_t length = 0;  ///< of the body, unless it is chunked
   /// The headers that count here. All others are dropped.
   std::optional<std::string> host, origin, authorization, if_match, if_none_match, idempotency_key, session, sequence;
+  std::optional<std::string> require_quorum;
+  bool is_json = false;  ///< Its Content-Type is application/json.
   std::string traceparent;
   std::string body;
 

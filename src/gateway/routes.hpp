@@ -30,10 +30,11 @@ struct route {
   std::optional<role> needs;  ///< nullopt = anybody may
   void (*serve)(exchange&);   ///< It responds, now or later, or throws a problem.
   std::string_view help;
-  std::string_view options{};  ///< of shapes.hpp, with blanks between. All take timeout_ms, and `name` for theirs
-  std::string_view body{};     ///< a shape, `bytes`, or both with a blank between; empty = none
-  std::string_view answer{};   ///< a type of shapes.hpp, or `bytes`; empty = none
-  std::string_view lines{};    ///< the shapes in its stream, beside beats and the end
+  std::string_view options{};   ///< of shapes.hpp, with blanks between. All take timeout_ms, and `name` for theirs
+  std::string_view required{};  ///< The options that must be present. `body` means that the body must not be empty.
+  std::string_view body{};      ///< a shape, `bytes`, or both with a blank between; empty = none
+  std::string_view answer{};    ///< a type of shapes.hpp, or `bytes`; empty = none
+  std::string_view lines{};     ///< the shapes in its stream, beside beats and the end
   unsigned status = 200;
   std::size_t most_body = 1u << 20;
   bool sees_all = false;      ///< it tells of all names: not for tokens that have some

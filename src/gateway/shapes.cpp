@@ -434,6 +434,9 @@ constexpr auto all_options = std::to_array<option>({
      "How long to wait for the lock or leadership. With 0, the request tries once. By default, it waits indefinitely. "
      "For a queue entry, how long to wait for a final state."},
     {"watch", "boolean", "Stream changes instead of returning a single response."},
+    {"Coterie-Require-Quorum", "boolean",
+     "Fail with `no_quorum` unless a quorum has recently confirmed that the node is current. A stream or a wait ends "
+     "when that is no longer so."},
     {"Coterie-Session", "string", "The handle of a client session. The routes below /v1/session require it."},
     {"Coterie-Sequence", "string",
      "The numbers that make a session's write take effect exactly once: see docs/reference/session-protocol.md."},

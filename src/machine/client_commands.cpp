@@ -156,15 +156,27 @@ answer machine::execute(turn& t, const revoke_client& c) {
   return done();
 }
 
+// The state does not record which names a session's holdings were authorized under, so all of its sessions end.
+answer machine::add(turn& t, const token_add& c) {
+  const auto known = tokens().find(c.token.id);
+  if (known != tokens().end() && known->second.hash == c.token.hash && narrows(known->second, c.token) &&
+      globals_.level >= level_with::token_revocation && max_.bug != planted_bug::surviving_session)
+    revoke(t, clients_.opened_with(known->second));
+  return tokens_.add(t, c);
+}
+
 answer machine::remove(turn& t, const token_remove& c) {
-  std::vector<session_epoch> opened;
-  if (const auto token = tokens().find(c.id); token != tokens().end()) {
-    const auto credential = credential_of(token->second);
-    for (const auto& [epoch, client] : clients_.all())
-      if (client.credential.token == credential) opened.push_back(epoch);
-  }
-  revoke(t, opened);
+  if (const auto token = tokens().find(c.id); token != tokens().end()) revoke(t, clients_.opened_with(token->second));
   return tokens_.remove(t, c);
+}
+
+std::vector<session_epoch> machine::sessions_of_expired_tokens(wall_time now) const {
+  std::vector<session_epoch> out;
+  for (const auto& [id, token] : tokens())
+    if (has_expired(token, now))
+      for (const auto epoch : clients_.opened_with(token))
+        if (!clients_.find(epoch)->revoked) out.push_back(epoch);
+  return out;
 }
 
 void machine::revoke(turn& t, const std::vector<session_epoch>& epochs) {

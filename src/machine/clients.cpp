@@ -73,6 +73,15 @@ std::vector<session_epoch> client_table::sessions_of(const instance_id& id) cons
   return out;
 }
 
+std::vector<session_epoch> client_table::opened_with(const token_record& token) const {
+  std::vector<session_epoch> out;
+  const auto credential = credential_of(token);
+  if (!count_by_token_.contains(credential)) return out;
+  for (const auto& [epoch, client] : clients_)
+    if (client.credential.token == credential) out.push_back(epoch);
+  return out;
+}
+
 std::optional<answer> client_table::no_room_for(const open_client& c, const limits& max) const {
   const auto own = count_by_token_.find(c.credential.token);
   const bool is_full = clients_.size() >= max.clients;

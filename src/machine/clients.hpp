@@ -26,6 +26,7 @@ class client_table {
   /// Returns the open session that has this key, or zero.
   session_epoch with_key(std::uint64_t key) const;
   std::vector<session_epoch> sessions_of(const instance_id&) const;
+  std::vector<session_epoch> opened_with(const token_record&) const;
   /// Returns the position of an instance's cursor, or nullopt if it has none.
   std::optional<std::uint64_t> position(const instance_id&, std::string_view journal, std::string_view consumer) const;
 

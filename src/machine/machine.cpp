@@ -315,7 +315,7 @@ answer machine::execute(turn& t, command_body&& body) {
                      [&](queue_add& c) { return enqueue(t, std::move(c)); },
                      [&](queue_work& c) { return queues_.set_worker(t, c, worker_name(t.session), registry_); },
                      [&](listed_in<queue_commands> auto& c) { return queues_.apply(t, std::move(c), registry_); },
-                     [&](const token_add& c) { return tokens_.add(t, c); },
+                     [&](const token_add& c) { return add(t, c); },
                      [&](const token_remove& c) { return remove(t, c); },
                      [&](listed_in<client_commands> auto& c) { return this->execute(t, c); },
                  },

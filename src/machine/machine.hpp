@@ -79,6 +79,8 @@ class machine {
   const std::map<std::string, job_record, std::less<>>& jobs() const;
   const std::map<std::string, journal_record, std::less<>>& journals() const;
   const token_table::map& tokens() const { return tokens_.all(); }
+  /// Returns the client sessions whose token has expired, and that are not revoked yet.
+  std::vector<session_epoch> sessions_of_expired_tokens(wall_time now) const;
   const kv_table& kv() const { return kv_; }
   const queue_table& queues() const { return queues_; }
   /// Returns how many more idempotency keys the queue may add now.
@@ -166,6 +168,7 @@ class machine {
   answer execute(turn&, const revoke_client&);
   answer execute(turn&, const passivate_instance&);
   answer execute(turn&, const use_cursor&);
+  answer add(turn&, const token_add&);
   answer remove(turn&, const token_remove&);
   void end_client(turn&, session_epoch, client_change, const std::vector<std::uint64_t>* started);
   void revoke(turn&, const std::vector<session_epoch>&);

@@ -21,6 +21,10 @@ struct token_record {
   wall_time ends{};                  ///< zero = never
 };
 
+/// Returns true if `after` lacks a role or a prefix that `before` has.
+bool narrows(const token_record& before, const token_record& after);
+inline bool has_expired(const token_record& t, wall_time now) { return t.ends != wall_time() && now >= t.ends; }
+
 // ---- commands, from level 4 on -------------------------------------------------------------------------------------
 
 /// The same hash again changes what the token may do. Another one under a known id is refused with errc::exists.

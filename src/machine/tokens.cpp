@@ -1,8 +1,19 @@
 #include "machine/tokens.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 namespace coterie::machine {
+
+bool narrows(const token_record& before, const token_record& after) {
+  if (after.may < before.may) return true;
+  if (after.names.empty()) return false;
+  const auto is_covered = [&](const std::string& name) {
+    return std::ranges::any_of(after.names, [&](const std::string& prefix) { return name.starts_with(prefix); });
+  };
+  return !(before.names.empty() ? is_covered("") : std::ranges::all_of(before.names, is_covered));
+}
 
 answer token_table::add(turn& t, const token_add& c) {
   const auto& id = c.token.id;

@@ -459,10 +459,19 @@ struct get_directories {
   static constexpr operation traits() { return {.access = access_mode::read, .needs = prerequisite::none}; }
 };
 
+/// Responds with `done` once a quorum has confirmed that this node's replica is current, and fails with `no_quorum` as
+/// soon as that is not so. A gossip-only node has no replica, so its `done` is the last response.
+struct follow_quorum {
+  using response_type = done;
+  static constexpr operation traits() {
+    return {.access = access_mode::read, .needs = prerequisite::none, .while_stopping = true};
+  }
+};
+
 using cluster_requests =
     type_list<get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without,
               discard_record, set_tags, leave_cluster, remove_node, transfer_leadership, get_replaceable,
               set_read_lease, set_lead_zone, hold_level, get_services, get_plugins, get_directories, activate_node,
-              passivate_node, read_snapshot, stop_node, change_keys>;
+              passivate_node, read_snapshot, stop_node, change_keys, follow_quorum>;
 
 }  // namespace coterie::wire

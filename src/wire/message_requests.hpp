@@ -129,6 +129,9 @@ struct invalidate_cache {
   std::optional<cache_copy> copy{};
   std::optional<machine::lock_guard> guard{};
   std::string mark{};  ///< without a key: only entries with this mark. Earlier versions forget the whole cache
+  /// With `wait`, only the cluster can excuse a member, because this node's gossip is wrong if the node is partitioned.
+  /// The caller must hold a follow_quorum call, which ensures that the replica is current.
+  bool require_quorum = false;
 
   using response_type = done;
   static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::none}; }

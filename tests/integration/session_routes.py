@@ -127,12 +127,33 @@ def tokens(a, port):
     victim, namesake = session(a, instance="web", named=True), session(other, instance="web")
     namesake.write(other, "PATCH", "session", {"passive": True})
     same("an unnamed session passivates only itself", [victim.renew(a).body["active"], namesake.renew(other).body["active"]], [True, False])
+    same("a token cannot pose as an instance of the default application",
+         sorted(i["instance"] for i in a("GET", "instances", application="default").body["items"] if i["instance"].endswith("web")), ["other:web", "web"])
+    same("nor advertise an address there", other("POST", "sessions", {"key": "b" * 32, "address": "evil:80"}).code, "not_allowed")
+    a("PUT", "jobs/payroll", {"runner": "payroll", "every_ms": 3_600_000})
+    refusals = [own.write(mine, "POST", "session/runs", {"ticket": "0.1", "job": job, "what": "done"}).body for job in ("payroll", "absent")]
+    check("a run's report does not reveal which jobs exist", refusals[0] == refusals[1] and refusals[0]["code"] == "not_found", refusals)
+    a("DELETE", "jobs/payroll")
     for name in ("mine", "other"):
         a("DELETE", f"tokens/{name}")
     same("removing the token revokes its sessions", [i["state"] for i in a("GET", "instances", application="shop").body["items"]], ["revoked"])
 
 
+def required_inputs(a, b):
+    same("a node with a quorum admits a request that requires one", b("GET", "status", None, {"Coterie-Require-Quorum": "true"}).status, 200)
+    own, accepted = session(a), []
+    for path, methods in door.described.document["paths"].items():
+        for method, operation in methods.items():
+            names = {p["name"] for p in operation["parameters"] if p.get("required")} - {"name"}
+            if names - {"Coterie-Session", "Coterie-Sequence"} or operation.get("requestBody", {}).get("required"):
+                request = (a, method.upper(), path.removeprefix("/v1/").replace("{name}", "x/y" if "instances" in path else "x"))
+                if (own.write(*request) if "Coterie-Session" in names else a(*request[1:])).code != "bad_argument":
+                    accepted.append(operation["operationId"])
+    same("the inputs that OpenAPI marks as required are required", accepted, [])
+    own.close(a)
+
+
 def check_all(a, b, port_of_a):
-    for part in (writes_and_locks, deliveries, instances, without_a_session):
+    for part in (writes_and_locks, deliveries, instances, without_a_session, required_inputs):
         part(a, b)
     tokens(a, port_of_a)

@@ -1,7 +1,8 @@
 // A client cache's lease, and one invalidation that waits for it (docs/reference/session-protocol.md).
 //
 // Timers count down. Requests and responses may be delayed or lost, and the node may restart or be partitioned. The
-// model assumes that the origin declares a node unreachable only after that node has lost contact with the leader.
+// origin may declare the node unreachable at any time, because it may be partitioned itself. The cluster gives a node
+// up only after that node has lost contact with the leader.
 #include "variants.hpp"
 
 constexpr uint8_t LEASE = 3;
@@ -15,6 +16,9 @@ enum class Fault {
   grants_unannounced,
   forgets_on_restart,
   omits_reset,
+  gossip_is_right,
+  trusts_gossip,
+  ignores_unseen_leases,
 };
 
 struct Model : NamedSteps {
@@ -23,8 +27,8 @@ struct Model : NamedSteps {
     uint8_t trust, stale_entry, position, knows_lease;  // the client
     Poll poll;
     uint8_t since_send, since_arrival, valid, clears, new_position;
-    uint8_t verified, lease, acknowledged, received, hold, inherited, partitioned;  // its node
-    uint8_t announced, invalidated, departed, departure, completed;                 // the origin
+    uint8_t verified, lease, acknowledged, received, hold, inherited, partitioned;     // its node
+    uint8_t announced, invalidated, departed, departure, given_up, unseen, completed;  // the origin
   };
   Fault fault;
   Model(Fault f) : fault(f) {}
@@ -88,8 +92,15 @@ struct Model : NamedSteps {
       emit(t, step(label));
     };
     set(&State::invalidated, 1, "the origin invalidates the key");
-    if (s.invalidated && s.departed && !s.departure) set(&State::completed, 1, "the origin stops waiting");
-    if (State t = s; s.partitioned && !s.departed) {
+    const bool requires_quorum = fault != Fault::gossip_is_right && fault != Fault::trusts_gossip;
+    if (s.invalidated && s.departed && !s.departure && (!requires_quorum || (s.given_up && !s.unseen)))
+      set(&State::completed, 1, "the origin stops waiting");
+    if (State t = s; requires_quorum && s.partitioned && !s.given_up) {
+      t.given_up = 1;
+      t.unseen = s.departed && s.announced && fault != Fault::ignores_unseen_leases ? LEASE : 0;
+      emit(t, step("the cluster gives the node up"));
+    }
+    if (State t = s; !s.departed && (s.partitioned || fault != Fault::gossip_is_right)) {
       t.departed = 1;
       t.departure = s.announced && fault != Fault::ignores_departed ? LEASE : 0;
       emit(t, step("the origin declares the node unreachable"));
@@ -112,7 +123,8 @@ struct Model : NamedSteps {
     node(s, emit);
     network(s, emit);
     State t = s;
-    for (auto* timer : {&t.trust, &t.verified, &t.lease, &t.hold, &t.inherited, &t.departure}) *timer -= *timer > 0;
+    for (auto* timer : {&t.trust, &t.verified, &t.lease, &t.hold, &t.inherited, &t.departure, &t.unseen})
+      *timer -= *timer > 0;
     t.since_send += s.poll != idle && s.since_send < LEASE;
     t.since_arrival += s.poll == arrived && s.since_arrival < LEASE;
     emit(t, step("a tick passes"));
@@ -133,5 +145,8 @@ int main() {
       {"the node grants before it has announced itself", Fault::grants_unannounced},
       {"a restarted node ignores its earlier leases", Fault::forgets_on_restart},
       {"a new lease does not clear the cache", Fault::omits_reset},
+      {"no quorum is required, and gossip is right", Fault::gossip_is_right},
+      {"no quorum is required, and gossip is wrong", Fault::trusts_gossip},
+      {"the origin ignores leases that were granted after its verdict", Fault::ignores_unseen_leases},
   });
 }

@@ -200,6 +200,10 @@ class cache_checker {
   void forget(std::size_t node) { discarded_.insert(ids_[node]); }
   void loaded(std::size_t node, const std::string& key) { held_[node][key] = source_[key]; }
   void invalidated(std::size_t node, const std::optional<std::string>& key);
+  bool is_older(std::size_t node, const std::string& key, std::uint64_t version) const {
+    const auto held = held_[node].find(key);
+    return held != held_[node].end() && held->second < version;
+  }
   void on_start(std::size_t node);
   void after_step(std::size_t node);
   /// What is too old; empty = nothing.

@@ -12,6 +12,7 @@ world_sources = files(
   'queue_checker.cpp',
   'queue_checker_entries.cpp',
   'restored.cpp',
+  'roaming_client.cpp',
   'scenario.cpp',
   'schedule.cpp',
   'session_client.cpp',
@@ -78,7 +79,7 @@ endforeach
 # Applications with client sessions freeze, retry and move between nodes.
 test('sim_clients', sim, args: ['--clients', '--seeds', '40', '--repeat-every', '10', '--marks', files('client_marks.txt')],
   suite: 'sim', timeout: 300)
-foreach bug : ['repeated_client_write', 'stale_renewal']
+foreach bug : ['repeated_client_write', 'stale_renewal', 'silent_isolation', 'minority_confirmation', 'surviving_session']
   test('sim_finds_' + bug, sim, args: ['--clients', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
 # Seeds above 1,000 add queue controls and a pipeline of transactions.

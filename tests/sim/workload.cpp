@@ -159,6 +159,7 @@ void workload::perform(const operation& o) {
     case operation_kind::queue:
       return use_queue(o);
     case operation_kind::client:
+      if (!roamer_) roamer_.emplace(world_, *this, o.x);
       return applications_.try_emplace(o.x % application_count, world_, *this, o.x).first->second.perform(o);
     case operation_kind::append:
       return append(o);
@@ -482,6 +483,7 @@ void workload::peek(const operation& o) {
 void workload::drain() {
   draining_ = true;
   for (auto& [number, application] : applications_) application.fall_silent();
+  if (roamer_) roamer_->stop();
   transfers.drain();
   if (world_.running(0)) {
     lift_limits(0);

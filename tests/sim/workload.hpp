@@ -16,6 +16,7 @@
 #include "sim/kv_checker.hpp"
 #include "sim/pipeline.hpp"
 #include "sim/queue_checker.hpp"
+#include "sim/roaming_client.hpp"
 #include "sim/session_client.hpp"
 #include "sim/share_checker.hpp"
 #include "sim/time_checker.hpp"
@@ -240,6 +241,7 @@ class workload {
   std::map<engine::call_id, queue_worker> workers_;
   std::set<std::string> declared_;  ///< queues that have their options: those by default would outlast a run
   std::map<std::uint64_t, session_client> applications_;
+  std::optional<roaming_client> roamer_;
   bool draining_ = false;
   struct rest {
     engine::call_id asked;

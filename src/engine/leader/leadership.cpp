@@ -119,6 +119,7 @@ void leadership::settle() {
   if (std::exchange(duties_due_, false)) {
     reconcile_view();
     reconcile_level();
+    revoke_expired_tokens();
     replica_->keep_time();
     propose_duties();
   } else if (behind_) {
@@ -198,6 +199,14 @@ void leadership::expire_clients() {
   for (const auto e : due) commands.emplace_back(machine::expire_session{e, replica_->core().current_term()});
   if (!propose(std::move(commands))) return;
   for (const auto e : due) client_keeper_.on_expiring(e);
+}
+
+// Without this, such a session would be granted locks and work until its lease expires.
+void leadership::revoke_expired_tokens() {
+  std::vector<machine::command_body> commands;
+  for (const auto e : replica_->machine().sessions_of_expired_tokens(ctx_.now.wall))
+    if (commands.size() < max_duties) commands.emplace_back(machine::revoke_client{e});
+  if (!commands.empty()) propose(std::move(commands));
 }
 
 void leadership::on_client_changed(const machine::client_changed& c) {

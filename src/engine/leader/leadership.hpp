@@ -68,6 +68,7 @@ class leadership {
 
  private:
   void expire_clients();
+  void revoke_expired_tokens();
   void reconcile_votes();
   void reconcile_view();
   void reconcile_level();

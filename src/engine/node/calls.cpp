@@ -127,6 +127,7 @@ void node::on_call(call& c) {
                    for (const auto done : member_waits.take_done()) ctx.reply(done, report.members());
                  },
                  [&](const wire::follow_events& x) { events.follow(id, x); },
+                 [&](const wire::follow_quorum&) { quorum.follow(id, timeout); },
                  [&](const wire::explain_member& x) { answer_with(report.explain(x.node)); },
                  [&](const wire::get_round_trip& x) { answer_with(report.round_trip(x)); },
                  [&](const wire::init_without& x) { answer_done(genesis->init_without(x.seeds, ctx.now.steady)); },

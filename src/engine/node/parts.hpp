@@ -38,6 +38,7 @@
 #include "engine/requests/early_calls.hpp"
 #include "engine/requests/forwards.hpp"
 #include "engine/requests/outbox.hpp"
+#include "engine/requests/quorum_watch.hpp"
 #include "engine/requests/reads.hpp"
 #include "engine/requests/submissions.hpp"
 #include "engine/services/clients/client_lists.hpp"
@@ -100,6 +101,7 @@ struct parts {
   coterie::engine::relay_up relay_up{ctx, links};
   tree_keeper tree{ctx, members, relay};
   coterie::engine::reads reads{ctx, replica, relay, relay_up};
+  quorum_watch quorum{ctx, replica, reads};
   coterie::engine::forwards forwards{ctx, links, replica, relay, relay_up, outbox};
   election_pace pace{ctx};
 
@@ -190,14 +192,14 @@ void each_part(parts& all, F f) {
       f(*part);
   };
   // One list binds the members and is walked: a name too few does not compile.
-#define COTERIE_PARTS                                                                                                  \
-  opt, initial, ctx, links, members, genesis, distances, disk, crossing, other_clusters, replica, healer, outbox,      \
-      relay, relay_up, tree, reads, forwards, pace, names, levels, events, placement, electorate, leadership, clones,  \
-      hellos, joining, session, handovers, gate, member_waits, zones, submissions, early, inquiries, locks, guards,    \
-      lock_lists, client_renewals, client_polls, client_locks, client_lists, shared_cursors, intake, local_jobs, jobs, \
-      job_lists, journals, kv_pace, kv_reads, kv_watches, queues, queue_loader, queue_lists, queue_orders,             \
-      entry_calls, snapshots, tokens, bus, questions, cache_settings, overview, key_changes, plugins, activity,        \
-      activities, ending, report
+#define COTERIE_PARTS                                                                                                 \
+  opt, initial, ctx, links, members, genesis, distances, disk, crossing, other_clusters, replica, healer, outbox,     \
+      relay, relay_up, tree, reads, quorum, forwards, pace, names, levels, events, placement, electorate, leadership, \
+      clones, hellos, joining, session, handovers, gate, member_waits, zones, submissions, early, inquiries, locks,   \
+      guards, lock_lists, client_renewals, client_polls, client_locks, client_lists, shared_cursors, intake,          \
+      local_jobs, jobs, job_lists, journals, kv_pace, kv_reads, kv_watches, queues, queue_loader, queue_lists,        \
+      queue_orders, entry_calls, snapshots, tokens, bus, questions, cache_settings, overview, key_changes, plugins,   \
+      activity, activities, ending, report
   auto& [COTERIE_PARTS] = all;
   [&give](auto&... part) { (give(part), ...); }(COTERIE_PARTS);
 #undef COTERIE_PARTS

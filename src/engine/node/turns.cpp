@@ -186,6 +186,7 @@ void node::settle() {
   run_timers();
   for (int i = 0; i < max_rounds && !ctx.over; ++i)
     if (!settle_once()) break;
+  quorum.respond();
   client_polls.respond();
   kv_watches.tell();
   bus.tell_listeners();

@@ -27,7 +27,8 @@ std::vector<barriers::wait> reads::take() {
 
 bool reads::ask() {
   const auto now = ctx_.now.steady;
-  if (!barriers_.anybody_to_ask() || !outbox::quorum_contact(&*replica_, now)) return false;
+  if (!(wants_refresh_ || barriers_.anybody_to_ask()) || !outbox::quorum_contact(&*replica_, now)) return false;
+  wants_refresh_ = false;
   const auto id = ctx_.fresh_round();
   barriers_.ask(id, {ctx_.now, now + replica_->core().read_patience() + second_way, {}});
   if (relay_.parent())

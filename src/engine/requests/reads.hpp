@@ -25,6 +25,8 @@ class reads {
   bool cancel(call_id id) { return barriers_.cancel(id); }
   bool waits() const { return !barriers_.empty(); }
   std::vector<barriers::wait> take();
+  /// Makes the next ask() confirm age(), even if no read is waiting.
+  void refresh() { wants_refresh_ = true; }
   /// One question for all that came together; true when a quorum was asked.
   bool ask();
   /// The answer; false: of no question from here. `again`: when it has to be asked anew.
@@ -45,6 +47,7 @@ class reads {
   relay_up& up_;
   barriers barriers_;  // with numbers of context::fresh_round
   freshness age_;
+  bool wants_refresh_ = false;
 };
 
 }  // namespace coterie::engine

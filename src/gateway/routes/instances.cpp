@@ -85,7 +85,8 @@ std::span<const route> instance_routes() {
        .help = "List or watch the application instances that have a session.",
        .options = "application after limit watch", .answer = "instance_list", .lines = "instances_line"},
       {.method = "PATCH", .path = "instances/", .needs = role::operate, .serve = patch_instance,
-       .help = "Passivate or activate the instance APPLICATION/INSTANCE.", .body = "instance_patch", .status = 204},
+       .help = "Passivate or activate the instance APPLICATION/INSTANCE.", .required = "body",
+       .body = "instance_patch", .status = 204},
       {.method = "DELETE", .path = "sessions/", .needs = role::operate, .serve = revoke_session,
        .help = "Revoke a client session. What it holds is freed when its lease expires.", .status = 204},
   };

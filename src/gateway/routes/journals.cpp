@@ -48,7 +48,7 @@ class journal_lines final : public activity {
 
 void append(exchange& x) {
   wire::append_journal a{x.name, x.asked.idempotency_key.value_or(""), {}, x.guard(), resent_after_in(x.query)};
-  if (x.query.flag("batch")) {
+  if (x.is_batch("journal_batch", "new_journal_entry")) {
     for (const auto& e : x.body("journal_batch").list("entries", "new_journal_entry")) {
       e.need({"message"});
       a.items.push_back({e.text("type", x.query.text("type")), e.text("message")});
@@ -118,7 +118,6 @@ void show_cursor(exchange& x) {
 
 // HTTP workers cannot use the node's own cursor, so a forgotten parameter must not make it skip entries.
 void reset_cursor(exchange& x) {
-  x.query.need({"consumer"});
   x.ask(wire::reset_journal{x.name, consumer_in(x.query)}, [&x](const wire::done&) { x.reply(); });
 }
 
@@ -136,7 +135,6 @@ void list_consumers(exchange& x) {
 }
 
 void remove_consumer(exchange& x) {
-  x.query.need({"consumer"});
   x.ask(wire::remove_consumer{x.name, consumer_in(x.query)}, [&x](const wire::done&) { x.reply(); });
 }
 
@@ -158,7 +156,8 @@ std::span<const route> journal_routes() {
        .help = "Read or watch a journal, starting after a given entry ID or at the oldest entry.",
        .options = "after limit watch", .answer = "journal_page", .lines = "entry_line gap_line"},
       {.method = "PATCH", .path = "journals/", .needs = role::write, .serve = patch_journal,
-       .help = "Set a journal's retention or its message length limit.", .body = "journal_patch", .status = 204,
+       .help = "Set a journal's retention or its message length limit.", .required = "body", .body = "journal_patch",
+       .status = 204,
        .session = session_use::optional},
       {.method = "GET", .path = "pending/", .needs = role::read, .serve = peek_journal,
        .help = "Peek at a journal's entries after a cursor on this node, without moving the cursor.",
@@ -168,12 +167,12 @@ std::span<const route> journal_routes() {
        .options = "consumer stale max_age_ms", .answer = "cursor"},
       {.method = "POST", .path = "cursors/", .needs = role::write, .serve = reset_cursor,
        .help = "Reset a consumer's cursor on this node to the end of the journal, skipping all pending entries.",
-       .options = "consumer", .status = 204},
+       .options = "consumer", .required = "consumer", .status = 204},
       {.method = "GET", .path = "consumers/", .needs = role::read, .serve = list_consumers,
        .help = "List a journal's consumers on this node.", .options = "stale", .answer = "consumer_list"},
       {.method = "DELETE", .path = "consumers/", .needs = role::write, .serve = remove_consumer,
        .help = "Delete a journal consumer's cursor on this node. The consumer must not be running.",
-       .options = "consumer", .status = 204},
+       .options = "consumer", .required = "consumer", .status = 204},
   };
   // clang-format on
   return rows;

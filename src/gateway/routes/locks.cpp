@@ -158,7 +158,6 @@ void stand(exchange& x) {
 }
 
 void free_lock(exchange& x) {
-  x.query.need({"fence"});
   const auto fence = x.query.number("fence");
   const auto done = [&x](const wire::done&) { x.reply(); };
   const auto found = x.all.named.find(name_of_hold(x.name, fence));
@@ -201,7 +200,8 @@ std::span<const route> lock_routes() {
        .options = "wait_ms shared permits label delay_ms beats", .lines = "held_line ending_line"},
       {.method = "DELETE", .path = "locks/", .needs = role::write, .serve = free_lock,
        .help = "Release a lock or leadership on the node that granted it. "
-               "Breaking any other lock requires the role operate.", .options = "fence", .status = 204},
+               "Breaking any other lock requires the role operate.", .options = "fence", .required = "fence",
+       .status = 204},
       {.method = "POST", .path = "elections/", .needs = role::write, .serve = stand,
        .help = "Campaign in an election, and lead while this request stays open. "
                "The body is the candidate's public label.", .options = "wait_ms beats", .body = "bytes",

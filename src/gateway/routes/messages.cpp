@@ -124,10 +124,12 @@ void renew_cache_lease(exchange& x) {
 void invalidate(exchange& x) {
   if (x.query.has("mark") && x.query.text("mark").empty())
     refuse(errc::bad_name, "the parameter 'mark' is empty: set it to the tag of the cache entries to invalidate");
-  x.ask(
-      wire::invalidate_cache{
-          .cache = x.name, .key = x.query.bytes("key"), .wait = x.query.flag("wait"), .mark = x.query.text("mark")},
-      [&x](const wire::done&) { x.reply(); });
+  x.ask(wire::invalidate_cache{.cache = x.name,
+                               .key = x.query.bytes("key"),
+                               .wait = x.query.flag("wait"),
+                               .mark = x.query.text("mark"),
+                               .require_quorum = x.requires_quorum()},
+        [&x](const wire::done&) { x.reply(); });
 }
 
 }  // namespace

@@ -60,7 +60,6 @@ void list_queue_entries(exchange& x) {
 }
 
 void show_entry(exchange& x) {
-  x.query.need({"id"});
   const auto id = x.query.number("id");
   const auto look_up = [&x, id] {
     x.ask(wire::list_entries{x.name, {wire::entry_range::of(id)}, 1}, [&x, id](const wire::entry_page& page) {
@@ -77,7 +76,6 @@ void show_entry(exchange& x) {
 
 // An unset variable in a script must not select the whole queue.
 void change_queue_entries(exchange& x) {
-  x.query.need({"action"});
   if (!x.query.has("id") && !x.query.has("state"))
     refuse(errc::bad_argument, "no entries are selected: pass 'id' or 'state', which may be all");
   for (const auto* name : {"group", "type", "search"})
@@ -91,7 +89,6 @@ void change_queue_entries(exchange& x) {
 }
 
 void put_progress(exchange& x) {
-  x.query.need({"id", "fence"});
   x.execute(wire::set_progress{x.name, {x.query.number("id"), x.query.number("fence"), std::move(x.asked.body)}},
             [&x] { x.reply(); });
 }
@@ -106,12 +103,14 @@ std::span<const route> entry_routes() {
        .options = "state failed group type search newest_first after limit", .answer = "entry_list"},
       {.method = "POST", .path = "entries/", .needs = role::write, .serve = change_queue_entries,
        .help = "Retry, cancel or purge one entry, or one page of the entries that match.",
-       .options = "action id state failed group type search release_keys after", .answer = "entries_changed"},
+       .options = "action id state failed group type search release_keys after", .required = "action",
+       .answer = "entries_changed"},
       {.method = "GET", .path = "entry/", .needs = role::read, .serve = show_entry,
        .help = "Get a queue entry's state, progress, and result or error, or wait until it has finished.",
-       .options = "id wait_ms", .answer = "entry_status"},
+       .options = "id wait_ms", .required = "id", .answer = "entry_status"},
       {.method = "PUT", .path = "progress/", .needs = role::write, .serve = put_progress,
        .help = "Set the progress of an active queue entry to the request body.", .options = "id fence",
+       .required = "id fence",
        .body = "bytes", .status = 204},
   };
   // clang-format on

@@ -42,7 +42,6 @@ std::vector<machine::queue_item> batch_of(const exchange& x) {
 }
 
 void give_order(exchange& x, machine::entry_order what) {
-  x.query.need({"id"});
   x.ask(wire::order_entry{x.name, x.query.number("id"), what}, [&x](const auto& changed) {
     x.reply({{"count", changed.is ? 1 : 0}});
   });
@@ -67,7 +66,7 @@ void show_queue(exchange& x) {
 }
 
 void add_entries(exchange& x) {
-  auto items = x.query.flag("batch") ? batch_of(x) : std::vector{single_item(x)};
+  auto items = x.is_batch("queue_batch", "new_queue_entry") ? batch_of(x) : std::vector{single_item(x)};
   x.ask(wire::add_entries{x.name, std::move(items), resent_after_in(x.query)}, [&x](const wire::appended& a) {
     x.reply({{"ids", a.ids}});
   });
@@ -97,7 +96,6 @@ void control_queue(exchange& x) {
 }
 
 void release_key(exchange& x) {
-  x.query.need({"key"});
   x.ask(wire::release_queue_key{x.name, x.query.text("key")}, [&x](const wire::queue_changed& changed) {
     x.reply({{"count", changed.is ? 1 : 0}});
   });
@@ -144,13 +142,15 @@ std::span<const route> queue_routes() {
        .body = "bytes queue_batch",
        .answer = "added", .status = 201, .most_body = most_batch_bytes, .session = session_use::optional},
       {.method = "PUT", .path = "queues/", .needs = role::write, .serve = set_queue,
-       .help = "Replace a queue's options. Omitted options are reset to their defaults.", .body = "queue_options",
+       .help = "Replace a queue's options. Omitted options are reset to their defaults.", .required = "body",
+       .body = "queue_options",
        .answer = "queue_options", .session = session_use::optional},
       {.method = "PATCH", .path = "queues/", .needs = role::write, .serve = control_queue,
        .help = "Pause or resume a queue, or change its limits, handler timeout or result TTL.",
        .body = "queue_controls", .status = 204, .session = session_use::optional},
       {.method = "DELETE", .path = "queue-keys/", .needs = role::write, .serve = release_key,
        .help = "Release an idempotency key of a queue, so that it can add an entry again.", .options = "key",
+       .required = "key",
        .answer = "counted", .session = session_use::optional},
       {.method = "DELETE", .path = "queues/", .needs = role::write, .serve = drop_queue,
        .help = "Delete a queue and its entries. The queue must have no workers.", .status = 204,
@@ -158,9 +158,9 @@ std::span<const route> queue_routes() {
       {.method = "GET", .path = "aside/", .needs = role::read, .serve = list_aside,
        .help = "List a queue's dead-lettered entries.", .options = "after limit", .answer = "aside_list"},
       {.method = "POST", .path = "aside/", .needs = role::write, .serve = retry_entry,
-       .help = "Retry a dead-lettered entry.", .options = "id", .answer = "counted"},
+       .help = "Retry a dead-lettered entry.", .options = "id", .required = "id", .answer = "counted"},
       {.method = "DELETE", .path = "aside/", .needs = role::write, .serve = remove_entry,
-       .help = "Delete a waiting or dead-lettered entry.", .options = "id", .answer = "counted"},
+       .help = "Delete a waiting or dead-lettered entry.", .options = "id", .required = "id", .answer = "counted"},
   };
   // clang-format on
   return rows;

@@ -61,8 +61,11 @@ void open_session(exchange& x) {
                    a.text("instance", fmt::format("client-{:08x}", open.credential.key >> 32))};
   open.named = a.flag("named");
   // Sessions with the same names share their state.
-  if (open.named || open.instance.application != "default") x.check_reach(open.instance.application);
   open.endpoint = a.text("address");
+  if (open.named || open.instance.application != "default" || !open.endpoint.empty())
+    x.check_reach(open.instance.application);
+  // Every token may use the default application, but must not pose as one of its instances.
+  if (!reaches(x.who, open.instance.application)) open.instance.name.insert(0, x.who.id + ':');
   for (const auto& [key, value] : a.pairs("tags"))
     if (value) open.tags.emplace(key, *value);
   open.ttl = a.span("ttl_ms").value_or(open.ttl);
@@ -142,14 +145,12 @@ void acquire_for_session(exchange& x) {
 }
 
 void release_for_session(exchange& x) {
-  x.query.need({"request"});
   x.ask(wire::client_release{x.name, request_seq(x.query.number("request"))}, [&x](const wire::client_lock& l) {
     x.reply({{"released", l.fence != 0}});
   });
 }
 
 void set_concurrency(exchange& x) {
-  x.query.need({"concurrency"});
   const auto concurrency = x.query.number<std::uint32_t>("concurrency");
   if (concurrency != 0) require_active_node(x);
   write_and_reply(x, wire::client_work{{x.name, concurrency}});
@@ -178,13 +179,21 @@ void report_run(exchange& x) {
   auto r = result_in(a);
   const auto took = a.span("took_ms").value_or(0ms);
   const bool is_stopped = a.flag("stopped") && r.what != work_result::kind::requeue;
-  write_and_reply(x, wire::client_finish{{.id = a.text("job"),
-                                          .fence = delivery_in(a.text("ticket")).fence,
-                                          .what = run_outcome_of(r.what, is_stopped),
-                                          .message = std::move(r.message),
-                                          .started = x.all.node.now().wall - took,
-                                          .took = took,
-                                          .cut_off = is_stopped || r.what == work_result::kind::lost}});
+  wire::client_finish report{{.id = a.text("job"),
+                              .fence = delivery_in(a.text("ticket")).fence,
+                              .what = run_outcome_of(r.what, is_stopped),
+                              .message = std::move(r.message),
+                              .started = x.all.node.now().wall - took,
+                              .took = took,
+                              .cut_off = is_stopped || r.what == work_result::kind::lost}};
+  // A token may run a job whose name it does not cover, but a refusal must not reveal which other jobs exist.
+  x.ask_any(std::move(report), [&x, may_know = reaches(x.who, a.text("job"))](const wire::response& answer, bool) {
+    const auto* f = std::get_if<failure>(&answer);
+    if (f == nullptr) return x.reply();
+    if (!may_know && (f->code == errc::not_found || f->code == errc::not_owner))
+      refuse(errc::not_found, "this session has no such run: it may have finished, or been recorded as lost");
+    x.fail(*f);
+  });
 }
 
 template <class Request>
@@ -197,7 +206,6 @@ void reply_cursor(exchange& x, Request r) {
 void take_own_cursor(exchange& x) { reply_cursor(x, wire::client_use_cursor{{x.name, x.query.text("consumer")}}); }
 
 void move_own_cursor(exchange& x) {
-  x.query.need({"position"});
   const auto position = x.query.text("position") == "now" ? wire::from_now : x.query.number("position");
   reply_cursor(x, wire::client_use_cursor{{x.name, x.query.text("consumer"), position, x.query.flag("release")}});
 }
@@ -214,7 +222,7 @@ std::span<const route> session_routes() {
   // clang-format off
   static constexpr route rows[] = {
       {.method = "POST", .path = "sessions", .needs = role::write, .serve = open_session,
-       .help = "Open a client session.", .body = "new_session", .answer = "session", .status = 201},
+       .help = "Open a client session.", .required = "body", .body = "new_session", .answer = "session", .status = 201},
       {.method = "POST", .path = "session/renew", .needs = role::write, .serve = renew_session,
        .help = "Renew the session, and get its state.", .body = "session_renewal", .answer = "session_state",
        .sheddable = false, .session = session_use::read},
@@ -231,10 +239,11 @@ std::span<const route> session_routes() {
        .help = "Acquire a lock or semaphore permit for the session, or join its wait queue.",
        .options = "try shared permits label delay_ms", .answer = "session_grant", .session = session_use::write},
       {.method = "DELETE", .path = "session/locks/", .needs = role::write, .serve = release_for_session,
-       .help = "Release a lock of the session, or cancel the wait for it.", .options = "request",
+       .help = "Release a lock of the session, or cancel the wait for it.", .options = "request", .required = "request",
        .answer = "session_release", .session = session_use::write},
       {.method = "PUT", .path = "session/queues/", .needs = role::write, .serve = set_concurrency,
        .help = "Set how many of a queue's entries the session takes at once.", .options = "concurrency",
+       .required = "concurrency",
        .status = 204, .session = session_use::write},
       {.method = "POST", .path = "session/entries/", .needs = role::write, .serve = report_entries,
        .help = "Report the outcomes of a queue's entries.", .body = "entry_results", .status = 204,
@@ -244,7 +253,8 @@ std::span<const route> session_routes() {
       {.method = "DELETE", .path = "session/runners/", .needs = role::write, .serve = unregister_runner,
        .help = "Unregister a job runner of the session.", .status = 204, .session = session_use::write},
       {.method = "POST", .path = "session/runs", .needs = role::write, .serve = report_run,
-       .help = "Report the outcome of a job run.", .body = "run_result", .status = 204, .most_body = 4u << 20,
+       .help = "Report the outcome of a job run.", .required = "body", .body = "run_result", .status = 204,
+       .most_body = 4u << 20,
        .sheddable = false, .session = session_use::write},
       {.method = "GET", .path = "session/cursors/", .needs = role::write, .serve = show_own_cursor,
        .help = "Get a journal cursor of the session's instance.", .options = "consumer", .answer = "instance_cursor",
@@ -254,6 +264,7 @@ std::span<const route> session_routes() {
        .session = session_use::write},
       {.method = "PUT", .path = "session/cursors/", .needs = role::write, .serve = move_own_cursor,
        .help = "Move a journal cursor that the session holds.", .options = "consumer position release",
+       .required = "position",
        .answer = "instance_cursor", .session = session_use::write},
   };
   // clang-format on

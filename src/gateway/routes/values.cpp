@@ -195,7 +195,7 @@ std::span<const route> value_routes() {
        .lines = "reset_line value_line listed_line change_line"},
       {.method = "GET", .path = "values/", .needs = role::read, .serve = get_value,
        .help = "Get or watch a key's value. The ETag header contains its revision.",
-       .options = "stale max_age_ms watch after", .answer = "bytes",
+       .options = "stale max_age_ms watch after If-None-Match", .answer = "bytes",
        .lines = "reset_line value_line listed_line change_line"},
       {.method = "PUT", .path = "values/", .needs = role::write, .serve = put_value,
        .help = "Set a key's value to the request body.", .options = "ttl_ms ephemeral lock fence If-Match If-None-Match",
@@ -205,7 +205,7 @@ std::span<const route> value_routes() {
        .session = session_use::optional},
       {.method = "POST", .path = "transactions", .needs = role::write, .serve = transact,
        .help = "Change keys, queues and journals atomically if all conditions are met.", .options = "lock fence",
-       .body = "transaction", .answer = "transaction_done", .most_body = most_batch_bytes,
+       .required = "body", .body = "transaction", .answer = "transaction_done", .most_body = most_batch_bytes,
        .session = session_use::optional},
   };
   // clang-format on

@@ -214,7 +214,8 @@ std::span<const route> result_routes() {
   static constexpr route rows[] = {
       // A result completes work that was admitted earlier.
       {.method = "POST", .path = "results", .needs = role::write, .serve = take_result,
-       .help = "Report the outcome of a work item to the node that delivered it.", .body = "result", .status = 204,
+       .help = "Report the outcome of a work item to the node that delivered it.", .required = "body",
+       .body = "result", .status = 204,
        .most_body = 4u << 20, .sheddable = false},
   };
   // clang-format on

@@ -175,7 +175,6 @@ class journal_consumer final : public work {
         consumer_(x.query.text("consumer")),
         most_(x.limit()),
         pause_(x.all, x.guarded([this] { begin(); })) {
-    x.query.need({"consumer"});
     if (consumer_.empty()) refuse(errc::bad_name, "'consumer' is empty: specify a consumer name");
     x.follow(wire::watch_journal{x.name, consumer_, x.client_id()}, [this](const wire::response& r, bool) {
       if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
@@ -247,7 +246,8 @@ std::span<const route> worker_routes() {
        .body_goes_on = true},
       {.method = "POST", .path = "work/journals/", .needs = role::write, .serve = work_on_journal,
        .help = "Consume a journal in batches. This node stores the consumer's position.",
-       .options = "consumer limit client", .body = "result", .lines = "ready_line work_line gap_line refused_line",
+       .options = "consumer limit client", .required = "consumer", .body = "result",
+       .lines = "ready_line work_line gap_line refused_line",
        .body_goes_on = true},
   };
   // clang-format on

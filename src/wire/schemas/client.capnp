@@ -148,6 +148,7 @@ struct Request $C.variant("wire") {
         lock @97 :Text $C.name;
         fence @98 :UInt64;
       }
+      requireQuorum @204 :Bool;
     }
     listCaches @45 :Void;
     publish :group {
@@ -346,6 +347,7 @@ struct Request $C.variant("wire") {
     changeEntries @200 :Queues.ChangeEntries;
     releaseQueueKey @201 :Queues.QueueReleaseKey;
     setProgress @202 :Queues.SetProgress;
+    followQuorum @205 :Void;
   }
 }
 

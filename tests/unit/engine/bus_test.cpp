@@ -111,8 +111,14 @@ TEST_CASE("a cache is told until its last caller has gone") {
 TEST_CASE("who waits is answered when every live node has applied it") {
   bus_world w(3);
   w.cache(1);
+  w.lose = [](std::size_t from, std::size_t, const wire::peer_message& m) {
+    return from == 1 && std::holds_alternative<wire::invalidation_ack>(m);
+  };
   // Node c has no such cache, and says so at once.
   const auto id = w.call(0, wire::invalidate_cache{"c", "k", true});
+  REQUIRE(w.answers(id).list.empty());
+  w.lose = {};
+  w.say(1, 0, wire::invalidation_ack{w.boot(0), "c", 1});
   REQUIRE(is<wire::done>(w.answers(id).list.front()));
   bus_world alone(1);
   REQUIRE(is<wire::done>(alone.answers(alone.call(0, wire::invalidate_cache{"c", "k", true})).list.front()));

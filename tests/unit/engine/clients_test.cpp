@@ -90,3 +90,25 @@ TEST_CASE("clients: renewals write nothing to the log, and keep a lock across a 
   CHECK(w.now().steady > sent + valid);
   CHECK(is<wire::client_gone>(w.ask(other, c.own(wire::client_renew{}))));
 }
+
+TEST_CASE("a token's sessions are revoked when it is narrowed or expires, but not when it is widened") {
+  active_nodes w(3);
+  machine::token_record token{"web", std::string(64, 'a'), machine::role::write, {"shop", "bank"}, w.now().wall + 5s};
+  REQUIRE(is<wire::done>(w.ask(0, wire::add_token{token})));
+  auto opening = client_session::opening();
+  opening.open.credential.token = machine::credential_of(token);
+  const auto epoch = expect<wire::client_opened>(w.ask(1, opening)).session;
+  const auto is_revoked = [&] { return w[2].look().machine->clients().find(epoch)->revoked; };
+  const auto change_to = [&](std::vector<std::string> prefixes) {
+    token.names = std::move(prefixes);
+    REQUIRE(is<wire::done>(w.ask(2, wire::add_token{token})));
+  };
+  change_to({"sh", "bank", "wiki"});
+  change_to({});
+  w.run(3s);
+  CHECK(!is_revoked());
+
+  SECTION("narrowed") { change_to({"shop"}); }
+  SECTION("expired") { w.run(3s); }
+  CHECK(is_revoked());
+}

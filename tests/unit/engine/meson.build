@@ -32,6 +32,7 @@ sources = files(
   'pace_test.cpp',
   'proofs_test.cpp',
   'queue_work_test.cpp',
+  'quorum_test.cpp',
   'reads_test.cpp',
   'recovery_test.cpp',
   'overload_test.cpp',

@@ -106,14 +106,19 @@ void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadli
   if (!members_.set_user(std::string(digest_prefix) + i.cache, big_endian(mine.last), ctx_.now))
     ctx_.stats.add("cache.digest_refused");
   const auto& others = live();
-  for (const auto n : others) links_.send(n, wire::invalidations{ctx_.boot, std::vector(1, v)});
+  const auto send = [&](node_id to) { links_.send(to, wire::invalidations{ctx_.boot, std::vector(1, v)}); };
+  for (const auto n : others) send(n);
   deliver(i.cache, i.key, ctx_.self, i.except, i.copy, i.mark);
   if (!i.wait) return ctx_.reply(id, wire::done{});
   std::set<node_id> missing(others.begin(), others.end());
+  const bool requires_quorum = i.require_quorum && replica_ && ctx_.opt->bug != planted_bug::minority_confirmation;
+  if (requires_quorum)
+    for (const auto& [n, member] : replica_->machine().members())
+      if (n != ctx_.self && may_serve_caches(n) && missing.insert(n).second) send(n);
   for (const auto& [grantor, expiry] : grantors_.departed()) missing.insert(grantor);
   if (leases_.hold({ctx_.self, {ctx_.boot, i.cache, v.seq}})) missing.insert(ctx_.self);
   if (missing.empty()) return ctx_.reply(id, wire::done{});
-  waits_[i.cache].open.emplace(v.seq, waiting{id, std::move(missing), deadline});
+  waits_[i.cache].open.emplace(v.seq, waiting{id, std::move(missing), deadline, requires_quorum});
   wait_of_.emplace(id, std::pair(i.cache, v.seq));
   wait_deadlines_.emplace(deadline, i.cache, v.seq);
   wake_ = std::min(wake_, deadline);
@@ -246,7 +251,8 @@ void bus::confirm(waits::iterator w, node_id from, std::uint64_t upto) {
 void bus::on_member(const swim::event& e) {
   const auto who = e.who.info.id;
   if (who == ctx_.self) return;
-  if (grantors_.update(who, is_living(e.who.state))) repeat_awaited(who);
+  const bool has_returned = e.kind == swim::event_kind::alive_again || e.kind == swim::event_kind::joined;
+  if (grantors_.update(who, is_living(e.who.state)) || has_returned) repeat_awaited(who);
   const auto boot = e.who.inc.epoch;
   const auto [it, first] = lives_.try_emplace(who, life{boot});
   auto& known = it->second;
@@ -268,11 +274,38 @@ void bus::on_member(const swim::event& e) {
   if (e.kind == swim::event_kind::left) lives_.erase(who);
 }
 
+// A member that the leader's gossip has never met is not marked as failed, but its session expires.
+bool bus::is_working_member(node_id who) const {
+  const auto* member = replica_->machine().member(who);
+  return member != nullptr && !member->failed && replica_->machine().newest_session(who) != nullptr;
+}
+
+template <class Predicate>
+void bus::excuse(Predicate is_excused) {
+  std::vector<call_id> complete;
+  for (auto& [cache, awaited] : waits_)
+    for (auto& entry : awaited.open) {
+      auto& w = entry.second;
+      std::erase_if(w.missing, [&](node_id n) { return is_excused(w, n); });
+      if (w.missing.empty()) complete.push_back(w.call);
+    }
+  for (const auto id : complete) end_wait(id, wire::done{});
+}
+
 void bus::stop_waiting_for(node_id who) {
-  for (auto w = waits_.begin(); w != waits_.end();) {
-    const auto last = own_.at(w->first).last;
-    confirm(w++, who, last);
-  }
+  excuse([who](const waiting& w, node_id n) { return n == who && !w.requires_quorum; });
+}
+
+void bus::excuse_failed() {
+  if (!replica_) return;
+  const auto now = ctx_.now.steady;
+  for (const auto n : grantors_.all())
+    if (!members_.lives(n) && is_working_member(n)) unseen_leases_[n] = now + wire::max_cache_lease;
+  std::erase_if(unseen_leases_, [now](const auto& lease) { return lease.second <= now; });
+  excuse([this](const waiting& w, node_id n) {
+    return w.requires_quorum && n != ctx_.self && !members_.lives(n) && !grantors_.departed().contains(n) &&
+           !may_serve_caches(n);
+  });
 }
 
 void bus::on_forgotten(node_id who) {
@@ -365,6 +398,7 @@ void bus::chore() {
   std::erase_if(caches_, [&](const auto& c) { return c.second.streams.empty() && !leases_.has(c.first); });
   trust_.hurry();
   tell_verified();
+  excuse_failed();
 }
 
 void bus::run_timers() {
@@ -429,14 +463,15 @@ instant bus::verified_as_of(const std::string& cache) {
   return verified;
 }
 
-// A grantor that returns must acknowledge what it has missed. The last invalidation makes it fetch any earlier ones.
-void bus::repeat_awaited(node_id grantor) {
+// A node that returns must acknowledge what it has missed. The last invalidation makes it fetch any earlier ones.
+void bus::repeat_awaited(node_id who) {
   for (const auto& [cache, awaited] : waits_) {
     const auto& ring = own_.at(cache).ring;
-    if (ring.empty()) continue;
+    const auto misses_it = [who](const auto& w) { return w.second.missing.contains(who); };
+    if (ring.empty() || std::ranges::none_of(awaited.open, misses_it)) continue;
     auto last = ring.back();
     last.want_ack = true;
-    links_.send(grantor, wire::invalidations{ctx_.boot, std::vector(1, last)});
+    links_.send(who, wire::invalidations{ctx_.boot, std::vector(1, last)});
   }
 }
 

@@ -113,6 +113,7 @@ class bus {
     call_id call;
     std::set<node_id> missing;
     instant deadline;
+    bool requires_quorum;  // A missing node is then excused only by excuse_failed().
   };
   using waiters = std::map<std::uint64_t, waiting>;  // by its number
   struct cache_waits {
@@ -138,7 +139,12 @@ class bus {
   void acknowledge(node_id origin, const wire::invalidation_ack&);
   void settle_leases();
   instant verified_as_of(const std::string& cache);
+  bool is_working_member(node_id) const;
+  bool may_serve_caches(node_id n) const { return is_working_member(n) || unseen_leases_.contains(n); }
+  template <class Predicate>
+  void excuse(Predicate);
   void stop_waiting_for(node_id);
+  void excuse_failed();
   void repeat_awaited(node_id);
   bool admit(call_id, const std::string& cache);
   void tell_verified();
@@ -164,6 +170,8 @@ class bus {
   std::set<origin_key> behind_;  // the keys of progress_ that are behind
   std::map<node_id, life> lives_;
   waits waits_;
+  // A grantor that only this node has lost may still grant leases. They expire by these times.
+  std::map<node_id, instant> unseen_leases_;
   std::map<call_id, std::pair<std::string, std::uint64_t>> wait_of_;          // cache and number
   std::set<std::tuple<instant, std::string, std::uint64_t>> wait_deadlines_;  // deadline, cache and number
   std::vector<node_id> live_;                                                 // others, as of live_digest_

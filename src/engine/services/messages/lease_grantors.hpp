@@ -31,6 +31,7 @@ class lease_grantors {
   bool update(node_id, bool is_live);
   void forget(node_id);
 
+  const std::set<node_id>& all() const { return grantors_; }
   /// Returns the grantors that are no longer live, with the time at which their leases expire.
   const std::map<node_id, instant>& departed() const { return departed_; }
   std::vector<node_id> take_expired();

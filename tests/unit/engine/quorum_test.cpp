@@ -1,0 +1,126 @@
+// Callers that require a quorum, in each state in which a node knows too little.
+#include "catch.hpp"
+#include "unit/engine/expect.hpp"
+#include "unit/engine/nodes.hpp"
+
+namespace {
+
+using namespace coterie;
+using namespace coterie::test;
+using Catch::Matchers::ContainsSubstring;
+
+const nodes::answered& admitted(nodes& w, std::size_t node) {
+  const auto& responses = w.answers(w.call(node, wire::follow_quorum{}));
+  REQUIRE(w.run_until([&] { return !responses.list.empty(); }));
+  REQUIRE(is<wire::done>(responses.list.front()));
+  REQUIRE(!responses.over);
+  return responses;
+}
+
+void expect_no_quorum(nodes& w, const nodes::answered& responses, const std::string& cause) {
+  REQUIRE(w.run_until([&] { return responses.over; }, 4s));
+  const auto f = expect<failure>(responses.list.back());
+  CHECK(f.code == errc::no_quorum);
+  CHECK_THAT(f.message, ContainsSubstring(cause));
+}
+
+const wire::invalidate_cache quorum_invalidation{.cache = "c", .key = "k", .wait = true, .require_quorum = true};
+
+void isolate_until_others_seem_dead(nodes& w, std::size_t node) {
+  w.cut(node);
+  REQUIRE(w.run_until([&] { return w[node].look().members->alive_count() == 1; }, 60s));
+}
+
+}  // namespace
+
+TEST_CASE("a caller that requires a quorum stays through an election, even if sessions are rarely renewed") {
+  engine::options o;
+  o.session_ttl = 120s;
+  active_nodes w(3, o);
+  w.run(10s);
+  const auto leader = *w.leader();
+  const auto& responses = admitted(w, (leader + 1) % 3);
+  w.run(10s);
+  w.cut(leader);
+  w.run(10s);
+  CHECK(responses.list.size() == 1);
+}
+
+TEST_CASE("an isolated node dismisses and refuses the callers that require a quorum, until it is back") {
+  active_nodes w(3);
+  const auto node = (*w.leader() + GENERATE(0u, 1u)) % 3;
+  const auto& responses = admitted(w, node);
+  w.cut(node);
+  expect_no_quorum(w, responses, "no contact");
+  CHECK(refusal(w.take_answer(w.call(node, wire::follow_quorum{}))) == errc::no_quorum);
+  w.cut(node, false);
+  REQUIRE(is<wire::done>(w.ask(node, wire::wait_visible{})));
+  admitted(w, node);
+}
+
+TEST_CASE("a node that hears its leader but gets no entries does not count as current") {
+  active_nodes w(3);
+  const auto leader = *w.leader(), node = (leader + 1) % 3;
+  const auto& responses = admitted(w, node);
+  w.lose = [node](std::size_t, std::size_t to, const wire::peer_message& m) {
+    const auto* raft = std::get_if<raft::message>(&m);
+    const auto* append = raft != nullptr ? std::get_if<raft::append_request>(&raft->body) : nullptr;
+    return to == node && append != nullptr && !append->entries.empty();
+  };
+  REQUIRE(is<wire::kv_set>(w.ask(leader, wire::set_kv{{"k", "v"}})));
+  expect_no_quorum(w, responses, "not caught up");
+  expect_no_quorum(w, w.answers(w.call(node, wire::follow_quorum{})), "not caught up");
+}
+
+TEST_CASE("a node that restarts alone, or has no cluster yet, refuses callers that require a quorum") {
+  active_nodes w(3);
+  for (std::size_t i = 0; i < 3; ++i) w.kill(i);
+  const bool is_empty = GENERATE(false, true);
+  if (is_empty) w.wipe(0);
+  w.restart(0);
+  expect_no_quorum(w, w.answers(w.call(0, wire::follow_quorum{})), is_empty ? "cluster state" : "no contact");
+}
+
+TEST_CASE("a gossip-only node ignores the requirement of a quorum") {
+  engine::options o;
+  o.gossip_only = true;
+  nodes w(2, o);
+  w.run(3s);
+  isolate_until_others_seem_dead(w, 0);
+  CHECK(is<wire::done>(w.ask(0, wire::follow_quorum{})));
+  CHECK(is<wire::done>(w.ask(0, quorum_invalidation)));
+}
+
+TEST_CASE("an isolated node confirms an invalidation that requires a quorum only after the others have applied it") {
+  active_nodes w(3);
+  const auto& cache = w.answers(w.call(1, wire::register_cache{"c"}));
+  w.cut(0);
+  const auto& early = w.answers(w.call(0, quorum_invalidation, 5min));
+  isolate_until_others_seem_dead(w, 0);
+  CHECK(is<wire::done>(w.ask(0, wire::invalidate_cache{"c", "k", true})));
+  const auto& late = w.answers(w.call(0, quorum_invalidation, 5min));
+  w.run(10s);
+  CHECK(early.list.empty());
+  CHECK(late.list.empty());
+
+  const auto before = cache.list.size();
+  w.cut(0, false);
+  REQUIRE(w.run_until([&] { return early.over && late.over; }, 60s));
+  CHECK(is<wire::done>(early.list.front()));
+  CHECK(is<wire::done>(late.list.front()));
+  CHECK(cache.list.size() > before);
+}
+
+TEST_CASE("an invalidation that requires a quorum completes without a member that the cluster has given up") {
+  active_nodes w(3);
+  w.kill(2);
+  SECTION("because gossip has declared it unreachable") {}
+  SECTION("because its session has expired, although gossip has never met it") {
+    for (std::size_t i = 0; i < 2; ++i) w.kill(i);
+    for (std::size_t i = 0; i < 2; ++i) w.restart(i);
+    REQUIRE(is<wire::done>(w.ask(0, wire::wait_visible{})));
+  }
+  const auto& responses = w.answers(w.call(0, quorum_invalidation, 10s));
+  REQUIRE(w.run_until([&] { return responses.over; }));
+  CHECK(is<wire::done>(responses.list.front()));
+}
