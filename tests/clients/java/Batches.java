@@ -170,24 +170,26 @@ final class Batches {
   }
 
   private static void failures() {
-    scripted("an indeterminate batch is retried entry by entry with the same keys", (mock, c) -> {
-      c.add(Stream.of("a", "b", "c").map(text -> new QueueItem(text).traceparent(TRACE)).toList());
+    scripted("the entries of an indeterminate batch are not sent again", (mock, c) -> {
+      c.add("a", "b", "c");
       var calls = expect(mock, "a", "bc");
       calls.get(0).commit(2, "{'ids':[1]}");
       var batch = calls.get(1);
       batch.expectRetryAfter(Mock.Asked::cut);
       batch.reply(a -> a.refuse(400, "bad_argument", "no", ""));
-      var retries = expect(mock, "b", "c");
-      for (int i = 0; i < retries.size(); i++) {
-        var retry = retries.get(i);
-        same(field(retry, "key"), List.of(batch.first().header("Idempotency-Key") + "/" + i));
-        same(retry.first().header("Traceparent"), TRACE);
-        same(retry.first().option("resent_after"), "1");
-        holds(retry.sequence().endsWith(" 2"));
-      }
-      retries.get(0).commit(3, "{'ids':[2]}");
-      retries.get(1).reply(a -> a.refuse(400, "bad_argument", "no", ""));
-      same(c.outcomes(), List.of(1L, 2L, "indeterminate"));
+      same(c.outcomes(), List.of(1L, "indeterminate", "indeterminate"));
+      holds(mock.calls.isEmpty());
+    });
+    scripted("a batch is resent whole, with its key and its first index", (mock, c) -> {
+      c.add("a", "b", "c");
+      var calls = expect(mock, "a", "bc");
+      mock.ended.add(calls.get(1).session());
+      var resent = expect(mock, "a", "bc");
+      same(resent.get(1).first().key(), calls.get(1).first().key());
+      same(resent.get(1).first().option("resent_after"), "1");
+      resent.get(0).commit(2, "{'ids':[1]}");
+      resent.get(1).commit(3, "{'ids':[2,3]}");
+      same(c.outcomes(), List.of(1L, 2L, 3L));
     });
     scripted("a batch that may be committed keeps its number at a node's limit", (mock, c) -> {
       c.add("a", "b", "c");
@@ -260,7 +262,7 @@ final class Batches {
         same(ids.stream().map(stored(c.queue)::get).toList(), List.of("a", "b", "c", "d", "e"));
       }
     });
-    test("a node derives the keys that the retries of a batch use", () -> {
+    test("a node derives the keys of a batch's entries from its key", () -> {
       try (var c = new Callers(node, "batch.keys", LONG)) {
         c.add("a", "b", "c");
         var ids = c.outcomes();

@@ -126,10 +126,21 @@ final class Protocol {
       third.commit(9, "{'ids':[4]}");
       same(done(add), 4L);
     });
+    scripted("a write is resent only after its lapsed session is closed", (mock, c) -> {
+      mock.refusesCloses = true;
+      var append = beside(() -> c.journal("j").append("t", "m"));
+      mock.ended.add(mock.expect("POST", "journals").session());
+      // This is more than the client tries for a session that no write waits for.
+      eventually(() -> mock.closes.size() > 3);
+      holds(mock.calls.isEmpty());
+      mock.refusesCloses = false;
+      mock.expect("POST", "journals").commit(9, "{'ids':[4]}");
+      same(done(append), 4L);
+    });
     var committed = "Coterie-Index: 5\r\n";
     Map.<String, SessionMock.Reply>of(
         "a lost lock", a -> a.refuse(409, "lock_lost", "no", committed),
-        "a forgotten key", a -> a.refuse(504, "indeterminate", "same_key", committed),
+        "a forgotten key", a -> a.refuse(504, "indeterminate", "no", committed),
         "an older node", a -> a.refuse(400, "bad_argument", "no", ""),
         "an older cluster", a -> a.refuse(404, "not_found", "no", "")
     ).forEach((cause, refusal) ->

@@ -34,6 +34,7 @@ final class SessionMock implements AutoCloseable {
   volatile boolean supported = true;
   volatile boolean available = true;
   volatile boolean active = true;
+  volatile boolean refusesCloses;
   volatile boolean holdsRenewals;
   volatile int validMs = 600_000;
   volatile int window = 64;
@@ -150,7 +151,11 @@ final class SessionMock implements AutoCloseable {
       open(asked);
     } else if (path.equals("/v1/session/close")) {
       closes.add(asked);
-      asked.answer("{}");
+      if (refusesCloses) {
+        asked.refuse(503, "no_quorum", "safe", "");
+      } else {
+        asked.answer("{}");
+      }
     } else if (ended.contains(handle)) {
       asked.refuse(410, "session_ended", "no", "");
     } else if (path.equals("/v1/session/renew") && holdsRenewals) {

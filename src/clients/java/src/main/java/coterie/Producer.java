@@ -15,12 +15,11 @@ import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.UnaryOperator;
 
 /**
  * Adds entries to queues. A lone add is sent at once, and the adds that arrive while it is in
- * flight form the next batch. A batch is atomic, so if it fails, each caller retries its own entry
- * to get its own outcome. Calls block, which keeps the entries of each thread in order.
+ * flight form the next batch. A batch is atomic, so if it is refused, each caller retries its own
+ * entry to get its own outcome. Calls block, which keeps the entries of each thread in order.
  */
 final class Producer {
   /** How long a slow request may hold up the adds that follow it. */
@@ -40,8 +39,8 @@ final class Producer {
   /** The cluster forgets automatic keys early only if no entry of the batch has its own key. */
   private record Target(String queue, boolean hasOwnKeys) { }
 
-  /** A request with this idempotency key and number of entries, first sent after this log index. */
-  private record Batch(String key, int size, long sentAfter, CompletableFuture<Response> response,
+  /** A request that has been sent with this number of entries. */
+  private record Batch(int size, CompletableFuture<Response> response,
       CompletableFuture<List<Long>> ids) { }
 
   Producer(Transport transport) {
@@ -53,8 +52,7 @@ final class Producer {
 
   /** Adds the entries in a request of their own, and returns their ids. */
   List<Long> addAll(String queue, List<QueueItem> items) {
-    var entries = items.stream().map(QueueItem::members).toList();
-    return call(queue, entries, transport.deadline(), request -> request);
+    return call(queue, items.stream().map(QueueItem::members).toList(), transport.deadline());
   }
 
   /** Adds the entry, possibly together with those of other threads, and returns its id. */
@@ -73,43 +71,36 @@ final class Producer {
       if (batch.size() == 1 || !batch.response().isCompletedExceptionally()) {
         throw e;
       }
-      return retryAlone(queue, add, batch, e);
+      return retryAlone(queue, add, e);
     }
   }
 
-  private long retryAlone(String queue, Add add, Batch batch, RuntimeException batchError) {
-    boolean mayBeAdded = batchError instanceof IndeterminateException;
-    if (mayBeAdded) {
-      // The node derived this key for the entry, and refuses the retry if it may have forgotten it.
-      add.entry.putIfAbsent("key", batch.key() + "/" + add.position);
+  private long retryAlone(String queue, Add add, RuntimeException batchError) {
+    if (batchError instanceof IndeterminateException) {
+      // The batch has already been resent for as long as that could not add a duplicate.
+      throw new IndeterminateException(batchError.getMessage(), batchError.getCause());
     }
-    try {
-      if (add.deadline - System.nanoTime() < shortestRetry) {
-        throw batchError instanceof CoterieException e && !ENTRY_ERRORS.contains(e.code())
-            ? new CoterieException(e.code(), e.getMessage(), e.getCause())
-            : Failure.timedOut("adding an entry to the queue '" + queue + "'").error();
-      }
-      return call(queue, List.of(add.entry), add.deadline,
-          request -> mayBeAdded ? request.resentAfter(batch.sentAfter()) : request).get(0);
-    } catch (CoterieException e) {
-      throw mayBeAdded ? new IndeterminateException(batchError.getMessage(), e) : e;
+    if (add.deadline - System.nanoTime() < shortestRetry) {
+      throw batchError instanceof CoterieException e && !ENTRY_ERRORS.contains(e.code())
+          ? new CoterieException(e.code(), e.getMessage(), e.getCause())
+          : Failure.timedOut("adding an entry to the queue '" + queue + "'").error();
     }
+    return call(queue, List.of(add.entry), add.deadline).get(0);
   }
 
   /** Returns the future response. The future also fails if an entry cannot be encoded. */
   private CompletableFuture<Response> send(String queue, List<Map<String, Object>> entries,
-      String key, long deadline, UnaryOperator<Request> options) {
+      long deadline, boolean isShared) {
     try {
-      return NotBefore.send(transport, entries, sent -> options.apply(request(queue, sent)).key(key)
+      return NotBefore.send(transport, entries, sent -> request(queue, sent).divisible(isShared)
           .within(Duration.ofNanos(deadline - System.nanoTime())));
     } catch (RuntimeException e) {
       return CompletableFuture.failedFuture(e);
     }
   }
 
-  private List<Long> call(String queue, List<Map<String, Object>> entries, long deadline,
-      UnaryOperator<Request> options) {
-    return idsIn(Transport.await(send(queue, entries, newKey(), deadline, options)));
+  private List<Long> call(String queue, List<Map<String, Object>> entries, long deadline) {
+    return idsIn(Transport.await(send(queue, entries, deadline, false)));
   }
 
   private static List<Long> idsIn(Response response) {
@@ -118,7 +109,7 @@ final class Producer {
 
   private static Request request(String queue, List<Map<String, Object>> entries) {
     var request = new Request("POST", "queues", queue).option("batch", true).exactlyOnce()
-        .automaticKey(!anyHas(entries, "key"));
+        .key(UUID.randomUUID().toString()).automaticKey(!anyHas(entries, "key"));
     var sent = entries;
     // Nodes before 0.4.0 ignore the header, but refuse the field.
     if (!entries.isEmpty() && entries.get(0).get("traceparent") instanceof String shared
@@ -138,10 +129,6 @@ final class Producer {
 
   private static boolean anyHas(List<Map<String, Object>> entries, String field) {
     return entries.stream().anyMatch(entry -> entry.containsKey(field));
-  }
-
-  private static String newKey() {
-    return UUID.randomUUID().toString();
   }
 
   /** One call of add(). The loop sets its position in the batch before it completes `sent`. */
@@ -179,13 +166,10 @@ final class Producer {
 
     private void flush() {
       overdue.cancel();
-      var key = newKey();
       var entries = waiting.stream().map(add -> add.entry).toList();
       long earliestDeadline = waiting.get(0).deadline;
-      var response = send(target.queue(), entries, key, earliestDeadline,
-          request -> request.divisible(entries.size() > 1));
-      var batch = new Batch(key, entries.size(), transport.sessions().highestIndex(), response,
-          response.thenApply(Producer::idsIn));
+      var response = send(target.queue(), entries, earliestDeadline, entries.size() > 1);
+      var batch = new Batch(entries.size(), response, response.thenApply(Producer::idsIn));
       for (int i = 0; i < waiting.size(); i++) {
         waiting.get(i).position = i;
         waiting.get(i).sent.complete(batch);

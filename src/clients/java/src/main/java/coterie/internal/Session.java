@@ -34,6 +34,7 @@ public final class Session {
   private final Set<Participant> participants = new LinkedHashSet<>();
   private final Set<Object> started = new HashSet<>();
   private State state;
+  private long highestIndex;
   private Failure ended;
   private long validUntil;
   private boolean valid = true;
@@ -72,6 +73,7 @@ public final class Session {
     ttl = TimeUnit.MILLISECONDS.toNanos(opened.number("ttl_ms"));
     window = new WriteWindow(opened.number("window"));
     state = new State(0, Map.of(), Set.of(), opened.flag("active"));
+    highestIndex = opened.number("id");
     renewal = new Renewal(transport);
     poll = new Poll(transport);
     expiry = transport.loop().timer(this::onExpiry);
@@ -145,6 +147,15 @@ public final class Session {
 
   WriteWindow window() {
     return window;
+  }
+
+  /** Returns the highest log index that the client has seen in this session. */
+  long highestIndex() {
+    return Math.max(highestIndex, state.index());
+  }
+
+  void onIndex(long index) {
+    highestIndex = Math.max(highestIndex, index);
   }
 
   /** Returns whether the session is valid, and makes it lapse otherwise. */

@@ -33,7 +33,7 @@ final class SessionCall {
     if (failure != null) {
       fail(failure.error());
     } else if (session != null) {
-      sentAfter = transport.sessions().highestIndex();
+      sentAfter = session.highestIndex();
       session.write(request, deadline, (response, error) -> onOutcome(session, response, error));
     } else if (request.sessionFeature() != null) {
       fail(Sessions.unsupported(request.sessionFeature()));
@@ -53,10 +53,17 @@ final class SessionCall {
       start();
     } else if (hasTime && failure.is("indeterminate") && !session.isValid()
         && request.isRepeatable()) {
-      // The cluster must keep the key for late attempts, and refuse if it may have forgotten it.
+      // The cluster refuses the write if it may have forgotten the key. That proves nothing about a
+      // delayed copy of an earlier attempt, which only closing its session rules out.
       unsure = failure.error();
-      request.automaticKey(false).resentAfter(sentAfter);
-      start();
+      request.automaticKey(false).divisible(false).resentAfter(sentAfter);
+      transport.sessions().awaitClosed(session, deadline, isClosed -> {
+        if (isClosed) {
+          start();
+        } else {
+          fail(unsure);
+        }
+      });
     } else {
       fail(failure.error());
     }

@@ -2,7 +2,7 @@ package coterie.internal;
 
 import coterie.CoterieException;
 import java.time.Duration;
-import java.util.HashSet;
+import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -11,24 +11,26 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 
 /** Opens a client's sessions, one at a time and on demand, and closes them. It runs on the loop. */
 public final class Sessions {
   private static final String FEATURE = "sessions";
   /** The JVM normally halts within this time after the exit hook has ended the session. */
   private static final long TIME_TO_HALT = TimeUnit.SECONDS.toNanos(2);
+  private static final long CLOSE_BACKOFF = TimeUnit.MILLISECONDS.toNanos(250);
   private static final Duration TIME_TO_CLOSE = Duration.ofSeconds(7);
 
   private final Transport transport;
   private final NodeMonitor monitor;
   private final Map<String, String> process = ProcessIdentity.field();
   private final Set<Waiter> waiters = new LinkedHashSet<>();
-  private final Set<Session> unclosed = new HashSet<>();
+  /** The sessions that the client still has to close, each with the callers that wait for that. */
+  private final Map<Session, Set<CompletableFuture<Boolean>>> unclosed = new HashMap<>();
   private volatile Observer observer;
   private Session current;
   private Opening opening;
   private long nextOpening = System.nanoTime();
-  private long highestIndex;
   private boolean hadSession;
   private boolean closed;
 
@@ -95,11 +97,6 @@ public final class Sessions {
     return current != null && !current.window().isEmpty();
   }
 
-  /** Returns the highest log index that the client has seen in its latest session. */
-  public long highestIndex() {
-    return highestIndex;
-  }
-
   /** Ends the session. Later calls fail. */
   public void end() {
     closed = true;
@@ -124,7 +121,8 @@ public final class Sessions {
   /** Closes the ended sessions in the cluster. */
   public CompletableFuture<Void> close() {
     return CompletableFuture.allOf(
-        List.copyOf(unclosed).stream().map(this::sendClose).toArray(CompletableFuture<?>[]::new));
+        List.copyOf(unclosed.keySet()).stream().map(this::sendClose)
+            .toArray(CompletableFuture<?>[]::new));
   }
 
   Map<String, String> process() {
@@ -136,14 +134,9 @@ public final class Sessions {
   }
 
   void onState(Session.State state) {
-    onIndex(state.index());
     if (observer != null) {
       observer.onState(state);
     }
-  }
-
-  void onIndex(long index) {
-    highestIndex = Math.max(highestIndex, index);
   }
 
   void onLapsed(Session session) {
@@ -151,13 +144,51 @@ public final class Sessions {
     transport.loop().timer(() -> sendClose(session)).setIn(TimeUnit.SECONDS.toNanos(1));
   }
 
-  // A session that cannot be closed expires.
+  /**
+   * Reports whether the cluster confirms before the deadline that a session, which has just ended
+   * for the client, is closed. No delayed write of that session can take effect afterwards.
+   */
+  void awaitClosed(Session session, long deadline, Consumer<Boolean> callback) {
+    var callers = unclosed.get(session);
+    if (callers == null) {
+      callback.accept(false);
+      return;
+    }
+    var confirmed = new CompletableFuture<Boolean>();
+    var timer = transport.loop().timer(() -> confirmed.complete(false));
+    timer.setAt(deadline);
+    callers.add(confirmed);
+    confirmed.thenAccept(isClosed -> {
+      timer.cancel();
+      callers.remove(confirmed);
+      callback.accept(isClosed);
+    });
+  }
+
+  // A session that cannot be closed expires, so the client only persists for waiting callers.
   private CompletableFuture<?> sendClose(Session session) {
     var attempts = new AtomicInteger(transport.attemptsPerRound());
     var request = session.closeRequest().within(TIME_TO_CLOSE)
         .repeatedWhile(() -> attempts.decrementAndGet() > 0);
     return transport.send(request)
-        .handleAsync((response, error) -> unclosed.remove(session), transport.loop()::post);
+        .handle((response, error) -> error == null || hasEnded(error))
+        .thenAcceptAsync(isClosed -> onCloseOutcome(session, isClosed), transport.loop()::post);
+  }
+
+  // After an attempt without a response, the refusal is the cause of an indeterminate outcome.
+  private static boolean hasEnded(Throwable error) {
+    return error instanceof CoterieException e
+        && (e.code().equals("session_ended") || hasEnded(e.getCause()));
+  }
+
+  private void onCloseOutcome(Session session, boolean isClosed) {
+    var callers = List.copyOf(unclosed.getOrDefault(session, Set.of()));
+    if (isClosed || callers.isEmpty()) {
+      unclosed.remove(session);
+      callers.forEach(caller -> caller.complete(true));
+    } else {
+      transport.loop().timer(() -> sendClose(session)).setIn(CLOSE_BACKOFF);
+    }
   }
 
   private void finishOpening(Failure failure) {
@@ -230,9 +261,8 @@ public final class Sessions {
         throw Failure.error("bad_answer", "received no session handle: check the API address");
       }
       current = new Session(transport, Sessions.this, body, firstSentAt);
-      unclosed.add(current);
+      unclosed.put(current, new LinkedHashSet<>());
       hadSession = true;
-      highestIndex = body.number("id");
       onState(current.state());
       finishOpening(null);
     }

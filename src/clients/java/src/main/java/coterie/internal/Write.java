@@ -90,7 +90,7 @@ public final class Write extends Retrier {
       response.json();
     }
     ambiguous = false;
-    transport.sessions().onIndex(response.index());
+    session.onIndex(response.index());
     finish(response, null);
   }
 
