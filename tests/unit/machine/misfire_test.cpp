@@ -151,8 +151,12 @@ TEST_CASE("misfire: fire_all runs at most 1 000, whether proposed at once or in 
 TEST_CASE("misfire: cron and once schedules") {
   const auto hourly = calendar::cron_schedule{"0 0 * * * ?", "UTC", {}};
   const auto f = due(job_of(hourly, misfire_policy::fire_all, 4h), start + 3h + 30min);
-  CHECK(f.size() >= 3);
-  for (const auto& one : f) CHECK(one.scheduled.time_since_epoch() % 1h == 0ms);
+  const auto first_hour = std::chrono::ceil<std::chrono::hours>(start);  // 23:00, and it is now 01:43
+  REQUIRE(f.size() == 3);
+  CHECK(f[0].scheduled == first_hour);
+  CHECK(f[1].scheduled == first_hour + 1h);
+  CHECK(f[2].scheduled == first_hour + 2h);
+  CHECK(f[2].next == first_hour + 3h);
   const auto once = due(job_of(calendar::once_schedule{start + 10s}, misfire_policy::fire_once), start + 30s);
   REQUIRE(once.size() == 1);
   CHECK(once[0].scheduled == start + 10s);

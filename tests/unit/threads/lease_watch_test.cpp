@@ -1,8 +1,11 @@
 // The watch over the lease: what depends on an epoch ends when the epoch does, once.
 #include "threads/lease_watch.hpp"
 
+#include <algorithm>
 #include <atomic>
+#include <ctime>
 #include <future>
+#include <memory>
 #include <vector>
 
 #include "catch.hpp"
@@ -44,21 +47,27 @@ TEST_CASE("the end comes by time alone") {
   CHECK(looks == 2);
 }
 
-TEST_CASE("what an entry costs does not grow with their number") {
-  std::atomic<int> looks = 0, over = 0;
-  std::promise<void> other;
-  lease_watch watch([&](session_epoch e) {
-    ++looks;
-    return e == session_epoch(1) ? coterie::duration(1h) : coterie::duration::zero();
-  });
-  std::vector<std::uint64_t> ids;
-  for (int i = 0; i < 10'000; ++i) ids.push_back(watch.add(session_epoch(1), [&] { ++over; }));
-  for (std::size_t i = 0; i < 5'000; ++i) watch.remove(ids[i]);
-  watch.add(session_epoch(2), [&] { other.set_value(); });
-  other.get_future().wait();
-  CHECK(looks < 1'000);  // one or two for each time that the thread was woken
-  watch.stop();
-  CHECK(over == 5'000);
+/// Returns the median CPU time of the process for adding, removing and ending entries beside `others` entries.
+std::clock_t cost_beside(std::size_t others) {
+  validity v;
+  std::vector<std::uint64_t> ids(others);
+  for (auto& id : ids) id = v.watch.add(session_epoch(1), [] {});
+  std::vector<std::clock_t> costs(51);
+  for (std::size_t i = 0; i < costs.size(); ++i) {
+    const auto over = std::make_shared<std::promise<void>>();
+    const auto began = std::clock();
+    v.watch.remove(ids[others / 2 + i]);
+    v.watch.end(v.watch.add(session_epoch(1), [over] { over->set_value(); }));
+    over->get_future().wait();
+    costs[i] = std::clock() - began;
+  }
+  std::ranges::sort(costs);
+  return std::max<std::clock_t>(costs[costs.size() / 2], 1);
+}
+
+// A scan of all entries, by the caller or by the watch's thread, would cost over a hundred times as much.
+TEST_CASE("the cost of an entry does not grow with the number of entries") {
+  CHECK(cost_beside(200'000) < 20 * cost_beside(200));
 }
 
 TEST_CASE("what is removed is not called, what is ended is called at once") {
