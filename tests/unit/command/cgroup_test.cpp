@@ -19,10 +19,17 @@ TEST_CASE("the memory budget is a quarter of the lowest cgroup limit") {
   CHECK(budget() == 0);
   write("sys/fs/cgroup/pod/memory.max", "536870912");
   CHECK(budget() == 128);
+  write("sys/fs/cgroup/pod/app/memory.high", "max");
+  CHECK(budget() == 128);
+  write("sys/fs/cgroup/pod/app/memory.high", "402653184");
+  CHECK(budget() == 96);
 
   write("proc/self/cgroup", "4:memory:/docker/1\n0::/");
   write("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712");
+  write("sys/fs/cgroup/memory/memory.stat", "cache 4096\nhierarchical_memory_limit 9223372036854771712");
   CHECK(budget() == 0);
+  write("sys/fs/cgroup/memory/memory.stat", "cache 4096\nhierarchical_memory_limit 1073741824\ntotal_cache 4096");
+  CHECK(budget() == 256);
   write("sys/fs/cgroup/memory/memory.limit_in_bytes", "268435456");
   CHECK(budget() == 64);
 }

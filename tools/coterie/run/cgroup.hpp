@@ -7,12 +7,12 @@
 #include <fstream>
 #include <optional>
 #include <string>
+#include <string_view>
 
 namespace coterie::command::cgroup {
 
 struct group {
   std::filesystem::path place, top;  ///< the process is in `place`, which is `top` or lies below it
-  bool unified = false;
 };
 
 /// Finds the group of a process, which is a pid or "self". `system` is the directory that contains proc and sys.
@@ -28,10 +28,10 @@ inline std::optional<group> group_of(const std::string& process, const std::stri
     const auto names = "," + line.substr(a + 1, b - a - 1) + ",";
     const auto path = line.substr(std::min(b + 2, line.size()));
     if (names == ",,") {
-      unified = group{root / path, root, true};
+      unified = group{root / path, root};
     } else if (names.find("," + controller + ",") != names.npos) {
       const auto top = root / controller;
-      return group{exists(top / path, ec) ? top / path : top, top, false};  // a container sees its own as the top
+      return group{exists(top / path, ec) ? top / path : top, top};  // a container sees its own as the top
     }
   }
   if (unified && !exists(unified->place, ec)) unified->place = root;
@@ -58,15 +58,27 @@ inline std::optional<quota> quota_of(const group& g, const std::string& limit, c
   }
 }
 
-/// Returns the memory limit in bytes, if there is one.
+/// Returns the value of `key` in a file of "KEY VALUE" lines.
+inline std::optional<std::uint64_t> number_in(const std::filesystem::path& file, std::string_view key) {
+  std::ifstream in(file);
+  std::uint64_t n = 0;
+  for (std::string name; in >> name >> n;)
+    if (name == key) return n;
+  return std::nullopt;
+}
+
+/// Returns the lowest memory limit in bytes, if there is one. The kernel throttles a group above `memory.high`, so that
+/// counts as a limit.
 inline std::optional<std::uint64_t> memory_limit(const std::string& process,
                                                  const std::filesystem::path& system = "/") {
   constexpr std::uint64_t unlimited = 1ull << 62;  // version 1 reports nearly 2^63
   const auto g = group_of(process, "memory", system);
   if (!g) return std::nullopt;
-  const auto q = g->unified ? quota_of(*g, "memory.max", "memory.current")
-                            : quota_of(*g, "memory.limit_in_bytes", "memory.usage_in_bytes");
-  return q && q->limit < unlimited ? std::optional(q->limit) : std::nullopt;
+  // In version 1, this includes ancestors that a container cannot see.
+  auto least = number_in(g->place / "memory.stat", "hierarchical_memory_limit").value_or(unlimited);
+  for (const char* file : {"memory.max", "memory.high", "memory.limit_in_bytes"})
+    if (const auto q = quota_of(*g, file, "memory.current")) least = std::min(least, q->limit);
+  return least < unlimited ? std::optional(least) : std::nullopt;
 }
 
 /// Returns a quarter of this process's memory limit, or 0, which selects the default, if it has none.
