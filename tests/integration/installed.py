@@ -193,6 +193,7 @@ def as_service(root):
     unit = configparser.ConfigParser(strict=False, interpolation=None)
     unit.optionxform = str
     unit.read(file)
+    check("no start timeout interrupts the scan after disk corruption", unit["Service"].get("TimeoutStartSec") == "infinity")
     if shutil.which("systemd-analyze"):
         here = root.path / "run/coterie.service"  # its program and pages are looked for on this machine
         here.write_text(file.read_text().replace("/usr/bin/coterie", COTERIE).replace("Documentation=", "#"))
