@@ -1,12 +1,16 @@
 #!/usr/bin/env python3
 """The state of a cluster as a file, and new clusters: from that file, and from one member's directory when the others are lost."""
 
+import os
 import pathlib
 import shutil
+import signal
+import subprocess
 import tempfile
 
 from api import door
-from nodes import check, cluster, eventually, finish
+from background import background
+from nodes import COTERIE, check, cluster, eventually, finish, same
 from session_routes import session
 
 
@@ -28,6 +32,37 @@ def found(c, name, *how):
     c.seeds = at
     c.start(name)
     check("its node is a cluster by itself", c.wait(1, name) == [0], c.run(name, "status"))
+
+
+def restore(c: cluster, home: str, snapshot: bytes) -> int:
+    """Restores from standard input, and returns the exit status."""
+    words = [COTERIE, "cluster", "restore", "-", "--data", str(c.folder / home), "--name", home]
+    return subprocess.run(words, input=snapshot, capture_output=True, timeout=60).returncode
+
+
+def overlapping(c: cluster) -> None:
+    folder = c.folder / "backups"
+    folder.mkdir()
+    file = folder / "nightly"
+    c.signal("c", signal.SIGSTOP)
+    backups = [background(c, "c", "--timeout", "60s", "cluster", "snapshot", str(file)) for _ in range(3)]
+    check("each backup has its own temporary file", eventually(lambda: len(list(folder.iterdir())) == 3, 30), list(folder.iterdir()))
+    same("an interrupted backup removes its file", (backups.pop().end(), len(list(folder.iterdir()))), (143, 2))
+    c.signal("c", signal.SIGCONT)
+    same("one of two overlapping backups succeeds", sorted(b.process.wait(90) for b in backups), [0, 1])
+    check("the other finds the name taken", any("already exists" in b.errors() for b in backups), [b.errors() for b in backups])
+    same("only the snapshot remains", list(folder.iterdir()), [file])
+    same("it can be restored", restore(c, "from-file", file.read_bytes()), 0)
+
+
+def piped(c: cluster) -> None:
+    command = c.command("a", "--timeout", "60s", "cluster", "snapshot", "-")
+    done = subprocess.run(command, capture_output=True, cwd=c.folder, timeout=90)
+    same("- writes to standard output", (done.returncode, (c.folder / "-").exists(), restore(c, "from-pipe", done.stdout)), (0, False, 0))
+    reader, writer = os.pipe()
+    os.close(reader)
+    same("a backup that nobody reads fails", subprocess.run(command, stdout=writer, stderr=subprocess.DEVNULL, timeout=90).returncode, 1)
+    os.close(writer)
 
 
 def main():
@@ -53,6 +88,8 @@ def main():
             status, _, err = old.run("b", "cluster", "snapshot", str(file))
             check("a file that is there stays as it is", status == 1 and "already exists" in err, (status, err))
             old.run("a", "journal", "append", "orders", "t", "after the snapshot")
+            overlapping(old)
+            piped(old)
 
             new_home = pathlib.Path(folder) / "new"
             new_home.mkdir()

@@ -75,6 +75,7 @@ sources = files(
   'shell/line_writer.cpp',
   'shell/errors.cpp',
   'shell/local_times.cpp',
+  'shell/new_file.cpp',
   'shell/output.cpp',
   'shell/piped_command.cpp',
   'shell/process.cpp',

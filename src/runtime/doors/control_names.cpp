@@ -14,6 +14,7 @@
 
 #include "net/control_place.hpp"
 #include "net/sockets.hpp"
+#include "runtime/start.hpp"
 
 namespace coterie::runtime {
 
@@ -24,6 +25,11 @@ constexpr int backlog = SOMAXCONN;
 constexpr unsigned for_its_user = 0600;
 constexpr int same_names = 64;  // nodes of one name in one process
 
+/// Returns a short, random name beside `file`. A process id is not unique: one process can run several nodes, and
+/// containers that share the directory can all be process 1.
+fs::path temporary_beside(const fs::path& file) {
+  return file.parent_path() / fmt::format(".{:08x}", static_cast<std::uint32_t>(random_word()));
+}
 }  // namespace
 
 /// Bound under a name that nobody looks for, and renamed when it listens: so a socket that does not answer is a dead
@@ -33,7 +39,7 @@ result<int> listen_on_file(const fs::path& at, unsigned mode) {
     return fail(errc::bad_argument, fmt::format("cannot {} the socket {} ({}): check the directory and its free space",
                                                 what, at.string(), std::generic_category().message(errno)));
   };
-  const fs::path hidden = at.parent_path() / fmt::format(".{}.new", ::getpid());
+  const fs::path hidden = temporary_beside(at);
   sockaddr_un a{};
   a.sun_family = AF_UNIX;
   const auto& text = hidden.native();
@@ -45,7 +51,6 @@ result<int> listen_on_file(const fs::path& at, unsigned mode) {
   const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return why("create");
   net::mark(fd);
-  ::unlink(hidden.c_str());
   // The mode set on an unbound socket is the one that its file gets, whatever the umask.
   const bool listening = ::fchmod(fd, mode) == 0 && ::bind(fd, reinterpret_cast<const sockaddr*>(&a), sizeof a) == 0 &&
                          ::chmod(hidden.c_str(), mode) == 0 && ::listen(fd, backlog) == 0 &&
@@ -93,12 +98,11 @@ std::uint64_t number_of(const fs::path& p) {
 
 /// Replaces whatever has this name.
 bool link_to(const fs::path& socket, const fs::path& link) {
-  const fs::path fresh = link.parent_path() / fmt::format(".{}.link", ::getpid());
-  std::error_code ec;
-  fs::remove(fresh, ec);
-  fs::create_symlink(socket, fresh, ec);
-  if (!ec) fs::rename(fresh, link, ec);
-  return !ec;
+  const fs::path fresh = temporary_beside(link);
+  if (::symlink(socket.c_str(), fresh.c_str()) != 0) return false;
+  if (::rename(fresh.c_str(), link.c_str()) == 0) return true;
+  ::unlink(fresh.c_str());
+  return false;
 }
 }  // namespace
 

@@ -1,9 +1,8 @@
 // Snapshots of the cluster's state as files, and new clusters made of them. Knows the file, which is the node's answers
 // frame by frame, not what is in them.
 #include <cerrno>
-#include <cstring>
+#include <optional>
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -11,52 +10,12 @@
 #include "base/address.hpp"
 #include "commands.hpp"
 #include "coterie/backup.hpp"
+#include "shell/new_file.hpp"
 #include "shell/output.hpp"
-#include "shell/synced.hpp"
 
 namespace coterie::command {
 
 namespace {
-
-/// A new file that has its name only when it is whole and on the disk.
-class new_file {
- public:
-  explicit new_file(std::string name) : name_(std::move(name)), part_(name_ + ".part") {
-    if (::access(name_.c_str(), F_OK) == 0)
-      throw command_error(failed, fmt::format("{} already exists: choose another file name", name_));
-    fd_ = ::open(part_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd_ < 0) give_up("written");
-  }
-  ~new_file() {
-    if (fd_ >= 0) ::close(fd_);
-    if (!done_) ::unlink(part_.c_str());
-  }
-  new_file(const new_file&) = delete;
-
-  void write(const bytes& b) {
-    for (std::size_t at = 0; at < b.size();) {
-      const auto n = ::write(fd_, b.data() + at, b.size() - at);
-      if (n < 0 && errno != EINTR) give_up("written");
-      if (n > 0) at += static_cast<std::size_t>(n);
-    }
-    size_ += b.size();
-  }
-  void finish() {
-    if (::fsync(fd_) != 0 || ::rename(part_.c_str(), name_.c_str()) != 0) give_up("finished");
-    done_ = true;
-    sync_name(name_);
-  }
-  std::size_t size() const { return size_; }
-
- private:
-  [[noreturn]] void give_up(const char* what) {
-    throw command_error(failed, fmt::format("{} can't be {}: {}", part_, what, std::strerror(errno)));
-  }
-  std::string name_, part_;
-  int fd_ = -1;
-  std::size_t size_ = 0;
-  bool done_ = false;
-};
 
 new_home new_home_of(const backup_options& o) { return {o.data, o.name, o.bind, o.cluster}; }
 
@@ -78,29 +37,52 @@ int tell(const common& c, const backup_options& o, const restored& r) {
   return ok;
 }
 
+void print_summary(const common& c, const backup_options& o, const wire::snapshot_page& last, std::size_t keys,
+                   std::size_t size) {
+  if (c.as_json)
+    print(json{{"file", o.file},
+               {"cluster", last.cluster},
+               {"cluster_id", last.id.str()},
+               {"index", last.index.value},
+               {"keys", keys},
+               {"bytes", size}});
+  else
+    print_text(fmt::format("{}: cluster {} after entry {}, {} keys, {:.1f} MiB\n", o.file, last.cluster,
+                           last.index.value, keys, static_cast<double>(size) / (1 << 20)));
+}
+
+/// Unlike print_text(), this fails if the reader is gone, because the backup is then incomplete.
+void write_to_standard_output(byte_view data) {
+  if (!write_fully(STDOUT_FILENO, data))
+    throw command_error(failed, fmt::format("the snapshot can't be written to standard output ({}): check the file "
+                                            "or the program that receives it",
+                                            reason(errno)));
+}
+
 }  // namespace
 
 int cluster_snapshot(const common& c, const backup_options& o) {
-  new_file file(o.file);
+  std::optional<new_file> file;
+  if (o.file != "-")
+    file.emplace(o.file);
+  else if (stdout_is_terminal())
+    throw command_error(wrong_usage, "a snapshot is binary data: redirect standard output, or specify a file name");
   auto node = c.connect();
   wire::read_snapshot next{0, {}, o.stale};
-  std::size_t keys = 0;
+  std::size_t keys = 0, size = 0;
   for (std::uint64_t number = 1;; ++number) {
     const auto page = node.ask(next, c.patience());
-    file.write(wire::encode(number, page, !page.more));
+    const auto frame = wire::encode(number, page, !page.more);
+    if (file)
+      file->write(frame);
+    else
+      write_to_standard_output(frame);
     keys += page.items.size();
+    size += frame.size();
     if (!page.more) {
-      file.finish();
-      if (c.as_json)
-        print(json{{"file", o.file},
-                   {"cluster", page.cluster},
-                   {"cluster_id", page.id.str()},
-                   {"index", page.index.value},
-                   {"keys", keys},
-                   {"bytes", file.size()}});
-      else
-        print_text(fmt::format("{}: cluster {} after entry {}, {} keys, {:.1f} MiB\n", o.file, page.cluster,
-                               page.index.value, keys, static_cast<double>(file.size()) / (1 << 20)));
+      if (!file) return ok;
+      file->finish();
+      print_summary(c, o, page, keys, size);
       return ok;
     }
     next.view = page.view;
@@ -111,7 +93,7 @@ int cluster_snapshot(const common& c, const backup_options& o) {
 
 int cluster_restore(const common& c, const backup_options& o) {
   try {
-    return tell(c, o, restore_snapshot(o.file, new_home_of(o)));
+    return tell(c, o, restore_snapshot(o.file == "-" ? "/dev/stdin" : o.file, new_home_of(o)));
   } catch (const error& e) {
     raise(e);
   }

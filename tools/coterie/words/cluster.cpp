@@ -149,7 +149,7 @@ class cluster_words : word_group {
         ->check(CLI::IsMember({"hold", "release"}));
     auto* s = add(g, "snapshot", "Back up the cluster's replicated state to a snapshot file",
                   [this] { return cluster_snapshot(c, backup_); });
-    s->add_option("FILE", backup_.file, "The snapshot file to create")->required();
+    s->add_option("FILE", backup_.file, "The snapshot file to create, or - for standard output")->required();
     s->add_flag("--stale", backup_.stale,
                 "Back up the node's local replica. This works without a quorum, but the backup may lack recent writes");
     const auto add_new_home = [&](CLI::App* r) {
@@ -169,7 +169,9 @@ class cluster_words : word_group {
     };
     auto* r =
         add(g, "restore", "Create a new cluster from a snapshot file", [this] { return cluster_restore(c, backup_); });
-    r->add_option("FILE", backup_.file, "The snapshot file, created by 'coterie cluster snapshot'")->required();
+    r->add_option("FILE", backup_.file,
+                  "The snapshot file, created by 'coterie cluster snapshot', or - for standard input")
+        ->required();
     add_new_home(r);
     auto* x = add(g, "recover", "Create a new cluster from one member's data after a permanent loss of quorum",
                   [this] { return cluster_recover(c, backup_); });
