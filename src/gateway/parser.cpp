@@ -62,7 +62,7 @@ struct parser::beast final : bh::basic_parser<true> {
     if (known == bh::field::content_type) head.is_json = lowered(said).starts_with("application/json");
     if (known == bh::field::content_range) wrong = "Content-Range is not supported: send the whole body";
     const auto field = lowered({name.data(), name.size()});
-    if (field == "traceparent") head.traceparent += said;  // a repeated header becomes invalid, and is then ignored
+    if (field == "traceparent") head.traceparent.append(head.traceparent.empty() ? "" : ",").append(said);
     auto* const place = place_of(field);
     if (place == nullptr) return;
     if (*place)

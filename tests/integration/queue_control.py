@@ -182,14 +182,17 @@ def mistakes(n: Node) -> None:
 
 def results(n: Node) -> None:
     n.out("queue set calls --result-ttl 1h")
+    os.environ.update(TRACEPARENT=TRACE[:-2] + "00", TRACESTATE="of=worker")
     worker = n.work("calls --result", r"""entry=$(cat); case $entry in
-        *'"type":"trace"'*) printf %s "$TRACEPARENT";;
+        *'"type":"trace"'*) printf %s "$TRACEPARENT$TRACESTATE";;
         *'"type":"bytes"'*) printf '\377\0\n';;
         *'"type":"full"'*) head -c 65536 /dev/zero;;
         *'"type":"huge"'*) head -c 200000 /dev/zero;;
         *'"type":"bad"'*) echo no such user >&2; exit 65;;
         *) printf %s "$entry";; esac""")
-    same("a valid TRACEPARENT reaches the command", [n.out("queue add calls trace m --wait", TRACEPARENT=t) for t in (TRACE, "invalid")], [TRACE, ""])
+    del os.environ["TRACEPARENT"], os.environ["TRACESTATE"]
+    same("only the entry's valid TRACEPARENT reaches the command",
+         [n.out("queue add calls trace m --wait", TRACEPARENT=t) for t in (TRACE, "invalid", f"01{TRACE[2:]}-more")], [TRACE, "", TRACE])
     same("--traceparent overrides it", n.out(f"queue add calls trace m --wait --traceparent {TRACE}", TRACEPARENT=TRACE[:-1] + "0"), TRACE)
     same("a result keeps its bytes", n.out("queue add calls bytes m --wait"), "\xff\0\n")
     same("a result may have 64 KiB", len(n.out("queue add calls full m --wait")), 65_536)

@@ -14,7 +14,7 @@ namespace coterie::gateway {
 namespace {
 
 /// W3C Trace Context requires that an invalid header is ignored.
-std::string traceparent_of(const request& r) { return is_traceparent(r.traceparent) ? r.traceparent : ""; }
+std::string traceparent_of(const request& r) { return traceparent_to_forward(r.traceparent); }
 
 machine::queue_item single_item(exchange& x) {
   return x.query.parse(render::queue_item_fields, {.message = std::move(x.asked.body),

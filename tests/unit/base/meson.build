@@ -1,3 +1,4 @@
 sources = files(
+  'traceparent_test.cpp',
   'wide_variant_test.cpp',
 )

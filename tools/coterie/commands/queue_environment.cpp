@@ -45,8 +45,7 @@ machine::delivery_guard inherited_delivery(const char* needed_by) {
 }
 
 void inherit_traceparent(machine::queue_item& item) {
-  if (auto value = environment_value("TRACEPARENT"); item.traceparent.empty() && is_traceparent(value))
-    item.traceparent = std::move(value);
+  if (item.traceparent.empty()) item.traceparent = traceparent_to_forward(environment_value("TRACEPARENT"));
 }
 
 }  // namespace coterie::command

@@ -23,6 +23,7 @@ void queue_task::begin(const queue_work_options& o, const std::filesystem::path&
   spawn_options s;
   s.command = o.command;
   s.environment = delivery_environment(o.name, entry_, socket);
+  s.not_inherited = {"TRACEPARENT", "TRACESTATE"};  // The worker's own trace is not that of the entry.
   command_.emplace(std::move(s), line, w, output);
   // The extra byte lets the cluster discard an oversized result instead of storing a part of it.
   if (o.stores_result) command_->capture_output(machine::max_result_bytes + 1);

@@ -218,16 +218,14 @@ std::vector<char*> pointers(std::vector<std::string>& v) {
   return r;
 }
 
-std::vector<std::string> environment_with(const std::vector<std::pair<std::string, std::string>>& more) {
+std::vector<std::string> environment_of(const spawn_options& o) {
   std::vector<std::string> r;
   for (char** e = environ; *e != nullptr; ++e) {
-    const std::string_view have(*e);
-    const bool replaced = std::any_of(more.begin(), more.end(), [&](const auto& m) {
-      return have.size() > m.first.size() && have.starts_with(m.first) && have[m.first.size()] == '=';
-    });
-    if (!replaced) r.emplace_back(have);
+    const std::string_view variable(*e), name = variable.substr(0, variable.find('='));
+    const bool replaced = std::ranges::any_of(o.environment, [&](const auto& v) { return v.first == name; });
+    if (!replaced && std::ranges::count(o.not_inherited, name) == 0) r.emplace_back(variable);
   }
-  for (const auto& [k, v] : more) r.push_back(k + "=" + v);
+  for (const auto& [k, v] : o.environment) r.push_back(k + "=" + v);
   return r;
 }
 
@@ -236,7 +234,7 @@ std::vector<std::string> environment_with(const std::vector<std::pair<std::strin
 pid_t spawn(const spawn_options& o, const watcher& w) {
   w.revive();
   auto command = o.command;
-  auto environment = environment_with(o.environment);
+  auto environment = environment_of(o);
   const auto arguments = pointers(command);
   const auto variables = pointers(environment);
   std::array<int, 2> report{};

@@ -50,6 +50,7 @@ struct spawn_options {
   bool foreground = false;                                         ///< gives it the terminal on standard input
   std::optional<account> user{};                                   ///< with these rights; nothing = ours
   std::string directory{};                                         ///< where it starts; empty = in ours
+  std::vector<std::string> not_inherited{};  ///< Variables of this process that the command does not receive.
 };
 
 /// Starts it as the leader of a new process group, known to the watcher before it runs. It is killed as well when the
