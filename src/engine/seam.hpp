@@ -38,8 +38,9 @@ struct stream_up {
   bool dialled = false;
   address remote;
   bool encrypted = false;
-  std::vector<std::string> names{};  ///< that a certificate gives the other side; empty = it needed none
-  bytes channel{};                   ///< what only the two ends of an encrypted stream know, and can sign
+  std::vector<std::string> names{};      ///< that a certificate gives the other side; empty = it needed none
+  bytes channel{};                       ///< what only the two ends of an encrypted stream know, and can sign
+  std::vector<std::string> ambiguous{};  ///< The addresses of a dialled host name, if it can lead to several nodes.
 };
 
 /// A stream ended or could not be opened. `refused`: the other side's host refused or reset it, so no process is there.

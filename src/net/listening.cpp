@@ -10,8 +10,10 @@
 
 #include <asio/io_context.hpp>
 #include <asio/ip/tcp.hpp>
+#include <asio/ip/v6_only.hpp>
 
 #include "net/endpoint.hpp"
+#include "net/host_names.hpp"
 #include "net/sockets.hpp"
 
 namespace coterie::net {
@@ -64,14 +66,15 @@ delivery delivery_of(int fd) {
 }
 
 result<listening> listen_at(const address& where) {
-  const auto hosts = resolve_now(where.host);
-  if (!hosts) return tl::unexpected(hosts.error());
+  const auto host = host_to_bind(where.host);
+  if (!host) return tl::unexpected(host.error());
   asio::io_context io;
   tcp::acceptor a(io);
-  const tcp::endpoint at(hosts->front(), where.port);
+  const tcp::endpoint at(asio::ip::make_address(*host), where.port);
   std::error_code ec = open_socket(a, at.protocol());
   if (!ec) a.set_option(tcp::acceptor::reuse_address(true), ec);
   if (!ec) a.set_option(tcp::no_delay(true), ec);
+  if (!ec && at.address().is_v6()) a.set_option(asio::ip::v6_only(false), ec);
   if (!ec) a.bind(at, ec);
   if (!ec) expect_answers(a.native_handle(), client_stall);
   if (!ec) a.listen(asio::socket_base::max_listen_connections, ec);

@@ -4,6 +4,7 @@ sources = files(
   'datagram_port.cpp',
   'endpoint.cpp',
   'frame_stream.cpp',
+  'host_names.cpp',
   'listening.cpp',
   'lookups.cpp',
   'resolver.cpp',

@@ -24,6 +24,7 @@
 #include "net/datagram_port.hpp"
 #include "net/endpoint.hpp"
 #include "net/frame_stream.hpp"
+#include "net/host_names.hpp"
 #include "net/listening.hpp"
 #include "net/resolver.hpp"
 #include "net/sealed_port.hpp"
@@ -202,9 +203,9 @@ result<void> transport::impl::listen(const tcp::endpoint& at) {
 }
 
 result<void> transport::impl::bind() {
-  const auto hosts = resolve_now(opt_.bind.host);
-  if (!hosts) return tl::unexpected(hosts.error());
-  bound_host_ = hosts->front();
+  const auto host = host_to_bind(opt_.bind.host);
+  if (!host) return tl::unexpected(host.error());
+  bound_host_ = asio::ip::make_address(*host);
   std::weak_ptr<impl> weak = weak_from_this();
   udp_ = std::make_shared<datagram_port>(
       io_, datagram_port::handlers{[weak](const udp::endpoint& from, byte_view data) {
@@ -415,11 +416,15 @@ void transport::impl::dialled(const std::shared_ptr<attempt>& a) {
   a->timer.cancel();
   dials_.erase(a->id);
   streams_[a->id] = {.stream = a->stream, .to = a->to};
+  std::vector<std::string> resolved;
+  resolved.reserve(a->hosts.size());
+  for (const auto& host : a->hosts) resolved.push_back(host.to_string());
   on_.up(a->id, {.dialled = true,
                  .remote = a->to,
                  .encrypted = a->stream->encrypted(),
                  .names = a->stream->names(),
-                 .channel = a->stream->channel()});
+                 .channel = a->stream->channel(),
+                 .ambiguous = ambiguous_addresses(a->to.host, resolved, bound_.host)});
 }
 
 /// Who ends a handshake without a word may know of no encryption, or has just died.

@@ -44,8 +44,9 @@ class transport {
     bool dialled = false;
     address remote;  ///< dialled, or where it came from
     bool encrypted = false;
-    std::vector<std::string> names;  ///< that its certificate gives it; empty when it came by a key, or without
-    bytes channel;                   ///< what only the two ends of an encrypted stream know
+    std::vector<std::string> names;        ///< that its certificate gives it; empty when it came by a key, or without
+    bytes channel;                         ///< what only the two ends of an encrypted stream know
+    std::vector<std::string> ambiguous{};  ///< The ambiguous_addresses() of a dialled host name.
   };
   struct handlers {
     std::function<void(const address& from, byte_view)> datagram;

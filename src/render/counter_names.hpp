@@ -202,7 +202,9 @@ inline constexpr std::array known_counters = std::to_array<counter_info>({
     {"refused", "Log commands for which the state machine returned an error", "command"},
     {"ballots given up", "Bootstrap ballots that this node abandoned", "genesis"},
     {"ballots of founders that exclude each other",
-     "Bootstrap ballots ignored because two seeds have the same name or advertised address", "genesis"},
+     "Bootstrap ballots ignored because two seeds have the same name or advertised address, or because a seed's name "
+     "has several addresses",
+     "genesis"},
     {"ballots overtaken", "Bootstrap ballots of this node that a higher ballot superseded", "genesis"},
     {"ballots started", "Bootstrap ballots that this node started", "genesis"},
     {"ballots that do not name us", "Bootstrap ballots ignored because they did not include this node", "genesis"},

@@ -494,7 +494,8 @@ net::transport::handlers driver::impl::network_handlers() {
           },
       .up =
           [this](std::uint64_t id, const net::transport::arrival& a) {
-            events.push_back(engine::stream_up{stream_id(id), a.dialled, a.remote, a.encrypted, a.names, a.channel});
+            events.push_back(
+                engine::stream_up{stream_id(id), a.dialled, a.remote, a.encrypted, a.names, a.channel, a.ambiguous});
           },
       .down =
           [this](std::uint64_t id, bool refused, const std::string& why) {

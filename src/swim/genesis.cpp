@@ -139,11 +139,18 @@ result<void> genesis::check_cluster(const hello& h, slot* at) {
   return {};
 }
 
+void genesis::on_resolved(const address& dialled, std::vector<std::string> ambiguous) {
+  if (slot* const s = slot_at(dialled)) s->ambiguous = std::move(ambiguous);
+}
+
 result<void> genesis::on_hello(const hello& h, const std::optional<address>& dialled, instant now) {
   if (!fatal_.empty()) return fail(errc::closed, fatal_);
   slot* const at = dialled ? slot_at(*dialled) : nullptr;
   auto ok = check(h);
   if (ok) ok = check_cluster(h, at);
+  // Step 3. The refused seed is dialled and resolved again, so a corrected name or a new cluster there is noticed.
+  if (ok && at && !at->ambiguous.empty() && !state_.id && !h.cluster_known)
+    ok = fail(errc::bad_argument, "was reached through a name with several addresses");
   if (ok) ok = bind(h, at, now);
   if (!ok) {
     stats_.add("hellos refused");

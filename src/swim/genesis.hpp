@@ -189,9 +189,12 @@ class genesis {
   static result<void> check_kind(const hello&, std::string_view cluster);
 
   hello own_hello() const;  ///< what to say on every stream now; `version` is left to the driver
+  /// A stream to `dialled` is open. `ambiguous` lists the addresses of its host name if that can lead to several nodes,
+  /// and is empty otherwise. A node joins an existing cluster through such a seed, but takes no part in forming one.
+  void on_resolved(const address& dialled, std::vector<std::string> ambiguous);
   /// A hello arrived on a stream that was dialled to the seed address `dialled`, or that was accepted (nullopt). A
   /// hello from this node itself, through a loopback stream, marks its own slot. On a failure refuse the stream:
-  /// another cluster name or id, no common protocol, or a malformed hello.
+  /// another cluster name or id, no common protocol, a malformed hello, or an ambiguous seed without a cluster.
   result<void> on_hello(const hello&, const std::optional<address>& dialled, instant now);
   /// Whatever came on a stream whose hello was taken. Unusable messages are dropped and counted.
   void on_message(const genesis_message&, instant now);
@@ -223,13 +226,14 @@ class genesis {
  private:
   struct slot {
     address at;
-    bool dropped = false;         ///< by the operator
-    bool own = false;             ///< our own hello came back from here
-    bool acknowledged = false;    ///< the commit, or showed our cluster id itself
-    std::optional<hello> answer;  ///< fresh: the stream is up; never our own
-    std::string refusal;          ///< why the last answer was refused
-    instant next_dial{};          ///< once formed: of the next Commit, too
-    duration pause{};             ///< once formed: doubles up to redial_max
+    bool dropped = false;                ///< by the operator
+    bool own = false;                    ///< our own hello came back from here
+    bool acknowledged = false;           ///< the commit, or showed our cluster id itself
+    std::optional<hello> answer;         ///< fresh: the stream is up; never our own
+    std::string refusal;                 ///< why the last answer was refused
+    std::vector<std::string> ambiguous;  ///< as last passed to on_resolved()
+    instant next_dial{};                 ///< once formed: of the next Commit, too
+    duration pause{};                    ///< once formed: doubles up to redial_max
     bool answers() const { return own || answer.has_value(); }
   };
   struct promise_seen {
@@ -329,6 +333,7 @@ class genesis {
   std::string forming_situation() const;
   std::string conflict() const;
   std::string twins() const;
+  std::string ambiguous_seed() const;
   std::string dead_record() const;
   std::string held_record() const;
   static std::string show(const std::vector<address>&);

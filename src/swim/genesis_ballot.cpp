@@ -196,7 +196,7 @@ void genesis::receive(const genesis_prepare& m, instant now) {
   if (state_.committed) return send(m.b.proposer, genesis_commit{self_, *state_.committed});
   if (found_) return stats_.add("messages after genesis was dropped");
   if (!names_us(m.b, m.ids)) return stats_.add("ballots that do not name us");
-  if (!twins().empty()) return stats_.add("ballots of founders that exclude each other");
+  if (!twins().empty() || !ambiguous_seed().empty()) return stats_.add("ballots of founders that exclude each other");
   round_seen_ = std::max(round_seen_, m.b.round);
   if (m.b < state_.promised) return send(m.b.proposer, genesis_reject{m.b, self_, state_.promised});
   if (m.b == state_.accepted_ballot) return stats_.add("messages repeated");  // nothing new to tell

@@ -92,8 +92,21 @@ std::string genesis::twins() const {
   return {};
 }
 
-/// Answers that exclude each other: two slots one process, two nodes alike, lists that differ.
+/// Describes the first seed whose name can lead to several nodes. Each of them could take that slot for its own.
+std::string genesis::ambiguous_seed() const {
+  for (const slot& s : slots_) {
+    if (s.dropped || s.ambiguous.empty()) continue;
+    return fmt::format(
+        "refused: seed {} resolves to several addresses ({}), so it could form several clusters: list each founding "
+        "node in --seeds by its IP address, or by a name that has only that address",
+        s.at.str(), join(s.ambiguous, [](const std::string& a) { return a; }));
+  }
+  return {};
+}
+
+/// Answers that exclude each other: one slot several nodes, two slots one process, two nodes alike, lists that differ.
 std::string genesis::conflict() const {
+  if (auto text = ambiguous_seed(); !text.empty()) return text;
   std::map<node_id, address> seen;
   for (const slot& s : slots_) {
     if (!s.answers()) continue;

@@ -1,5 +1,6 @@
 # Real processes on loopback. COTERIE is the built command; exit 77 means skipped (say why on the last line).
 scripts = [
+  'addresses.py',
   'api_doors.py',
   'api_holds.py',
   'api_journals.py',

@@ -17,9 +17,11 @@ struct Config {
   bool stands_back = true;      // F5: a lone node has no locks while its seeds are in another cluster that is used
   bool lone_rejoins = true;     // --rejoin 3: without an id only who never had fellow members gives its cluster up
   bool old_locks_first = true;  // --rejoin 5: no session before the old one's time is over
+  bool one_address = true;      // a seed name with several addresses founds no cluster
 };
 
-enum setting : uint8_t { alone = 1, seeded, rejoining };  // `bootstrap`; with all seeds, too; and with --rejoin
+// `bootstrap` alone; with one seed name for all machines, which leads each to itself; with all seeds; and with --rejoin
+enum setting : uint8_t { alone = 1, shared_name, seeded, rejoining };
 
 struct Machine {
   uint8_t up, in, told, old;  // its cluster, its settings; a command still runs under a lock of its former cluster
@@ -173,7 +175,9 @@ struct Model {
       return emit(t, 8 | i << 8);
     }
     const int k = fresh(s);
-    if (!k) return;
+    if (!k || (s.m[i].told == shared_name && c.one_address)) return;
+    for (int j = 0; j < N; j++)
+      if (shows_cluster(s, i, j) && s.m[i].told == shared_name && s.m[j].told == shared_name) t.wrong = 5;
     if (!has_seeds(s.m[i]) || !c.seeds_win) {
       for (int j = 0; j < N; j++)
         if (shows_cluster(s, i, j) && (has_seeds(s.m[i]) || knows(s, j, i))) t.wrong = has_seeds(s.m[i]) ? 1 : 2;
@@ -198,6 +202,8 @@ struct Model {
         return "all members gave up one cluster";
       case 4:
         return "acknowledged value lost";
+      case 5:
+        return "two clusters from one seed name";
     }
     for (int k = 1; k < C; k++) {
       const int i = s.c[k].owner - 1;
@@ -213,7 +219,7 @@ struct Model {
     static const char* what[] = {"",      "starts",         "gets a new disk", "old command ends",
                                  "value", "takes the lock", "goes over",       "ends: two clusters",
                                  "joins", "founds alone",   "all found"};
-    static const char* told[] = {"", "bootstrap", "seeds", "seeds and --rejoin"};
+    static const char* told[] = {"", "bootstrap", "one name for all", "seeds", "seeds and --rejoin"};
     printf("%c %s %s  [", char('a' + (l >> 8 & 255)), what[l & 255], told[l >> 16 & 255]);
     for (const Machine& m : t.m) printf(" %s%d", m.up ? "" : "-", m.in);
     printf(" ]\n");
@@ -231,6 +237,7 @@ int main(int n, char** args) {
       {.name = "drop F5", .stands_back = false},
       {.name = "drop --rejoin 3", .lone_rejoins = false},
       {.name = "drop --rejoin 5", .old_locks_first = false},
+      {.name = "drop one address per seed", .one_address = false},
   };
   int k = 0;
   for (const auto& r : runs) {

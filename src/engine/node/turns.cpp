@@ -47,6 +47,7 @@ void node::handle(event& e) {
                  [&](const datagram_in& x) { on_datagram(x); },
                  [&](const stream_up& x) {
                    links.on_up(x);
+                   if (genesis && x.dialled) genesis->on_resolved(x.remote, x.ambiguous);
                    hellos.greet(x.id);
                  },
                  [&](const stream_down& x) { on_stream_down(x); },

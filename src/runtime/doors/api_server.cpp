@@ -207,10 +207,7 @@ result<void> api_server::impl::open(int own) {
 }
 
 result<void> api_server::impl::open_monitoring(gateway::health_source health) {
-  auto at = net::listen_at(opt_.port);
-  // [::] stands for all addresses, also on a kernel without IPv6.
-  if (!at && at.error().code != errc::exists && opt_.port.host == "::")
-    at = net::listen_at({"0.0.0.0", opt_.port.port});
+  const auto at = net::listen_at(opt_.port);
   if (!at)
     return fail(errc::unavailable, fmt::format("--http cannot listen on {}: {}", opt_.port.str(), at.error().message));
   port = at->at;

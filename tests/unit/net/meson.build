@@ -1,5 +1,6 @@
 sources = files(
   'certificates_test.cpp',
+  'host_names_test.cpp',
   'keys_test.cpp',
   'transport_test.cpp',
 )

@@ -3,6 +3,7 @@ sources = files(
   'genesis_ballot_test.cpp',
   'genesis_failures_test.cpp',
   'genesis_random_test.cpp',
+  'genesis_seed_names_test.cpp',
   'genesis_test.cpp',
   'membership_bounds.cpp',
   'membership_parts.cpp',

@@ -18,6 +18,7 @@
 
 #include "doctor/doctor.hpp"
 #include "doctor/seed_probe.hpp"
+#include "net/host_names.hpp"
 #include "secure/certificate_files.hpp"
 #include "secure/key_file.hpp"
 #include "shell/output.hpp"
@@ -76,7 +77,9 @@ int try_port(const address& at, bool udp) {
   addrinfo wanted{}, *found = nullptr;
   wanted.ai_socktype = udp ? SOCK_DGRAM : SOCK_STREAM;
   wanted.ai_flags = AI_PASSIVE;
-  if (::getaddrinfo(at.host.c_str(), fmt::format("{}", at.port).c_str(), &wanted, &found) != 0) return EADDRNOTAVAIL;
+  const auto host = net::host_to_bind(at.host);
+  if (!host || ::getaddrinfo(host->c_str(), fmt::format("{}", at.port).c_str(), &wanted, &found) != 0)
+    return EADDRNOTAVAIL;
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> all(found, &::freeaddrinfo);
   const int fd = ::socket(found->ai_family, found->ai_socktype | SOCK_CLOEXEC, 0);
   if (fd < 0) return errno;
@@ -164,6 +167,7 @@ finding encryption(const address& bind, const run_options& o) {
 struct neighbourhood {
   const looked_at& node;
   address self;
+  std::string bound;           ///< the numeric address that the node listens on
   std::vector<address> seeds;  ///< sorted, as hellos have them
 
   bool is_self(const seed_answer& a) const {
@@ -214,6 +218,16 @@ finding list_of_seeds(const neighbourhood& n, const std::vector<seed_answer>& al
     return {check, verdict::wrong,
             fmt::format("the seeds belong to {} different clusters with the same name", clusters.size()),
             "see docs/how-to/troubleshooting.md"};
+  for (const auto& a : all) {
+    const auto several = net::ambiguous_addresses(a.at.host, a.addresses, n.bound);
+    if (several.empty() || !clusters.empty() || n.node.options.gossip_only) continue;
+    std::error_code ec;
+    const bool may_have_cluster = n.node.pid == 0 && fs::exists(n.node.home / "db", ec);
+    return {check, may_have_cluster ? verdict::warning : verdict::wrong,
+            fmt::format("{} resolves to several addresses ({}), so no new cluster can form from it", a.at.str(),
+                        fmt::join(several, ", ")),
+            "list each founding node in --seeds by its IP address, or by a name that has only that address"};
+  }
   if (std::any_of(all.begin(), all.end(), [&](const auto& a) { return n.is_self(a); }))
     return {check, verdict::ok, count + ", and this node is one of them", ""};
   if (!clusters.empty()) return {check, verdict::ok, count + ": this node joins their cluster", ""};
@@ -231,7 +245,8 @@ findings check_network(const looked_at& l, ms patience) {
   findings all{port(l, "port", "--bind", *bind, false), port(l, "port", "--bind", *bind, true)};
   if (const auto http = address::parse(o.http); http && !o.http.empty())
     all.push_back(port(l, "http port", "--http", *http, false));
-  neighbourhood n{l, address::parse(o.advertise, bind->port).value_or(*bind), {}};
+  neighbourhood n{
+      l, address::parse(o.advertise, bind->port).value_or(*bind), net::host_to_bind(bind->host).value_or(""), {}};
   for (const auto& s : o.seeds)
     if (const auto a = address::parse(s)) n.seeds.push_back(*a);
   std::sort(n.seeds.begin(), n.seeds.end());

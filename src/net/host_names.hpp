@@ -1,0 +1,24 @@
+// Decides which of a host's addresses a listener uses, and whether a name identifies one node. Addresses are text here,
+// so that the CLI can apply the same rules as a node without depending on Asio.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/result.hpp"
+
+namespace coterie::net {
+
+/// Returns the numeric address that a listener on `host` binds to, and blocks while it resolves a name. On a kernel
+/// without IPv6, `::` becomes 0.0.0.0 and a name's IPv4 address is chosen. Fails if the name does not resolve.
+result<std::string> host_to_bind(const std::string& host);
+
+/// Returns the sorted addresses that make the name `host` ambiguous: there are several of one family in `resolved`, so
+/// it can lead to several nodes. Returns none otherwise, and for `localhost`.
+///
+/// Addresses that a node bound to `bound` cannot dial do not count. Neither do those that a machine adds to its own
+/// name: 127.0.1.1, link-local IPv6 addresses, and loopback addresses beside other ones.
+std::vector<std::string> ambiguous_addresses(const std::string& host, const std::vector<std::string>& resolved,
+                                             const std::string& bound);
+
+}  // namespace coterie::net

@@ -1,0 +1,122 @@
+#!/usr/bin/env python3
+"""Seed names with several addresses, and listeners on a kernel without IPv6. It runs in private network and mount namespaces.
+
+usage: COTERIE=path/to/coterie addresses.py
+"""
+
+import ctypes
+import errno
+import json
+import os
+import pathlib
+import platform
+import shutil
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+
+from nodes import COTERIE, check, cluster, eventually, finish, same, skip
+from ports import free_ports
+
+PATIENCE = 60
+NAMESPACES = ["unshare", "--net", "--mount", "--propagation", "private"]
+
+
+def status(c: cluster, name: str) -> dict:
+    return c.json(name, "status") or {}
+
+
+def doctor(*words: str) -> dict[str, dict]:
+    """Returns the findings by the name of their check."""
+    done = subprocess.run([COTERIE, *words, "--json"], capture_output=True, text=True, timeout=PATIENCE)
+    return {finding["check"]: finding for finding in json.loads(done.stdout)}
+
+
+def seed_names(folder: pathlib.Path) -> None:
+    hosts = folder / "hosts"
+
+    def resolve_to(*addresses: str) -> None:
+        hosts.write_text("".join(f"{address} nodes.test\n" for address in addresses))
+
+    resolve_to("127.0.0.1", "127.0.0.2")
+    subprocess.run(["mount", "--bind", hosts, "/etc/hosts"], check=True)
+    os.environ["RESOLV_MULTI"] = "on"
+    c = cluster(folder, "a")
+    c.seeds = f"nodes.test:{c.ports['a']}"
+    cause = f"{c.seeds} resolves to several addresses (127.0.0.1, 127.0.0.2)"
+    try:
+        c.start("a", "--bootstrap", "single")
+        check("status names the seed and its addresses", eventually(lambda: cause in str(status(c, "a").get("warnings")), PATIENCE), status(c, "a"))
+        found = doctor("--node", str(folder / "a"), "doctor")["seed list"]
+        check("doctor reports the same", cause in found["value"] and "--seeds" in found["remedy"], found)
+        same("no cluster has formed", status(c, "a")["state"], "forming")
+
+        resolve_to("127.0.0.1", "127.0.1.1")
+        check("the cluster forms when the name is corrected", c.all_ready("a", PATIENCE), status(c, "a"))
+
+        resolve_to("127.0.0.1", "127.0.0.2")
+        c.start("b")
+        check("a node joins through a name with several addresses", c.all_ready("ab", PATIENCE), status(c, "b"))
+        c.kill("a")
+        c.start("a", "--bootstrap", "single")
+        check("the founder restarts with that name", c.all_ready("ab", PATIENCE), status(c, "a"))
+    finally:
+        c.end()
+
+
+def disable_ipv6() -> bool:
+    """Makes socket(AF_INET6) fail in this process and its children, as it does under ipv6.disable=1."""
+    socket_call = {"x86_64": 41, "aarch64": 198}.get(platform.machine())
+    if socket_call is None:
+        return False
+    load, jump_if_equal, give = 0x20, 0x15, 0x06
+    call_number, first_argument, with_errno, allow = 0, 16, 0x0005_0000, 0x7FFF_0000
+    program = [(load, 0, 0, call_number), (jump_if_equal, 0, 3, socket_call),
+               (load, 0, 0, first_argument), (jump_if_equal, 0, 1, socket.AF_INET6),
+               (give, 0, 0, with_errno | errno.EAFNOSUPPORT), (give, 0, 0, allow)]
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in program))
+    set_seccomp, filter_mode = 22, 2
+    return ctypes.CDLL(None).prctl(set_seccomp, ctypes.c_ulong(filter_mode), struct.pack("HP", len(program), ctypes.addressof(code))) == 0
+
+
+def accepts(port: int) -> bool:
+    with socket.socket() as s:
+        return s.connect_ex(("127.0.0.1", port)) == 0
+
+
+def without_ipv6(folder: pathlib.Path) -> None:
+    if not disable_ipv6():
+        return skip("listeners without IPv6", "no seccomp filter can be installed on this machine")
+    c = cluster(folder, "a")
+    c.hosts["a"] = "[::]"
+    subprocess.run([COTERIE, "key", "generate", folder / "key"], check=True, capture_output=True)
+    ports = dict(zip(("--http", "--api", "--control"), free_ports(3)))
+    try:
+        c.start("a", "--bootstrap", "single", "--advertise", c.seeds, "--key", str(folder / "key"), "--insecure",
+                *(f"{option}=[::]:{port}" for option, port in ports.items()))
+        eventually(lambda: status(c, "a") or not c.running(), PATIENCE)
+        for option, port in {"--bind": c.ports["a"], **ports}.items():
+            check(f"{option} [::] listens on IPv4", accepts(port), (folder / "a.log").read_text())
+        found = doctor("--node", str(folder / "a"), "doctor")
+        same("doctor accepts these addresses", [found[name]["result"] for name in ("port", "http port")], ["ok", "ok"])
+    finally:
+        c.end()
+
+
+def main() -> None:
+    if sys.argv[1:] != ["inside"]:
+        if not shutil.which("unshare") or subprocess.run([*NAMESPACES, "true"], capture_output=True).returncode:
+            print("it needs root and namespaces")
+            sys.exit(77)
+        os.execvp("unshare", [*NAMESPACES, sys.executable, __file__, "inside"])
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    for part in (seed_names, without_ipv6):
+        with tempfile.TemporaryDirectory(prefix="coterie-addresses-") as folder:
+            part(pathlib.Path(folder))
+    finish()
+
+
+if __name__ == "__main__":
+    main()
