@@ -103,6 +103,18 @@ need_packages() { # PACKAGES...
   step "installing ${#missing[@]} packages ($names)" apt_install "${missing[@]}"
 }
 
+# Debian 12 has promtool only in the package of the Prometheus server, whose installation would enable and start that server.
+unpack_promtool() (
+  folder=$(mktemp -d) && trap 'rm -rf "$folder"' EXIT && cd "$folder" || exit
+  apt-get download -q promtool || apt-get download -q prometheus || exit
+  dpkg-deb --extract ./*.deb . && install -D usr/bin/promtool "$build/bin/promtool"
+)
+
+need_promtool() {
+  export PATH=$PATH:$build/bin
+  command -v promtool >/dev/null || ! command -v apt-get >/dev/null || step "unpacking promtool" unpack_promtool
+}
+
 setup_build() { # DIRECTORY OPTIONS...: new, or again with these options, or from nothing when the old one is of no use
   local dir=$1
   shift

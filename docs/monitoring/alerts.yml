@@ -9,6 +9,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped"
           description: "If the node is down, other nodes take over its jobs and locks. Check the machine, and run `coterie why NODE` on another node."
+      # Without any node, the other rules have no data. The first part finds a cluster whose nodes are still targets but no longer
+      # respond. The second part covers outages of more than a day, and targets that have disappeared from service discovery.
+      - alert: CoterieAllNodesDown
+        expr: |
+          (
+            group by (cluster) (last_over_time(coterie_node_info[1d]) and on (instance) up{job="coterie"} == 0)
+            unless group by (cluster) (coterie_node_info)
+          )
+          or on () absent(up{job="coterie"} == 1)
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "No node{{ with $labels.cluster }} of cluster {{ . }}{{ end }} can be scraped"
+          description: "If all nodes are down, locks, writes and jobs are unavailable. Start the nodes, or check the network and the scrape configuration."
       - alert: CoterieNoQuorum
         expr: max by (cluster) (coterie_quorum * on (instance) group_left (cluster) coterie_node_info) == 0
         for: 10s

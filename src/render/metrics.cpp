@@ -97,6 +97,10 @@ void add_queue(families& f, const wire::queue_info& q) {
   f.gauge("queue_paused", "1 if the queue is paused, otherwise 0", q.controls.paused ? 1 : 0, l);
   f.gauge("queue_finished", "Completed, cancelled and expired entries that are kept for the result TTL",
           number(q.finished), l);
+}
+
+void add_queue_totals(families& f, const wire::queue_info& q) {
+  const labels l{{"queue", q.name}};
   f.total("queue_added", "Entries added since the queue was created", q.totals.added, l);
   f.total("queue_done", "Queue entries completed successfully", q.totals.done, l);
   f.total("queue_failed", "Failed attempts to process a queue entry", q.totals.failed, l);
@@ -199,6 +203,9 @@ std::string metrics(const wire::status_info& s, const wire::member_list& all,
   f.gauge("budget_used_bytes", "The part of the memory budget that is reserved or in use", present(budget_used));
   f.gauge("budget_waiting", "Requests that are waiting for the memory budget", present(budget_waiting));
   for (const auto& q : queues) add_queue(f, q);
+  // A restarted node first shows an older state, and Prometheus would take a lower total for a counter reset.
+  if (s.has_recovered)
+    for (const auto& q : queues) add_queue_totals(f, q);
   if (measured_latencies != nullptr) add_latencies(f, *measured_latencies);
   for (const auto& j : jobs) add_job(f, j);
   for (const auto& c : known_counters) f.counter(c.name, c.help, 0);

@@ -79,6 +79,8 @@ struct status_info {
   std::vector<other_cluster> other_clusters{};
   std::string leader_reason{};  ///< why who leads leads, for people; empty = the leader does not say
   std::string lead_zone{};      ///< as of set_lead_zone
+  /// The node has applied everything that was committed before it started. Versions up to 0.4.0 report false.
+  bool has_recovered = false;
 };
 
 struct replaceable_info {

@@ -156,6 +156,20 @@ def outage(c):
     check("and it is ready when there is one", eventually(lambda: is_ready("a"), 30))
 
 
+def restart_without_quorum(c: cluster) -> None:
+    def queue_total() -> list[str]:
+        return re.findall(r'^coterie_queue_added_total{queue="mail"} .*', ask("a", "/metrics")[1], re.M)
+
+    before = queue_total()
+    c.kill("b")
+    c.kill("a")
+    c.start("a", "--http", f"127.0.0.1:{PORTS['a']}")
+    shows_queue = eventually(lambda: 'coterie_queue_length{queue="mail"}' in ask("a", "/metrics")[1], 30)
+    check("a restarted node omits replicated counters", before and shows_queue and not queue_total(), (before, shows_queue, queue_total()))
+    c.start("b")
+    check("they return when it has caught up", eventually(queue_total, 30) == before, queue_total())
+
+
 def main():
     with tempfile.TemporaryDirectory() as folder:
         c = cluster(folder)
@@ -175,6 +189,7 @@ def main():
             check("a port in use ends the start, with the option", taken.returncode == 1 and "--http" in taken.stderr, taken.stderr)
             outage(c)
             check("a slow client is cut off", is_cut_off(client))
+            restart_without_quorum(c)
         finally:
             c.end()
     finish()

@@ -133,6 +133,7 @@ wire::status_info reporter::status() const {
     }
     s.place.children = static_cast<std::uint32_t>(all_.relay.children());
     s.ready = s.state == wire::node_phase::active && shown_ == s.state && s.quorum && keeps_up();
+    s.has_recovered = has_had_session_ || all_.reads.age().has_value();
     if (!s.quorum)
       s.warnings.push_back(
           fmt::format("no contact with a majority of the voters: locks, writes and cluster jobs are blocked, and this "
@@ -415,6 +416,7 @@ void reporter::watch_log() {
 
 void reporter::watch_phase() {
   if (all_.replica) watch_log();
+  has_had_session_ = has_had_session_ || all_.session.valid();
   const auto now = phase(), before = std::exchange(shown_, now);
   const bool open = all_.activity.wanted(), was_open = std::exchange(shown_open_, open);
   if (now != before || open != was_open) ctx_.emit(phase_changed{now, open});

@@ -72,6 +72,7 @@ class reporter {
   member_history history_;
   wire::node_phase shown_ = wire::node_phase::unknown;
   bool shown_open_ = false;
+  bool has_had_session_ = false;  // since this start
   struct mark {
     log_index committed;
     instant at = instant::min();

@@ -426,6 +426,7 @@ struct Status {
   passive @32 :List(Text);
   counters @19 :List(Count);
   otherClusters @33 :List(OtherCluster);
+  hasRecovered @36 :Bool;
 }
 
 struct OtherCluster {

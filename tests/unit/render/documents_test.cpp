@@ -91,6 +91,7 @@ TEST_CASE("an alert sees the first event: what is counted is there before, as 0"
 TEST_CASE("every metric has a help text that no other metric shares") {
   auto s = status();
   s.may_fail = 1;
+  s.has_recovered = true;
   wire::member_list all;
   all.members.emplace_back().rtt_ms = 1;
   const auto text = render::metrics(s, all, std::vector<wire::queue_info>(1), std::vector<wire::job_success>(1));
@@ -124,7 +125,11 @@ TEST_CASE("a dead member and its successor of the same name are one series, by t
 TEST_CASE("each queue has its metrics, in seconds, and its totals as counters") {
   const wire::queue_info q{
       .name = "mail", .due = 1, .behind = 2, .later = 4, .oldest = std::chrono::milliseconds(1'500), .totals = {9, 2}};
-  const auto text = render::metrics({}, {}, {q, {.name = "a\""}});
+  wire::status_info s;
+  CHECK_THAT(render::metrics(s, {}, {q}),
+             ContainsSubstring("coterie_queue_length") && !ContainsSubstring("coterie_queue_done_total"));
+  s.has_recovered = true;
+  const auto text = render::metrics(s, {}, {q, {.name = "a\""}});
   CHECK_THAT(text,
              ContainsSubstring("coterie_queue_length{queue=\"mail\"} 7\ncoterie_queue_length{queue=\"a\\\"\"} 0\n"));
   CHECK_THAT(text, ContainsSubstring("coterie_queue_oldest_seconds{queue=\"mail\"} 1.5\n"));
