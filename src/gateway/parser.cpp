@@ -62,7 +62,9 @@ struct parser::beast final : bh::basic_parser<true> {
     if (known == bh::field::content_type) head.is_json = lowered(said).starts_with("application/json");
     if (known == bh::field::content_range) wrong = "Content-Range is not supported: send the whole body";
     const auto field = lowered({name.data(), name.size()});
-    if (field == "traceparent") head.traceparent.append(head.traceparent.empty() ? "" : ",").append(said);
+    const auto append_to = [said](std::string& list) { list.append(list.empty() ? "" : ",").append(said); };
+    if (field == "traceparent") append_to(head.traceparent);
+    if (field == "tracestate") append_to(head.tracestate);
     auto* const place = place_of(field);
     if (place == nullptr) return;
     if (*place)

@@ -449,6 +449,7 @@ constexpr auto all_options = std::to_array<option>({
      "without an error."},
     {"Traceparent", "string",
      "The W3C trace context that the entries carry to their workers. It is ignored if it is invalid."},
+    {"Tracestate", "string", "The vendor-specific part of that trace context. Up to 512 characters are kept."},
 });
 
 }  // namespace

@@ -190,11 +190,12 @@ def queue_entries(a, b):
     a("PATCH", "queues/pay", {"paused": True, "result_ttl_ms": 3_600_000})
     a("PUT", "queues/pay", {"attempts": 2})
     same("options leave the controls alone", some(b("GET", "queues/pay").body["controls"], "paused", "result_ttl_ms"), [True, 3_600_000])
-    first, = a("POST", "queues/pay", b"\xff\x00", {"Traceparent": trace}, binary=True, handler_timeout_ms=600_000).body["ids"]
-    second, = a("POST", "queues/pay", "two", {"Idempotency-Key": "k", "Traceparent": "invalid"}).body["ids"]
+    first, = a("POST", "queues/pay", b"\xff\x00", {"Traceparent": trace, "Tracestate": "a=1"}, binary=True, handler_timeout_ms=600_000).body["ids"]
+    second, = a("POST", "queues/pay", "two", {"Idempotency-Key": "k", "Traceparent": "invalid", "Tracestate": "b=2"}).body["ids"]
     page = b("GET", "entries/pay", state="ready", limit=1).body
-    same("entries are listed in pages", [some(e, "id", "traceparent") for e in page["items"] + a("GET", "entries/pay", after=page["next"]).body["items"]],
-         [[first, trace], [second, None]])
+    same("entries are listed in pages",
+         [some(e, "id", "traceparent", "tracestate") for e in page["items"] + a("GET", "entries/pay", after=page["next"]).body["items"]],
+         [[first, trace, "a=1"], [second, None, None]])
     same("an entry is cancelled", [a("POST", "entries/pay", action="cancel", id=second).body, b("GET", "entry/pay", id=second).body["state"]],
          [{"count": 1, "next": None}, "cancelled"])
     same("its key is released once", [n("DELETE", "queue-keys/pay", key="k").body["count"] for n in (a, b)], [1, 0])
@@ -330,7 +331,7 @@ def main():
             for name in "bc":
                 nodes.start(name)
             nodes.wait(3, seconds="60s")
-            check("the cluster has its level", eventually(lambda: all(nodes.json(n, "status")["level"] >= 5 for n in "abc"), 30))
+            check("the cluster has its level", eventually(lambda: all(nodes.json(n, "status")["level"] >= 6 for n in "abc"), 30))
             a, b = (door(nodes.folder / n / "api.sock") for n in "ab")
             for part in (locks, elections, values, queues, journals, queue_entries, talk, jobs):
                 part(a, b)

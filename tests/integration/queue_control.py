@@ -193,6 +193,8 @@ def results(n: Node) -> None:
     del os.environ["TRACEPARENT"], os.environ["TRACESTATE"]
     same("only the entry's valid TRACEPARENT reaches the command",
          [n.out("queue add calls trace m --wait", TRACEPARENT=t) for t in (TRACE, "invalid", f"01{TRACE[2:]}-more")], [TRACE, "", TRACE])
+    same("TRACESTATE accompanies a valid TRACEPARENT",
+         [n.out("queue add calls trace m --wait", TRACEPARENT=t, TRACESTATE="a=1") for t in (TRACE, "invalid")], [TRACE + "a=1", ""])
     same("--traceparent overrides it", n.out(f"queue add calls trace m --wait --traceparent {TRACE}", TRACEPARENT=TRACE[:-1] + "0"), TRACE)
     same("a result keeps its bytes", n.out("queue add calls bytes m --wait"), "\xff\0\n")
     same("a result may have 64 KiB", len(n.out("queue add calls full m --wait")), 65_536)
@@ -330,6 +332,7 @@ def older_node(n: Node, program: str) -> None:
 
 def main() -> None:
     os.environ.pop("TRACEPARENT", None)
+    os.environ.pop("TRACESTATE", None)
     with tempfile.TemporaryDirectory() as folder:
         old, new = (Node(pathlib.Path(folder) / name) for name in ("old", "new"))
         try:

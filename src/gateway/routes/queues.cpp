@@ -13,13 +13,20 @@ namespace coterie::gateway {
 
 namespace {
 
-/// W3C Trace Context requires that an invalid header is ignored.
-std::string traceparent_of(const request& r) { return traceparent_to_forward(r.traceparent); }
+/// Parses an entry whose trace context defaults to that of the request. W3C Trace Context requires that an invalid
+/// header is ignored, and that a tracestate is forwarded only with its own traceparent.
+machine::queue_item parse_item(const request& r, const arguments& a, machine::queue_item defaults) {
+  const auto parent = traceparent_to_forward(r.traceparent);
+  defaults.traceparent = parent;
+  auto item = a.parse(render::queue_item_fields, std::move(defaults));
+  if (!parent.empty() && item.traceparent == parent && item.tracestate.empty())
+    item.tracestate = tracestate_to_forward(r.tracestate);
+  return item;
+}
 
 machine::queue_item single_item(exchange& x) {
-  return x.query.parse(render::queue_item_fields, {.message = std::move(x.asked.body),
-                                                   .key = x.asked.idempotency_key.value_or(""),
-                                                   .traceparent = traceparent_of(x.asked)});
+  return parse_item(x.asked, x.query,
+                    {.message = std::move(x.asked.body), .key = x.asked.idempotency_key.value_or("")});
 }
 
 /// The key of the request is one for each entry that has none.
@@ -123,7 +130,7 @@ void remove_entry(exchange& x) { give_order(x, machine::entry_order::remove); }
 
 machine::queue_item queue_item_in(const exchange& x, const arguments& a) {
   a.need({"message"});
-  auto item = a.parse(render::queue_item_fields, {.traceparent = traceparent_of(x.asked)});
+  auto item = parse_item(x.asked, a, {});
   if (item.binary) item.message = a.from_hex("message");
   return item;
 }
@@ -138,7 +145,7 @@ std::span<const route> queue_routes() {
       {.method = "POST", .path = "queues/", .needs = role::write, .serve = add_entries,
        .help = "Add an entry or a batch to a queue. For a single entry, the body is the message.",
        .options = "type group priority delay_ms not_before expires_ms handler_timeout_ms binary batch resent_after "
-                  "Idempotency-Key Traceparent",
+                  "Idempotency-Key Traceparent Tracestate",
        .body = "bytes queue_batch",
        .answer = "added", .status = 201, .most_body = most_batch_bytes, .session = session_use::optional},
       {.method = "PUT", .path = "queues/", .needs = role::write, .serve = set_queue,

@@ -30,6 +30,7 @@ std::vector<std::pair<std::string, std::string>> delivery_environment(const std:
       {"COTERIE_FENCE", std::to_string(e.fence)},
       {"COTERIE_DELIVERY", fmt::format("{}:{}:{}", queue, e.id, e.fence)}};
   if (!e.item.traceparent.empty()) all.emplace_back("TRACEPARENT", e.item.traceparent);
+  if (!e.item.tracestate.empty()) all.emplace_back("TRACESTATE", e.item.tracestate);
   if (environment_value("COTERIE_NODE").empty())
     all.emplace_back("COTERIE_NODE", std::filesystem::absolute(socket).string());
   return all;
@@ -45,7 +46,9 @@ machine::delivery_guard inherited_delivery(const char* needed_by) {
 }
 
 void inherit_traceparent(machine::queue_item& item) {
-  if (item.traceparent.empty()) item.traceparent = traceparent_to_forward(environment_value("TRACEPARENT"));
+  if (!item.traceparent.empty()) return;
+  item.traceparent = traceparent_to_forward(environment_value("TRACEPARENT"));
+  if (!item.traceparent.empty()) item.tracestate = tracestate_to_forward(environment_value("TRACESTATE"));
 }
 
 }  // namespace coterie::command

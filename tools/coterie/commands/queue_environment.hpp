@@ -16,7 +16,8 @@ std::vector<std::pair<std::string, std::string>> delivery_environment(const std:
                                                                       const std::filesystem::path& socket);
 /// Returns the delivery in COTERIE_DELIVERY, or throws a usage error that begins with `needed_by`.
 machine::delivery_guard inherited_delivery(const char* needed_by);
-/// Sets the item's trace context from TRACEPARENT unless it has one. An invalid value is ignored, as the W3C specifies.
+/// Sets the item's trace context from TRACEPARENT and TRACESTATE unless it has one. An invalid value is ignored, as
+/// the W3C specifies.
 void inherit_traceparent(machine::queue_item&);
 
 }  // namespace coterie::command
