@@ -1,5 +1,7 @@
 // Sessions and instances on a real node. The last test passivates that node.
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
 
 import { Retry } from "coterie";
 
@@ -30,6 +32,19 @@ await test("instances are listed and watched, and their ephemeral keys end", asy
   await web.close();
   await eventually(() => lists.at(-1).length === 0);
   assert.equal(await cluster.values.get("online/w"), undefined);
+});
+
+await test("the session lasts until the application's exit listeners have finished", async () => {
+  const program = `
+    const { values } = await (await import("coterie")).connect({ addresses: process.argv[1] });
+    process.once("beforeExit", async () => {
+      await new Promise((resolve) => setTimeout(resolve, 100));
+      console.log((await values.get("exiting"))?.text);
+    });
+    await values.put("exiting", "still here", { ephemeral: true });`;
+  const args = ["--input-type=module", "-e", program, data];
+  assert.equal((await promisify(execFile)(process.execPath, args)).stdout, "still here\n");
+  await eventually(async () => await cluster.values.get("exiting") === undefined);
 });
 
 await test("each named instance processes every journal entry", async (use) => {
@@ -94,6 +109,24 @@ await test("an invalid backoff does not end the session", async (use) => {
   }));
   await eventually(async () => (await queue.info()).later === 3);
   assert(held.valid);
+});
+
+await test("an entry is due at its absolute time", async () => {
+  const queue = cluster.queue("absolute");
+  const notBefore = new Date(Date.now() + 86_400_000);
+  const entry = { message: "m", notBefore };
+  const ids = [
+    await queue.add("m", { notBefore }),
+    ...await Promise.all([queue.add(entry), queue.add(entry)]),
+    ...await queue.addAll([entry]),
+    ...(await cluster.values.transact({ enqueue: [{ queue: queue.name, ...entry }] })).enqueued,
+  ];
+  for (const id of ids) assert.deepEqual(new Date((await queue.entry(id)).due), notBefore);
+  const overdue = await queue.add("m", { notBefore: new Date(0) });
+  assert.equal((await queue.entry(overdue)).state, "ready");
+  for (const bad of [{ notBefore: new Date(NaN) }, { notBefore: 5 }, { notBefore, delayMs: 1 }]) {
+    await assert.rejects(queue.add("m", bad), { code: "bad_argument" });
+  }
 });
 
 await test("a runner also receives its node's local jobs", async (use) => {

@@ -39,9 +39,21 @@ export function resent(request: Request, resentAfter: number | undefined): Reque
 /** The sessions of all clients in this process that have not been closed. */
 const unclosed = new Set<Session>();
 
-/** Other `beforeExit` listeners run first. If one starts a write, the event is emitted again. */
+function countPendingOperations(): number {
+  // The type declarations of Node.js 18 omit this function.
+  const resources = (process as unknown as { getActiveResourcesInfo(): string[] })
+    .getActiveResourcesInfo();
+  return resources.filter((kind) => kind !== "Immediate").length;
+}
+
+/**
+ * Runs before the application's `beforeExit` listeners. If one of them starts an operation, the
+ * application is still shutting down and keeps its sessions. The event is then emitted again.
+ */
 function closeBeforeExit(): void {
+  const pending = countPendingOperations();
   setImmediate(() => {
+    if (countPendingOperations() > pending) return;
     for (const session of unclosed) if (!session.isWriting) void session.close();
   });
 }
@@ -203,7 +215,7 @@ export class Sessions {
       this.lifecycle.markKnown();
       return undefined;
     }
-    if (unclosed.size === 0) process.on("beforeExit", closeBeforeExit);
+    if (unclosed.size === 0) process.prependListener("beforeExit", closeBeforeExit);
     unclosed.add(session);
     void session.closed.then(() => {
       unclosed.delete(session);
