@@ -141,6 +141,21 @@ await test("a batch continues in the next session with the same keys", async (us
   assert.deepEqual([...new Set(retries.map(({ query }) => query.resent_after))], ["10"]);
 });
 
+await test("adds are resent only after their lapsed session is closed", async (use) => {
+  const CLOSE = "POST session/close";
+  const closes = [[410, "session_ended", "no"], [403, "not_allowed", "no"]];
+  await Promise.all(closes.flatMap((close) => [[1], [1, 2]].map(async (ids) => {
+    const { node, queue } = await mockQueue(use, (call) =>
+      call.handle === "h1" ? call.refuse(410, "session_ended", "no") : accept(call));
+    node.routes[CLOSE] = (call, count) =>
+      count === 1 ? call.refuse(400, "bad_argument", "no") : call.refuse(...close);
+    const results = await outcomes(ids.map((id) => queue.add(`${id}`)));
+    const isClosed = close[0] === 410;
+    assert.deepEqual(results, ids.map((id) => (isClosed ? id : "indeterminate")));
+    assert.equal(node.seen(ADD).some(({ handle }) => handle !== "h1"), isClosed);
+  })));
+});
+
 await test("a refused resend is indeterminate, and spares the later adds", async (use) => {
   for (const refusal of [[504, "indeterminate", "same_key", 10], [400, "bad_argument", "no"]]) {
     const { node, queue, requests } = await mockQueue(use);

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 
 import type { Answer } from "./door.js";
-import { CoterieError, hasCode, isCommitted, namingKey } from "./errors.js";
+import { CoterieError, hasCode, namingKey } from "./errors.js";
 import { delayedBody, withDueTimes } from "./not-before.js";
 import type { EncodedEntry } from "./queue-codec.js";
 import type { Session } from "./session.js";
@@ -60,15 +60,15 @@ interface Call {
   reject(error: unknown): void;
 }
 
+/** The batch in flight, with the calls that still wait for it. */
+interface Flight {
+  calls: Set<Call>;
+  scope: Scope;
+}
+
 function indeterminate(key: string | undefined, cause: unknown): CoterieError {
   const message = "the add was not confirmed, so the entry may have been added";
   return new CoterieError("indeterminate", message, { repeat: "same_key", key, cause });
-}
-
-/** Returns whether the cluster cannot prove that a resent write is safe, or is too old for that. */
-function refusesResend(error: unknown): boolean {
-  return hasCode(error, "bad_argument", "not_found") ||
-    (isCommitted(error) && error.code === "indeterminate");
 }
 
 /**
@@ -81,8 +81,7 @@ class Batcher {
   readonly #name: string;
   /** The calls that wait or are in the current batch, in call order. */
   readonly #calls = new Set<Call>();
-  /** The batch in flight, with the calls that still wait for it. */
-  #current: { calls: Set<Call>; scope: Scope } | undefined;
+  #current: Flight | undefined;
   #maxSize = MAX_BATCH;
   /** The latest temporary limit, such as a full queue, and when it was reported. */
   #limit: { error: CoterieError; seen: number } | undefined;
@@ -166,9 +165,11 @@ class Batcher {
     const earlierKeys = batch.map((call) => call.uncertainKey);
     batch.forEach((call, i) => (call.uncertainKey = call.entry.key ?? `${key}/${i}`));
     const { seenIndex } = session;
+    const current = { calls: new Set(batch), scope: new Scope(session.transport.closed) };
+    this.#current = current;
     let answer: Answer | undefined;
     try {
-      answer = await this.#write(session, batch, key);
+      answer = await this.#write(session, batch, key, current);
       idsOf(answer, batch.length).forEach((id, i) => batch[i]?.resolve(id));
       this.#grow();
     } catch (error) {
@@ -176,46 +177,44 @@ class Batcher {
       // Halving finds an invalid entry. If the cluster is unavailable, one call waits for it.
       const isRefused = error instanceof CoterieError && (error.status ?? 500) < 500;
       this.#maxSize = isRefused ? Math.ceil(batch.length / 2) : 1;
+      const mayResend = await session.allowsResend(error, Infinity, current.scope);
+      // Older nodes and clusters refuse every resent write.
+      const isUnknown = hasCode(error, "indeterminate") ||
+        (batch[0]?.resentAfter !== undefined && hasCode(error, "bad_argument", "not_found"));
       batch.forEach((call, i) => {
         if (answer) {
           call.reject(error);
-        } else if (call.resentAfter !== undefined && refusesResend(error)) {
-          this.#remove(call);
-          call.reject(indeterminate(call.entry.key, error));
-        } else if (hasCode(error, "indeterminate")) {
+        } else if (mayResend) {
           call.resentAfter ??= seenIndex;
           call.entry.key = call.uncertainKey;
           call.json = toJson(call.entry);
+        } else if (isUnknown) {
+          this.#remove(call);
+          call.reject(indeterminate(call.uncertainKey, error));
         } else {
           call.uncertainKey = earlierKeys[i];
         }
       });
     }
+    this.#current = undefined;
+    current.scope.leave();
     if (answer) for (const call of batch) this.#remove(call);
   }
 
   /** Retries an ambiguous batch for as long as a caller waits, and a refused one only once. */
-  async #write(session: Session, batch: Call[], key: string): Promise<Answer> {
+  #write(session: Session, batch: Call[], key: string, { calls, scope }: Flight): Promise<Answer> {
     const entries = batch.map((call) => call.entry);
     const body = `{"entries":[${batch.map((call) => call.json).join()}]}`;
     const request = addRequest(this.#name, entries, { key, isGenerated: true }, body);
-    const calls = new Set(batch);
-    const scope = new Scope(session.transport.closed);
-    this.#current = { calls, scope };
-    try {
-      return await withDueTimes(session.transport.fallbacks, request, (accepted) => {
-        let refusals = 0;
-        return session.write(resent(accepted, batch[0]?.resentAfter), {
-          signal: scope,
-          timeoutMs: Infinity,
-          givesUp: () => ++refusals > 1,
-          isAbandoned: () => calls.size < batch.length,
-        });
+    return withDueTimes(session.transport.fallbacks, request, (accepted) => {
+      let refusals = 0;
+      return session.write(resent(accepted, batch[0]?.resentAfter), {
+        signal: scope,
+        timeoutMs: Infinity,
+        givesUp: () => ++refusals > 1,
+        isAbandoned: () => calls.size < batch.length,
       });
-    } finally {
-      this.#current = undefined;
-      scope.leave();
-    }
+    });
   }
 
   /** Fails a call that has timed out or was cancelled. Its batch continues for the others. */

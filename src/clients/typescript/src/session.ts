@@ -2,7 +2,7 @@
 // See docs/reference/session-protocol.md.
 import { leaseTime } from "./clock.js";
 import type { Answer, Door } from "./door.js";
-import { CoterieError, hasCode, ignore, isCommitted, messageOf } from "./errors.js";
+import { CoterieError, hasCode, ignore, isCommitted, messageOf, unless } from "./errors.js";
 import { requiringQuorum } from "./quorum.js";
 import { Sequence } from "./sequence.js";
 import type { Course, Transport } from "./transport.js";
@@ -88,6 +88,8 @@ export class Session {
   #watchers = 0;
   #isPolling = false;
   #closing: Promise<void> | undefined;
+  /** Whether the cluster has confirmed that it no longer executes writes of this session. */
+  #isEndConfirmed = false;
   #onClosed: () => void = ignore;
 
   /** `sentAt` is the lease time of the first attempt to open the session. */
@@ -213,6 +215,21 @@ export class Session {
   }
 
   /**
+   * Returns whether a keyed write that has failed with `error` may be resent in a later session. It
+   * waits until this session is closed, because a delayed attempt could otherwise still be applied.
+   */
+  async allowsResend(error: unknown, deadline: number, signal?: Signal): Promise<boolean> {
+    if (!hasCode(error, "indeterminate") || isCommitted(error) || this.isValid()) return false;
+    try {
+      await within(this.closed, deadline - now(), signal);
+      if (!this.#isEndConfirmed) await this.#sendClose({ signal, timeoutMs: deadline - now() });
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /**
    * Retries a release or a result for as long as the session is valid. If no node accepts it, the
    * session lapses, because it would otherwise hold the lock or the work forever.
    */
@@ -329,10 +346,15 @@ export class Session {
   async #close(): Promise<void> {
     // The header must count the writes that the lapse has just abandoned.
     await this.changed.until(() => !this.isWriting);
+    const timeoutMs = Math.min(this.transport.timeoutMs, this.#grant.ttlMs, CLOSE_MS);
+    await this.#sendClose({ timeoutMs });
+  }
+
+  async #sendClose(limits: CallLimits): Promise<void> {
     const body = toJson({ started: [...this.started] });
     const request = { method: "POST", path: "session/close", body, isIdempotent: true } as const;
-    const timeoutMs = Math.min(this.transport.timeoutMs, this.#grant.ttlMs, CLOSE_MS);
     const signed = { ...request, headers: this.#headers(this.#sequence.header(0)) };
-    await this.transport.send(signed, { timeoutMs, tidies: true });
+    await unless("session_ended", this.transport.send(signed, { ...limits, tidies: true }));
+    this.#isEndConfirmed = true;
   }
 }

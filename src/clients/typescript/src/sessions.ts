@@ -160,18 +160,21 @@ export class Sessions {
 
   async #write(request: Request, options: UseOptions, resentAfter?: number): Promise<Answer> {
     const hasKey = request.headers?.["Idempotency-Key"] !== undefined;
-    let doubt: CoterieError | undefined;
+    const deadline = now() + this.transport.timeoutOf(options);
+    let doubt: unknown;
     try {
-      return await this.use(options, (session, remaining) => {
+      return await this.use(options, async (session, remaining) => {
         if (!session) return this.transport.send(request, remaining);
         const { seenIndex } = session;
-        return session.write(resent(request, resentAfter), remaining).catch((error: unknown) => {
-          const isUnknown = hasCode(error, "indeterminate") && !isCommitted(error);
-          if (!hasKey || !isUnknown || session.isValid()) throw error;
+        try {
+          return await session.write(resent(request, resentAfter), remaining);
+        } catch (error) {
+          const { signal } = remaining;
+          if (!hasKey || !await session.allowsResend(error, deadline, signal)) throw error;
           doubt ??= error;
           resentAfter ??= seenIndex;
           throw session.ended.reason;
-        });
+        }
       });
     } catch (error) {
       options.signal?.throwIfAborted();
