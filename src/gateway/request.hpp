@@ -18,7 +18,7 @@ struct request {
   /// The headers that count here. All others are dropped.
   std::optional<std::string> host, origin, authorization, if_match, if_none_match, idempotency_key, session, sequence;
   std::optional<std::string> require_quorum;
-  bool is_json = false;  ///< Its Content-Type is application/json.
+  bool is_json = false;                 ///< Its Content-Type is application/json.
   std::string traceparent, tracestate;  ///< Repeated headers are joined with commas.
   std::string body;
 
