@@ -126,6 +126,7 @@ def case_a_batch_whose_keys_may_be_forgotten_is_indeterminate_at_once(folder):
     with SessionNode(folder) as node:
         calls = start(node, "a", "b")
         expect(node, "a", "b").respond(410, code="session_ended")
+        node.next("POST session/close").respond()
         node.open()
         resend = expect(node, "a", "b").respond(504, committed=9, code="indeterminate")
         equal([raises(coterie.Indeterminate, call.result, PATIENCE).key for call in calls],

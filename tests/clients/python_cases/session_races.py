@@ -104,6 +104,7 @@ def case_only_unsent_writes_continue_in_the_next_session(folder):
 def case_a_keyed_write_is_resent_with_the_index_from_before_its_first_attempt(folder):
     def resend_of(first):
         first.respond(410, code="session_ended")
+        node.next("POST session/close").respond()
         node.open()
         resend = node.next(first.route)
         equal((resend.headers["Idempotency-Key"], resend.sequence),
@@ -129,6 +130,21 @@ def case_a_keyed_write_is_resent_with_the_index_from_before_its_first_attempt(fo
         resend_of(node.next("POST journals")).respond(504, committed=9, code="indeterminate")
         error = raises(coterie.Indeterminate, appending.result, PATIENCE)
         equal((error.key, node.count("POST journals")), (None, 4))
+
+
+def case_a_write_is_resent_only_after_its_session_is_closed(folder):
+    with SessionNode(folder) as node:
+        appending = beside(node.cluster.journal("j").append, "m")
+        node.open()
+        node.next("POST journals").respond(410, code="session_ended")
+        node.open()
+        for _ in range(3):
+            equal(node.next("POST session/close").drop().handle, "h1")
+        closing = node.next("POST session/close")
+        equal(node.count("POST journals"), 1)
+        closing.respond(410, code="session_ended")
+        node.next("POST journals").respond(committed=5, ids=[3])
+        equal(appending.result(PATIENCE), 3)
 
 
 def case_a_named_instance_runs_no_local_job_before_it_knows_its_state(folder):

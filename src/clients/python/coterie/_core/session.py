@@ -56,6 +56,7 @@ class Session:
         self._renewal_period: float = opened["ttl_ms"] / 3000
         self._renewed = sent
         self._window = Window(client, opened["window"])
+        self.is_close_confirmed = False
         self._has_ended = False
         self._grace = 0.0
         self._tasks: list[asyncio.Task[None]] = []
@@ -124,18 +125,31 @@ class Session:
 
     async def _close(self) -> None:
         await asyncio.sleep(self._grace)
-        request = Request("POST", "session/close", headers={"Coterie-Sequence": self._sequence(0)},
-                          body=encoded({"started": self.deliveries.started()}))
         tries = Tries(self.client, self.client.timeout, urgent=True)
         for _ in range(self.client.attempts_per_round):
-            node = self.client.node
-            try:
-                await self._attempt(node, request, tries.begin_attempt())
-                return
-            except Error as error:
-                if error.code == "session_ended" or isinstance(error, NotAllowed):
-                    return
-                await tries.after(node, error)
+            if not self.is_close_confirmed:
+                await self._try_to_close(tries)
+
+    async def _try_to_close(self, tries: Tries) -> None:
+        request = Request("POST", "session/close", headers={"Coterie-Sequence": self._sequence(0)},
+                          body=encoded({"started": self.deliveries.started()}))
+        node = self.client.node
+        try:
+            await self._attempt(node, request, tries.begin_attempt())
+        except NotAllowed:
+            raise
+        except Error as error:
+            if error.code != "session_ended":
+                return await tries.after(node, error)
+        self.is_close_confirmed = True
+
+    async def confirm_close(self, tries: Tries) -> None:
+        """Returns once the cluster can no longer execute a delayed write of this ended session."""
+        await asyncio.wait([self.closed], timeout=max(tries.left(), 0))
+        if not self.closed.done():
+            raise Unavailable("no node closed the previous session within the timeout")
+        while not self.is_close_confirmed:
+            await self._try_to_close(tries)
 
     async def renew_at(self, node: Node) -> bool:
         """Makes one attempt to renew the session, and returns whether the node is active."""

@@ -8,6 +8,7 @@ import math
 import os
 import secrets
 import socket
+from collections import deque
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from .client import Client
 
 REOPEN_DELAY = 0.25  # A registered instance waits this long before it replaces an ended session.
+MAX_LAPSED = 100  # No call lasts for this many sessions.
 MAX_DIRECT_BODY = 64 << 10  # The loop sends larger bodies, because it also reads an early refusal.
 
 
@@ -54,6 +56,7 @@ class Sessions:
         self._is_opening = False
         self._is_closed = False
         self._unclosed: set[asyncio.Task[None]] = set()
+        self._lapsed: deque[Session] = deque(maxlen=MAX_LAPSED)  # They may still be open.
         # The key of an unanswered request to open a session, its time, and its `paused` field.
         self._pending: tuple[str, float, bool] | None = None
 
@@ -134,6 +137,8 @@ class Sessions:
             self._is_opening = False
             self._bell.ring()
         self._pending = None
+        if self.latest and not self.latest.is_close_confirmed:
+            self._lapsed.append(self.latest)
         session = self.latest = Session(client, opened, sent, is_paused)
         self._unclosed.add(session.closed)
         session.closed.add_done_callback(self._unclosed.discard)
@@ -155,6 +160,8 @@ class Sessions:
             while session := await (self.required(feature, tries) if feature
                                     else self.current(tries)):
                 node, seen_index = self._client.node, session.seen_index
+                if request.resent_after is not None:
+                    await self._outlast_earlier_attempts(session, tries)
                 try:
                     return await session.write(request, tries)
                 except Indeterminate as error:
@@ -175,6 +182,14 @@ class Sessions:
             if doubt:  # A later error says nothing about the attempt in the earlier session.
                 raise doubt from error
             raise
+
+    async def _outlast_earlier_attempts(self, session: Session, tries: Tries) -> None:
+        """Ensures that no delayed copy of a write can be executed after it has been resent."""
+        for lapsed in list(self._lapsed):
+            await lapsed.confirm_close(tries)
+            with contextlib.suppress(ValueError):  # Another write has removed it.
+                self._lapsed.remove(lapsed)
+        await session.outlast_abandoned_writes()
 
     async def register(self) -> Session:
         """Opens a session, watches its state, and replaces it whenever it ends."""
