@@ -5,6 +5,7 @@ import os
 import pathlib
 import secrets
 import signal
+import subprocess
 import tempfile
 import time
 import traceback
@@ -14,7 +15,7 @@ from typing import Any
 from api import door
 from expect import TIMEOUT, becomes, equal
 from languages import LANGUAGES
-from nodes import check, cluster
+from nodes import COTERIE, check, cluster
 from ports import free_ports
 from remote import Driver, Remote
 
@@ -38,9 +39,9 @@ class Testbed:
         self.drivers: list[Driver] = []
         self.clients: list[Remote] = []
 
-    def start_node(self, node: str) -> None:
+    def start_node(self, node: str, *options: str) -> None:
         self.nodes.start(node, "--gate-delay", "0s", "--api", f"127.0.0.1:{self.ports[node]}", "--http", f"127.0.0.1:{self.health_ports[node]}",
-                         "--shared-home", str(self.folder / "shared"))
+                         "--shared-home", str(self.folder / "shared"), *options)
 
     def http(self, node: str, method: str, path: str, body: object = None, **query: str) -> Any:
         """Sends an idempotent request without a client library until it succeeds, and returns the response's body."""
@@ -77,12 +78,24 @@ class Testbed:
         self.faults[node] = fault
         self.nodes.signal(node, FAULTS[fault])
 
+    def isolate(self, node: str) -> None:
+        """Restarts a node with a cluster key that its peers lack, so that only clients can reach it."""
+        key = self.folder / "isolating.key"
+        if not key.exists():
+            subprocess.run([COTERIE, "key", "generate", key], check=True, capture_output=True)
+        self.nodes.stop(node, TIMEOUT)
+        self.faults[node] = "isolate"
+        self.start_node(node, "--key", str(key))
+        self.http(node, "GET", "status")
+
     def await_fault(self, node: str) -> None:
         """Waits until a node that was stopped or killed has exited."""
         if self.faults[node] != "freeze":
             self.nodes.nodes[node].wait(TIMEOUT)
 
     def repair(self, node: str) -> None:
+        if self.faults[node] == "isolate":
+            self.inject("kill", node)
         self.await_fault(node)
         if self.faults.pop(node) == "freeze":
             self.nodes.signal(node, signal.SIGCONT)

@@ -1,5 +1,6 @@
 """The conformance driver for the Python client. ../README.md describes its protocol."""
 
+import datetime
 import itertools
 import json
 import queue
@@ -97,8 +98,17 @@ def entry_filter(r):
     return coterie.EntryFilter(**pick(r, "states", "failed", "group", "type", "search", "newest_first"))
 
 
+def not_before(r):
+    return r.not_before and datetime.datetime.fromisoformat(r.not_before.replace("Z", "+00:00"))
+
+
+def new_task(message, r):
+    return coterie.NewTask(message, not_before=not_before(r))
+
+
 def commit(c, r):
-    steps = [kind(*pair) for kind, pairs in ((coterie.Put, r.puts.items()), (coterie.Enqueue, r.enqueue), (coterie.Append, r.append)) for pair in pairs or ()]
+    enqueue = [(name, new_task(message, r)) for name, message in r.enqueue or ()]
+    steps = [kind(*pair) for kind, pairs in ((coterie.Put, r.puts.items()), (coterie.Enqueue, enqueue), (coterie.Append, r.append)) for pair in pairs or ()]
     if r.if_current:
         steps.append(coterie.IfCurrent(objects[r.if_current].work))
     if r.complete:
@@ -142,8 +152,9 @@ OPERATIONS = {
     "await_lost": lambda hold, r: hold.lost.wait(),
     "release": lambda hold, r: hold.release(),
 
-    "add": lambda c, r: c.queue(r.name).add(bytes.fromhex(r.hex) if r.hex else r.message,
+    "add": lambda c, r: c.queue(r.name).add(bytes.fromhex(r.hex) if r.hex else r.message, not_before=not_before(r),
                                             **pick(r, "key", "type", "group", "delay", "handler_timeout", "traceparent")),
+    "add_all": lambda c, r: c.queue(r.name).add_all([new_task(message, r) for message in r.messages]),
     "pause": lambda c, r: c.queue(r.name).pause(),
     "resume": lambda c, r: c.queue(r.name).resume(),
     "set_controls": lambda c, r: c.queue(r.name).set_controls(**pick(r, "max_concurrency", "rate_limit", "rate_period", "handler_timeout", "result_ttl")),
@@ -195,7 +206,7 @@ OPERATIONS = {
     "register": lambda c, r: c.instance.register(),
     "active": lambda c, r: c.instance.active,
     "activate": lambda c, r: c.instance.activate(),
-    "passivate": lambda c, r: c.instance.passivate(),
+    "passivate": lambda c, r: c.instance.passivate(**pick(r, "drain")),
     "on_state": lambda c, r: keep(r, c.instance.on_state(lambda state: send(stream=r.id, event=state))),
     "instances": lambda c, r: describe_instances(c.instances(r.application)),
     "watch_instances": lambda c, r: forward(r, c.watch_instances(r.application), describe_instances),

@@ -1,5 +1,7 @@
 """The identity and lifecycle of application instances."""
 
+import time
+
 from catalog import scenario
 from expect import becomes, equal, fails
 from testbed import Testbed
@@ -100,12 +102,13 @@ def passivation(bed: Testbed) -> None:
         other.add(name="drained", message=message)
     worker = client.work(name="drained", concurrency=1)
     task = worker.take()
-    passivating = client.begin("passivate")
+    passivating = client.begin("passivate", drain=600)
     hold.await_ending()
     equal((states.take(), hold.held(), task.stopped(), passivating.empty()), (CYCLE[0], True, False, True))
     task.finish(outcome="done")
+    hold.release()
     passivating.take()
-    equal((states.take(), client.active(), hold.held()), (CYCLE[1], False, False))
+    equal((states.take(), client.active()), (CYCLE[1], False))
     for refused in (waiting, client.begin("lock", name="drained.other")):
         with fails("passive"):
             refused.take()
@@ -116,6 +119,16 @@ def passivation(bed: Testbed) -> None:
     task = worker.take()
     equal((states.take(2), client.active(), task.message, task.attempt), (CYCLE[2:], True, "2", 1))
     task.finish(outcome="done")
+
+
+@scenario("Instances", "A held lock gets the whole drain time")
+def drain_time(bed: Testbed) -> None:
+    client = bed.connect()
+    hold, began = client.lock(name="outlasting"), time.monotonic()
+    passivating = client.begin("passivate", drain=3)
+    bed.connect("b").lock(name="outlasting")
+    assert time.monotonic() - began >= 3 and not hold.held()
+    passivating.take()
 
 
 @scenario("Instances", "A named instance stays passive across a restart")
@@ -140,10 +153,12 @@ def follow_node(bed: Testbed) -> None:
     follower, single, mobile = bed.connect("ab", follow_node=True), bed.connect("a"), bed.connect("ab")
     states = [client.on_state() for client in (follower, single)]
     follower.register()
-    lost, kept = single.lock(name="single"), mobile.lock(name="mobile")
+    ending, kept = single.lock(name="single"), mobile.lock(name="mobile")
     try:
         bed.http("a", "PATCH", "node", {"active": False, "drain_ms": 0})
-        equal(([one.take(2) for one in states], follower.active(), single.active(), lost.held()), ([CYCLE[:2]] * 2, False, False, False))
+        ending.await_ending()
+        ending.release()
+        equal(([one.take(2) for one in states], follower.active(), single.active()), ([CYCLE[:2]] * 2, False, False))
         worker = single.work(name="paused", concurrency=1)
         mobile.add(name="paused", message="later")
         mobile.lock(name="single")

@@ -1,6 +1,7 @@
 """Queue controls, results, timeouts and transactions. ../README.md describes the driver operations."""
 
 from collections.abc import Iterator
+from datetime import datetime, timedelta, timezone
 
 from catalog import scenario
 from expect import TIMEOUT, becomes, equal, fails
@@ -189,3 +190,16 @@ def transactions(bed: Testbed) -> None:
         task.finish(outcome="reject", reason="ignored")  # The outcome only frees the handler's slot.
         worker.take().finish(outcome="done")
         equal(pick(client.entry(name=name, entry=first), "state", "result", "error"), ["completed", "receipt", None])
+
+
+@scenario("Queues", "Entries with an absolute start time")
+def start_times(bed: Testbed) -> None:
+    client, text = bed.connect(), (datetime.now(timezone.utc) + timedelta(days=1)).strftime("%Y-%m-%dT%H:%M:%S.125Z")
+    ids = [client.add(name="timed", message="single", not_before=text), *client.add_all(name="timed", messages=["1", "2"], not_before=text),
+           *client.commit(puts={}, enqueue=[["timed", "committed"]], not_before=text)["enqueued"]]
+    entries = [bed.http("a", "GET", "entry/timed", id=str(id)) for id in ids]
+    equal([(entry["state"], entry["due"]) for entry in entries], [("delayed", text)] * 4)
+    client.add(name="timed", message="overdue", not_before="2020-01-01T00:00:00.000Z")
+    task = client.work(name="timed", concurrency=1).take()
+    equal(task.message, "overdue")
+    task.finish(outcome="done")
