@@ -129,19 +129,19 @@ def case_a_consumer_moves_to_its_own_cursor_and_resumes_at_the_first_entry_that_
         worker, stream = start_without_sessions(node, "POST work/journals",
                                                 node.cluster.journal("j").process, "index")
         assert not stream.needs_quorum
-        for id in (1, 2):
+        for id in (1, 5):
             finish(node, receive(id), "POST results")
-        running = receive(4)
+        running = receive(9)
         upgrade(node)
         finish(node, running, "POST results")
         equal(node.count("POST session/cursors"), 0)
         stream.end()
         node.next("POST session/cursors").respond(committed=10, position=0, trimmed=0)
-        respond_with_page(1, 2, 3, 4)
+        respond_with_page(1, 5, 7, 9)
         node.next("GET session/cursors").respond(position=0, trimmed=0)
-        skip = node.next("PUT session/cursors").respond(committed=11, position=2, trimmed=0)
-        respond_with_page(3, 4)
-        equal((skip.query["position"], [one.id for one in take(worker).entries]), ("2", [3, 4]))
+        skip = node.next("PUT session/cursors").respond(committed=11, position=5, trimmed=0)
+        respond_with_page(7, 9)
+        equal((skip.query["position"], [one.id for one in take(worker).entries]), ("5", [7, 9]))
 
 
 def case_a_lock_waiter_moves_to_a_session_and_a_drain_covers_an_earlier_lock(folder):

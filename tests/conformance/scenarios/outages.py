@@ -18,7 +18,7 @@ def resent_write(bed: Testbed) -> None:
     appending = bed.connect(addresses=[relay.address], application="known").begin("append", name="known", message="once")
     becomes(lambda: operator.read(name="known", after=0), ["once"])
     end_session("known")
-    equal((appending.take(), operator.read(name="known", after=0)), (1, ["once"]))
+    equal([appending.take()], [entry["id"] for entry in bed.http("a", "GET", "journals/known")["items"]])
 
     bed.http("a", "PUT", "queues/forgotten", {"key_window_ms": 1000})
     relay.losing = b"POST /v1/queues"

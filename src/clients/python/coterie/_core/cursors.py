@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
+from collections import deque
 from typing import AsyncIterator, Awaitable
 
 from ..errors import BadArgument, Busy, Error, Indeterminate, LockLost, Unavailable
@@ -21,6 +22,7 @@ from .work import Outcome, Piece, Shift, StreamShift
 BACKOFF = 1.0  # The default delay before a failed batch is delivered again.
 IDLE_CHECK = 5.0  # An idle consumer reads this often, in case the node that it watches is frozen.
 LAG_CHECK = 0.05  # A consumer waits this long if the node that it reads from is behind.
+MAX_BATCHES = 100_000  # A consumer remembers this many batches from its node's cursor.
 
 
 class Cursor:
@@ -147,11 +149,11 @@ class _CursorShift(Shift):
                     await cursor.refresh()
                 if cursor.trimmed > cursor.position:
                     await self._deliver_gap()
-                elif page["items"] and page["items"][0]["id"] in self._feed.processed_at_node:
-                    await cursor.move(self._feed.processed_at_node[-1])
                 elif page["items"]:
-                    self._feed.processed_at_node = range(0)
-                    await self._deliver(page["items"])
+                    if last := self._feed.processed_from(page["items"]):
+                        await cursor.move(last)
+                    else:
+                        await self._deliver(page["items"])
                 else:
                     is_behind = announced > max(cursor.position, page["after"])
                     await self._session.until(
@@ -215,16 +217,29 @@ class CursorFeed(SessionFeed):
     that it missed: the application must not end with an older entry than it has seen.
     """
 
-    processed_at_node = range(0)  # The first consecutive ids that the node's cursor delivered.
+    def __init__(self, client: Client, request: Request, stays_at_node: bool) -> None:
+        super().__init__(client, request, stays_at_node)
+        self._processed_at_node: deque[range] = deque()  # A journal's ids are not consecutive.
 
     def _on_outcome(self, piece: Piece, outcome: Outcome) -> None:
-        if isinstance(piece._shift, StreamShift):
-            entries, known = piece.record.entries, self.processed_at_node
-            ids = range(entries[0].id, min(_last_processed(piece, outcome), entries[-1].id) + 1)
-            if not known:
-                self.processed_at_node = ids
-            elif ids.start <= known.stop < ids.stop:
-                self.processed_at_node = range(known.start, ids.stop)
+        if isinstance(piece._shift, StreamShift) and len(self._processed_at_node) < MAX_BATCHES:
+            entries = piece.record.entries
+            last = min(_last_processed(piece, outcome), entries[-1].id)
+            if last >= entries[0].id:
+                self._processed_at_node.append(range(entries[0].id, last + 1))
+
+    def processed_from(self, entries: list[Json]) -> int:
+        """Returns the id up to which these next entries have all been processed already, or 0."""
+        batches, last = self._processed_at_node, 0
+        for entry in entries:
+            while batches and batches[0].stop <= entry["id"]:
+                batches.popleft()
+            if not batches or entry["id"] not in batches[0]:
+                break
+            last = entry["id"]
+        if not last:
+            batches.clear()
+        return last
 
     async def _work_in(self, session: Session, tries: Tries) -> None:
         assert self.name is not None
