@@ -63,6 +63,10 @@ bool journal_table::has_room_for(const turn& t, const std::set<std::string_view>
   return needed == 0 || journals_.size() + needed <= t.max.journals + (frees ? freeable_.size() : 0);
 }
 
+void journal_table::reserve(const std::string& journal) {
+  if (const auto it = journals_.find(journal); it != journals_.end()) freeable_.erase(freeing_order(it->second));
+}
+
 answer journal_table::too_many(const turn& t) const {
   return refuse_limit(
       t, limit_kind::stored_data,

@@ -30,6 +30,8 @@ class journal_table {
   log_index forgotten_key(const turn&, const std::string& journal) const;
   /// Returns true if all of these journals exist or can be created.
   bool has_room_for(const turn&, const std::set<std::string_view>& names) const;
+  /// Keeps an empty journal from being freed. The same command must then append to it.
+  void reserve(const std::string& journal);
   /// Returns the refusal for a journal that cannot be created.
   answer too_many(const turn&) const;
   /// Removes whole age classes up to the id, and of these only what is older than the journal keeps.

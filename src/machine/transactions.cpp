@@ -68,6 +68,7 @@ answer machine::step(turn& t, step_kv&& s) {
   for (auto& add : entries.adds) added.push_back(queues_.insert(t, std::move(add), registry_, globals_.last_entry_id));
   for (const auto& [add, item] : entries.positions)
     out.ids.push_back(added[add].ids.empty() ? added[add].value + item : added[add].ids[item]);
+  for (const auto& a : appends) journals_.reserve(std::get<journal_append>(a).journal);
   for (auto& a : appends)
     out.ids.push_back(journals_.append(t, std::move(std::get<journal_append>(a)), globals_.last_journal_id).value);
   return out;

@@ -26,6 +26,7 @@ def upgrade(name, old, new, home):
         c.run("a", "job", "add", "nightly", "--every", "10m", "--runner", "nobody")
         keys = {what: set(first(c.json("a", *what.split()))) for what in ["status", "members", "job list"]}
         was = c.json("a", "status").get("level", 1)
+        has_cut_backoff = was == 5 and c.run("a", "queue", "set", "slow", "--backoff", "2h", "--max-backoff", "1h")[0] == 0
         rests = c.run("c", "passivate", "--drain", "0s")[0] == 0  # the first version knows no passive nodes
         work.passive = "c" if rests else None
         work.start()
@@ -66,6 +67,8 @@ def upgrade(name, old, new, home):
         told("with the last one the next level holds", level, c.json("a", "status"))
         work.settle()
         told("the job is there", [j["id"] for j in c.json("b", "job", "list")] == ["nightly"])
+        if has_cut_backoff:
+            told("a queue whose backoff exceeds its maximum can still be changed", c.run("a", "queue", "set", "slow", "--attempts", "3")[0] == 0)
         # The way back ends with the next level.
         c.stop("c")
         nodes.COTERIE = old

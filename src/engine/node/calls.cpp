@@ -35,6 +35,14 @@ void drop_unsupported_traces(wire::request& request, const std::optional<replica
     }
 }
 
+/// Earlier versions stored backoffs that their maximum cuts. A caller that changes other options sends those back.
+result<void> check_new_backoff(const wire::set_queue& request, const std::optional<replica>& r) {
+  const auto* known = r ? r->machine().queues().find(request.queue) : nullptr;
+  const auto backoff = [](const machine::queue_options& o) { return std::pair(o.pause, o.longest_pause); };
+  if (known != nullptr && backoff(known->record().options) == backoff(request.options)) return {};
+  return machine::check_backoff(request.options);
+}
+
 std::size_t value_bytes_in(const machine::command_body& b) {
   if (const auto* change = std::get_if<machine::change_kv>(&b)) return change->value ? change->value->size() : 0;
   std::size_t n = 0;
@@ -269,7 +277,7 @@ void node::on_call(call& c) {
                  [&](const wire::watch_kv& x) { read(x); },
                  // Queues
                  [&](const wire::set_queue& x) {
-                   if (const auto ok = machine::check_backoff(x.options); !ok) return ctx.reply(id, ok.error());
+                   if (const auto ok = check_new_backoff(x, replica); !ok) return ctx.reply(id, ok.error());
                    submit(machine::queue_set{x.queue, x.options});
                  },
                  [&](const wire::drop_queue& x) { submit(machine::queue_drop{x.queue}); },

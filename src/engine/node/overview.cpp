@@ -137,8 +137,10 @@ void overview::add_journals(wire::services_info& out, const machine::machine& m)
     for (const auto& c : h.said.cursors) {
       const auto j = shown.find(c.journal);
       if (j == shown.end()) continue;
-      const auto total = m.journals().find(c.journal)->second.total;
-      j->second->cursors.push_back({all_.names.of(who), c.id, total - std::min(total, c.ordinal)});
+      // The cursor may stem from an earlier journal of this name.
+      const auto& record = m.journals().find(c.journal)->second;
+      const auto lag = record.total - std::clamp(c.ordinal, record.origin, record.total);
+      j->second->cursors.push_back({all_.names.of(who), c.id, lag});
     }
 }
 

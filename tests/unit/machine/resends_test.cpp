@@ -125,3 +125,14 @@ TEST_CASE("journal: an empty journal makes room for a new one, unless its option
   CHECK(w.journal("new").trimmed_for(0) == 0);
   CHECK(w.entries("new").size() == 1);
 }
+
+TEST_CASE("journal: a transaction does not free a journal that it appends to") {
+  limits max;
+  max.journals = 2;
+  queue_world w(max);
+  for (const auto* name : {"first", "second"}) w.send(keyed_append(name, ""));
+  expire_entries(w);
+  REQUIRE(w.send(step_kv{.appends = {{"new", "t", "m"}, {"first", "t", "m"}}}).ok());
+  CHECK(w.journal("first").origin == 0);
+  CHECK(!w.m.journals().contains("second"));
+}
