@@ -287,20 +287,6 @@ std::uint32_t exchange::limit() const {
   return n;
 }
 
-// A client that was generated from the OpenAPI document can send a typed batch and forget the parameter.
-bool exchange::is_batch(std::string_view shape, std::string_view entry_shape) const {
-  if (query.has("batch") || !asked.is_json) return query.flag("batch");
-  if (std::string_view(asked.body).substr(0, 64).find("\"entries\"") == std::string_view::npos) return false;
-  try {
-    const auto entries = body(shape).list("entries", entry_shape);
-    if (entries.empty()) return false;
-  } catch (const problem&) {
-    return false;
-  }
-  refuse(errc::bad_argument,
-         "the body has the form of a batch: pass batch=true, or batch=false to store it as a single message");
-}
-
 std::string exchange::client_id() const {
   auto id = query.text("client");
   if (id.size() > 64) refuse(errc::bad_argument, "'client' must have at most 64 characters");

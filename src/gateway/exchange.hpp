@@ -67,8 +67,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   std::optional<wire::staleness> staleness() const;
   std::optional<machine::lock_guard> guard() const;
   std::uint32_t limit() const;
-  /// Returns the parameter `batch`. Without it, a JSON body that has exactly these shapes is refused as ambiguous.
-  bool is_batch(std::string_view shape, std::string_view entry_shape) const;
+  bool is_batch() const { return asked.has_batch_type || query.flag("batch"); }
   bool requires_quorum() const;
   /// Returns the parameter `client`, by which a client library identifies itself without a session.
   std::string client_id() const;

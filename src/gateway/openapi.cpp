@@ -131,10 +131,15 @@ json operation_of(const route& r) {
     j["requestBody"] =
         member("content", content_of(r.body, r.body_goes_on ? "application/x-ndjson" : "application/json"));
   if (is_required(r, "body")) j["requestBody"]["required"] = true;
-  if (r.body.ends_with("_batch"))
+  if (r.body.ends_with("_batch")) {
+    // Generators choose the first JSON type.
+    auto content = content_of(parts_of(r.body, ' ').back(), batch_media_type);
+    content.update(j["requestBody"]["content"]);
+    j["requestBody"]["content"] = std::move(content);
     j["requestBody"]["description"] =
-        "The JSON form requires `batch=true`, and is refused without that parameter. Any other body becomes the "
-        "message of one entry.";
+        fmt::format("A batch needs the media type {} or `batch=true`. Any other body becomes the message of one entry.",
+                    batch_media_type);
+  }
   j["responses"][fmt::to_string(r.status)] = success_of(r);
   if (r.method == "GET" && r.path == "values/")
     j["responses"]["304"] = {

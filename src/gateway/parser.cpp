@@ -59,7 +59,7 @@ struct parser::beast final : bh::basic_parser<true> {
       wrong = "unsupported Transfer-Encoding: only chunked is supported";
     if (known == bh::field::content_encoding && lowered(said) != "identity")
       wrong = "Content-Encoding is not supported: send the body uncompressed";
-    if (known == bh::field::content_type) head.is_json = lowered(said).starts_with("application/json");
+    if (known == bh::field::content_type) head.has_batch_type = lowered(said).starts_with(batch_media_type);
     if (known == bh::field::content_range) wrong = "Content-Range is not supported: send the whole body";
     const auto field = lowered({name.data(), name.size()});
     const auto append_to = [said](std::string& list) { list.append(list.empty() ? "" : ",").append(said); };

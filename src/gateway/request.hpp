@@ -10,6 +10,9 @@
 
 namespace coterie::gateway {
 
+/// It implies `batch=true`, so that a client that was generated from OpenAPI cannot forget that parameter.
+inline constexpr const char* batch_media_type = "application/vnd.coterie.batch+json";
+
 struct request {
   std::string method, target;
   bool is_old = false;  ///< HTTP/1.0, which knows no chunks
@@ -18,7 +21,7 @@ struct request {
   /// The headers that count here. All others are dropped.
   std::optional<std::string> host, origin, authorization, if_match, if_none_match, idempotency_key, session, sequence;
   std::optional<std::string> require_quorum;
-  bool is_json = false;                 ///< Its Content-Type is application/json.
+  bool has_batch_type = false;          ///< Its Content-Type is batch_media_type.
   std::string traceparent, tracestate;  ///< Repeated headers are joined with commas.
   std::string body;
 

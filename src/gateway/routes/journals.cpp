@@ -48,7 +48,7 @@ class journal_lines final : public activity {
 
 void append(exchange& x) {
   wire::append_journal a{x.name, x.asked.idempotency_key.value_or(""), {}, x.guard(), resent_after_in(x.query)};
-  if (x.is_batch("journal_batch", "new_journal_entry")) {
+  if (x.is_batch()) {
     for (const auto& e : x.body("journal_batch").list("entries", "new_journal_entry")) {
       e.need({"message"});
       a.items.push_back({e.text("type", x.query.text("type")), e.text("message")});

@@ -6,6 +6,7 @@
 #include "base/traceparent.hpp"
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
+#include "machine/limits.hpp"
 #include "render/items.hpp"
 #include "render/queue_fields.hpp"
 
@@ -36,7 +37,7 @@ std::vector<machine::queue_item> batch_of(const exchange& x) {
       refuse(errc::bad_argument,
              fmt::format("the query parameter '{}' cannot be combined with batch=true: set it on each entry", f.key));
   std::vector<machine::queue_item> all;
-  for (const auto& e : x.body("queue_batch").list("entries", "new_queue_entry")) {
+  for (const auto& e : queue_entries_in(x.body("queue_batch"), "entries", "new_queue_entry")) {
     auto& item = all.emplace_back(queue_item_in(x, e));
     if (x.asked.idempotency_key && item.key.empty())
       item.key = fmt::format("{}/{}", *x.asked.idempotency_key, all.size() - 1);
@@ -73,7 +74,7 @@ void show_queue(exchange& x) {
 }
 
 void add_entries(exchange& x) {
-  auto items = x.is_batch("queue_batch", "new_queue_entry") ? batch_of(x) : std::vector{single_item(x)};
+  auto items = x.is_batch() ? batch_of(x) : std::vector{single_item(x)};
   x.ask(wire::add_entries{x.name, std::move(items), resent_after_in(x.query)}, [&x](const wire::appended& a) {
     x.reply({{"ids", a.ids}});
   });
@@ -127,6 +128,13 @@ void retry_entry(exchange& x) { give_order(x, machine::entry_order::retry); }
 void remove_entry(exchange& x) { give_order(x, machine::entry_order::remove); }
 
 }  // namespace
+
+std::vector<arguments> queue_entries_in(const arguments& body, const char* name, std::string_view shape) {
+  auto entries = body.list(name, shape);
+  if (const auto max = machine::limits().items_per_add; entries.size() > max)
+    throw oversized(fmt::format("{} entries at once, at most {} are allowed", entries.size(), max));
+  return entries;
+}
 
 machine::queue_item queue_item_in(const exchange& x, const arguments& a) {
   a.need({"message"});

@@ -18,6 +18,8 @@ inline constexpr std::size_t most_batch_bytes = 24u << 20;
 wire::acquire_lock lock_request_in(const exchange&);
 /// Returns the queue entry that a JSON object describes.
 machine::queue_item queue_item_in(const exchange&, const arguments&);
+/// Returns a list of entries. It refuses too many at once, because each one gets a copy of the trace context headers.
+std::vector<arguments> queue_entries_in(const arguments& body, const char* name, std::string_view shape);
 /// Returns the parameter `resent_after`, or 0 if it is absent.
 log_index resent_after_in(const arguments&);
 

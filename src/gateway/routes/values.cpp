@@ -146,7 +146,7 @@ void remove_value(exchange& x) {
 }
 
 void add_other_services(exchange& x, const arguments& body, machine::step_kv& step) {
-  for (const auto& e : body.list("enqueue", "transaction_entry")) {
+  for (const auto& e : queue_entries_in(body, "enqueue", "transaction_entry")) {
     e.need({"queue"});
     x.check_reach(e.text("queue"));
     step.entries.push_back({e.text("queue"), queue_item_in(x, e)});

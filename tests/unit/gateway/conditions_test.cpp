@@ -88,14 +88,12 @@ TEST_CASE_METHOD(token_holder, "api: a wait ends when its token is removed, expi
   CHECK(s.hub->exchanges.empty());
 }
 
-TEST_CASE("api: a JSON batch without the parameter is refused, and other JSON is a message") {
-  const std::string route = GENERATE("POST /v1/queues/q", "POST /v1/journals/j");
-  const auto is_refused = [&](const std::string& query, std::string_view body) {
+TEST_CASE("api: the media type of a batch implies batch=true, and plain JSON is a message") {
+  const auto message_of = [](std::string_view header) {
     stage s;
-    return player(s, with_header(route + query, "Content-Type: application/json", body)).has("batch=true");
+    const player c(s, with_header("POST /v1/queues/q", header, R"({"entries":[{"message":"m"}]})"));
+    return s.asked<wire::add_entries>().items.at(0).message;
   };
-  CHECK(is_refused("", R"({"entries":[{"message":"m"}]})"));
-  CHECK(!is_refused("?batch=false", R"({"entries":[{"message":"m"}]})"));
-  CHECK(!is_refused("?batch=true", R"({"entries":[{"message":"m"}]})"));
-  CHECK(!is_refused("", R"({"entries":[{"amount":5}]})"));
+  CHECK(message_of("Content-Type: application/vnd.coterie.batch+json") == "m");
+  CHECK(message_of("Content-Type: application/json") == R"({"entries":[{"message":"m"}]})");
 }
