@@ -65,11 +65,12 @@ class Testbed:
             becomes(lambda: self.http(node, "GET", "status")["ready"])
         becomes(lambda: 1 in [self.http(node, "GET", "status")["may_fail"] for node in NODES])
 
-    def add_token(self, name: str) -> str:
-        token, file = f"cot_{name}_{secrets.token_hex(32)}", self.folder / "token"
+    def add_token(self, name: str, *options: str, token: str = "") -> str:
+        """Creates a token, or changes the permissions of `token`."""
+        token, file = token or f"cot_{name}_{secrets.token_hex(32)}", self.folder / "token"
         file.touch(0o600)
         file.write_text(token + "\n")
-        status, _, errors = self.nodes.run("a", "token", "add", name, "--role", "write", "--from", str(file), "--timeout", "50s")
+        status, _, errors = self.nodes.run("a", "token", "add", name, "--role", "write", "--from", str(file), "--timeout", "50s", *options)
         assert status == 0, errors
         self.await_nodes()
         return token

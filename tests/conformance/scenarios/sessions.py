@@ -3,6 +3,7 @@
 from catalog import scenario
 from expect import TIMEOUT, becomes, equal, fails
 from nodes import eventually
+from scenarios.caches import cached
 from testbed import NODES, Testbed
 from workload import Application, Successor, freeze_applications, survive
 
@@ -159,3 +160,21 @@ def revoked_token(bed: Testbed) -> None:
     assert not hold.held()
     with fails("no_token"):
         client.put(key="token", value="")
+
+
+@scenario("Sessions", "Work continues if a narrowed token still covers it")
+def narrowed_token(bed: Testbed) -> None:
+    token, name = bed.add_token("narrowed"), "narrowed.work"
+    client = bed.connect(tcp=True, token=token, application="narrowed.app", instance="one", session_ttl=None)
+    cache, following = client.cache(name=name, max_entries=10), client.follow(name=name, after=0)
+    worker, consumer = client.work(name=name, concurrency=1), client.process(name=name, consumer="index", limit=10)
+    before, hold = cached(cache, "a"), client.lock(name=name)
+    bed.add_token("narrowed", "--prefixes", "narrowed.", token=token)
+    becomes(hold.held, False)
+    client.commit(puts={}, enqueue=[[name, "after"]], append=[[name, "after"]])
+    task, batch = worker.take(), consumer.take()
+    equal((task.message, batch.messages, following.take()), ("after", ["after"], "after"))
+    for item in (task, batch):
+        item.finish(outcome="done")
+    client.invalidate_and_wait(name=name, key="a")
+    assert cached(cache, "a") != before

@@ -39,8 +39,11 @@ export class Stream<L extends Line> {
     if (line.type !== "end") return line;
     // Only an answer that was read to its end leaves its connection to the next request.
     await within(this.#chunks.next(), 1_000).catch(ignore);
-    if (line.error) throw errorOf(line.error);
-    return undefined;
+    if (!line.error) return undefined;
+    const error = errorOf(line.error);
+    // The token may only have been narrowed, which the response to a new request shows.
+    if (error.code !== "no_token") throw error;
+    throw new CoterieError(error.code, error.message, { repeat: "safe" });
   }
 
   close(): void {

@@ -28,7 +28,7 @@ from .nodes import Node
 from .options import SessionOptions
 from .pool import Pool
 from .process import INHERITED
-from .retries import NODE_SHARE, Tries, log, passes
+from .retries import NODE_SHARE, Tries, interruption_of, log, passes
 from .sessions import Sessions
 from .shapes import Json, ms, parse
 from .waiting import Bell
@@ -252,7 +252,7 @@ class Client:
         with contextlib.suppress(Indeterminate):
             await connection.body()
         if line.get("error"):
-            raise error_of(line["error"])
+            raise interruption_of(error_of(line["error"]))
         return None
 
     # ---- connections

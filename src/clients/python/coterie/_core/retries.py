@@ -28,6 +28,14 @@ def passes(error: Error) -> bool:
         isinstance(error, Limit) and "retry_after" in error.problem and not is_too_large(error))
 
 
+def interruption_of(error: Error) -> Error:
+    """Converts the error that ended an admitted stream or poll.
+
+    The token may only have been narrowed, which the response to a new request shows.
+    """
+    return Unavailable(str(error), {"code": error.code}) if error.code == "no_token" else error
+
+
 def is_too_large(error: Error) -> bool:
     """Whether the request can never succeed because of its size."""
     return error.problem.get("status") in (413, 431)

@@ -22,6 +22,8 @@ public final class CacheLeases extends Retrier {
   private long sentAt;
   private int refusals;
   private boolean established;
+  /** Whether a node has answered the previous poll, and has therefore accepted the token. */
+  private boolean wasAnswered;
 
   /** The cache's side of the protocol. It is called on the loop. */
   public interface Listener {
@@ -77,6 +79,7 @@ public final class CacheLeases extends Retrier {
   void onResponse(Response response) {
     var body = response.json();
     established = true;
+    wasAnswered = true;
     if (body.has("lease")) {
       apply(body);
       attempts().reset();
@@ -91,7 +94,9 @@ public final class CacheLeases extends Retrier {
   }
 
   @Override
-  void onError(Failure failure) {
+  void onError(Failure reported) {
+    var failure = wasAnswered ? reported.asInterruption() : reported;
+    wasAnswered = false;
     var kind = failure.kind();
     boolean isRefused = kind == Failure.Kind.ELSEWHERE || kind == Failure.Kind.FULL;
     if (failure.is("not_found")) {

@@ -264,7 +264,7 @@ public final class Exchange implements Link.User {
     } else if (parser.isStream() && endLine.has("error")) {
       var problem = endLine.object("error");
       failure = Failure.ofProblem(problem,
-          problem.has("retry_after") ? problem.number("retry_after") : 0);
+          problem.has("retry_after") ? problem.number("retry_after") : 0).asInterruption();
     } else if (answer.status() >= 300) {
       failure = Failure.ofAnswer(node, answer).forFeature(request.feature());
     }

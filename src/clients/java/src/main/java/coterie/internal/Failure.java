@@ -110,6 +110,14 @@ public record Failure(CoterieException error, Kind kind, long pause, boolean com
     return error.code().equals(code);
   }
 
+  /**
+   * Converts the failure that ended an admitted stream or poll. The token may only have been
+   * narrowed, which the response to a new request shows.
+   */
+  Failure asInterruption() {
+    return is("no_token") ? new Failure(error, Kind.SAFE, 0) : this;
+  }
+
   /** Returns a final failure if the node or cluster lacks this feature, which may be null. */
   Failure forFeature(String feature) {
     if (feature == null) {
