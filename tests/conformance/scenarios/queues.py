@@ -97,6 +97,19 @@ def pages(bed: Testbed) -> None:
     equal((client.purge(name=name), client.entries(name=name)), (len(ids), []))
 
 
+@scenario("Queues", "Trace contexts of later versions are forwarded")
+def later_traces(bed: Testbed) -> None:
+    client, ids = bed.connect(), TRACE[2:-2]
+    worker = client.work(name="traces", concurrency=1)
+    forwarded = {f"cc{ids}0b-more": f"00{ids}01", f"cc{ids}0a-more": f"00{ids}00", f"cc{ids}0b": f"cc{ids}0b",
+                 f"00{ids}01-more": None, f"cc{ids}01more": None, f"cc{ids}01-more,{TRACE}": None}
+    for given, expected in forwarded.items():
+        client.add(name="traces", message=given, traceparent=given)
+        task = worker.take()
+        equal((task.message, task.traceparent), (given, expected))
+        task.finish(outcome="done")
+
+
 @scenario("Queues", "Progress, results, trace context and binary messages")
 def results(bed: Testbed) -> None:
     for client, name in both_modes(bed, "results"):

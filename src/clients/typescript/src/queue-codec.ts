@@ -11,7 +11,8 @@ import type {
 import type { Data } from "./types.js";
 import { contentOf, type Request } from "./wire.js";
 
-const TRACEPARENT = /^(?!ff)[\da-f]{2}-(?!0{32})[\da-f]{32}-(?!0{16})[\da-f]{16}-[\da-f]{2}$/;
+const TRACEPARENT =
+  /^(?!ff|00.{53}-)[\da-f]{2}-(?!0{32})[\da-f]{32}-(?!0{16})[\da-f]{16}-[\da-f]{2}(-[^,]*)?$/;
 
 export type EncodedEntry =
   Omit<NewQueueEntry, "notBefore"> & { binary?: true; notBefore?: string };
@@ -25,9 +26,14 @@ export function entryOf(entry: Data | NewQueueEntry<Data>): NewQueueEntry<Data> 
   return entry.key === "" ? { ...entry, key: undefined } : entry;
 }
 
-/** Returns `undefined` for an invalid value, which W3C Trace Context requires to be ignored. */
+/**
+ * Returns `undefined` for an invalid value, which W3C Trace Context requires to be ignored. A later
+ * version with additional fields becomes version 00, and keeps only its sampled flag.
+ */
 export function validTraceparent(value = ""): string | undefined {
-  return TRACEPARENT.test(value) ? value : undefined;
+  const match = TRACEPARENT.exec(value);
+  if (!match?.[1]) return match?.[0];
+  return `00${value.slice(2, 53)}0${parseInt(value.slice(53, 55), 16) & 1}`;
 }
 
 export function encodeEntry({ message, ...given }: NewQueueEntry<Data>): EncodedEntry {

@@ -14,12 +14,19 @@ from .start_times import check_start
 MAX_RESULT = 64 << 10
 
 _TRACEPARENT = re.compile(
-    r"(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}")
+    r"(?!ff|00.{53}-)[0-9a-f]{2}(-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-)([0-9a-f]{2})"
+    r"(-[^,]*)?")
 
 
 def valid_traceparent(text: str | None) -> str | None:
-    """Returns None for an invalid value, which W3C Trace Context requires to be ignored."""
-    return text if text and _TRACEPARENT.fullmatch(text) else None
+    """Returns None for an invalid value, which W3C Trace Context requires to be ignored.
+
+    A later version with additional fields becomes version 00, and keeps only its sampled flag.
+    """
+    if not (match := _TRACEPARENT.fullmatch(text or "")):
+        return None
+    ids, flags, additional = match.groups()
+    return f"00{ids}0{int(flags, 16) & 1}" if additional else text
 
 
 def is_binary(data: bytes) -> bool:

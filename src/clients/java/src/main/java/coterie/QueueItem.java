@@ -12,8 +12,8 @@ import java.util.regex.Pattern;
 
 /** An entry to add to a queue. This builder is not thread-safe. */
 public final class QueueItem {
-  private static final Pattern TRACEPARENT =
-      Pattern.compile("(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}");
+  private static final Pattern TRACEPARENT = Pattern.compile("(?!ff|00.{53}-)[0-9a-f]{2}"
+      + "(-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-)([0-9a-f]{2})(-[^,]*)?");
   private static final Instant LATEST = Instant.parse("9999-12-31T23:59:59Z");
 
   private final Map<String, Object> members = new HashMap<>();
@@ -96,11 +96,14 @@ public final class QueueItem {
 
   /**
    * Sets the W3C trace context that the entry carries to its worker. If the value is null or
-   * invalid, the entry carries none.
+   * invalid, the entry carries none. A later version with additional fields becomes version 00.
    */
   public QueueItem traceparent(String traceparent) {
-    if (traceparent != null && TRACEPARENT.matcher(traceparent).matches()) {
-      return with("traceparent", traceparent);
+    var match = TRACEPARENT.matcher(traceparent == null ? "" : traceparent);
+    if (match.matches()) {
+      int sampled = Integer.parseInt(match.group(2), 16) & 1;
+      return with("traceparent",
+          match.group(3) == null ? traceparent : "00" + match.group(1) + "0" + sampled);
     }
     members.remove("traceparent");
     return this;
