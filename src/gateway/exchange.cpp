@@ -237,14 +237,14 @@ void exchange::need_token() {
   if (who.id.empty()) return;
   const auto* known = all.token(who.id);
   if (known == nullptr && all.token_lists() == token_lists_) known = &who;
-  if (is_valid(who, known, all.node.now().wall) && !narrows(who, *known)) {
-    who.ends = known->ends;
-  } else if (has_written_ && !lasts()) {
+  const bool exists = is_valid(who, known, all.node.now().wall);
+  if (exists && !narrows(who, *known)) return void(who.ends = known->ends);
+  if (has_written_ && !lasts())
     throw problem{"indeterminate",
                   "the token ended during the request, so the change may or may not have been applied"};
-  } else {
-    throw problem{"no_token", "the token has been removed or narrowed, or has expired"};
-  }
+  // Clients retry this, and the retry is authorized with what is left of the token.
+  if (exists && !lasts()) refuse(errc::unavailable, "the token was narrowed during the request: send it again");
+  throw problem{"no_token", "the token has been removed or narrowed, or has expired"};
 }
 
 void exchange::check_token() {

@@ -70,8 +70,8 @@ TEST_CASE("api: streams, waits and invalidations that require a quorum end with 
 
 TEST_CASE_METHOD(token_holder, "api: a wait ends when its token is removed, expires or is narrowed") {
   token.ends = wall_time(1h);
-  const auto [line, code] = GENERATE(std::pair("GET /v1/entry/bank.q?id=1&wait_ms=9000000", "no_token"),
-                                     std::pair("POST /v1/questions/bank.c", "indeterminate"));
+  auto [line, code] = GENERATE(std::pair("GET /v1/entry/bank.q?id=1&wait_ms=9000000", "no_token"),
+                               std::pair("POST /v1/questions/bank.c", "indeterminate"));
   send(line);
   token.names.emplace_back("wiki.");
   publish_token();
@@ -82,6 +82,7 @@ TEST_CASE_METHOD(token_holder, "api: a wait ends when its token is removed, expi
   SECTION("expired") { s.pass(1min); }
   SECTION("narrowed") {
     token.names = {"shop.", "bank.other"};
+    if (std::string_view(code) == "no_token") code = "unavailable";
     publish_token();
   }
   CHECK(client->has(code));
