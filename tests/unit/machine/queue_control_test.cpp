@@ -147,7 +147,6 @@ TEST_CASE("queues: a purged group stays blocked until its handler ends or its se
   w.work(worker, 1);
   w.add(std::vector(6, in_group("a")));
   w.work(w.c, 5);
-  w.send(queue_control{.queue = "q", .handler_timeout = 1s});
   CHECK(w.send(w.change_for(entry_action::purge, {6, 5, 4, 3, 2, 1})) == changed({6, 5, 4, 3, 2, 1}));
   CHECK(w.send(w.change_for(entry_action::cancel, {1})) == changed({}));
   w.add({in_group("a")});
@@ -173,10 +172,10 @@ TEST_CASE("queues: a bulk change skips entries that have moved since they were r
   w.add(std::vector(3, delayed(1h)));
   const auto retry = w.change_for(entry_action::retry, {1, 2, 3});
   CHECK(w.send(w.change_for(entry_action::purge, {2})) == changed({2}));
-  CHECK(w.send(retry) == changed({}, 1));
+  CHECK(w.send(retry) == changed({1}, 2));
   auto purge = w.change_for(entry_action::purge, {3, 1});
   purge.states = bit_of(entry_state::delayed);
-  CHECK(w.send(w.change_for(entry_action::retry, {1, 3})) == changed({1, 3}));
+  CHECK(w.send(w.change_for(entry_action::retry, {3})) == changed({3}));
   CHECK(w.send(purge) == changed({}));
   w.work(w.c, 1);
   CHECK(w.drain() == ids{1, 3});
@@ -259,7 +258,11 @@ TEST_CASE("transactions: keys, queues, journals and the delivery change together
   broken[4].appends.push_back({"k", "t", "m"});
   broken[5].appends.push_back({"j", "t", std::string(3'000, 'x')});
   broken[6].ops.insert(broken[6].ops.begin(), {kv_action::put, "n", "no number"});
-  for (const auto& s : broken) CHECK(w.send(s).value2 == 0);
+  // A refusal's value2 is 0, or 1 plus its limit_kind.
+  ids kinds;
+  for (const auto& s : broken) kinds.push_back(w.send(s).value2);
+  CHECK(kinds == ids{0, 0, 1, 3, 3, 2, 0});
+  CHECK(w.m.kv().all().empty());
   CHECK(w.m.queues().all().size() == 1);
   CHECK(w.send(whole).ids == ids{5, 2, 4, 3, 2, 1});
   CHECK(w.send(whole).code == errc::lock_lost);

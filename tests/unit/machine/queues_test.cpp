@@ -163,7 +163,8 @@ TEST_CASE("queues: a load is void when a card has left its lane since it was rea
   w.add({plain()});
   SECTION("by a removal") {
     CHECK(w.order(w.order_for(5, entry_order::remove)) == order_outcome::done);
-    CHECK(w.duty(read) == done(0));
+    w.duty(read);
+    CHECK(w.q().lanes().find(5) == nullptr);
     CHECK(w.drain() == ids{1, 2, 3, 4, 6, 7, 8, 9});
   }
   SECTION("by the same load of another leader, which also voids the removal of its cards, and of no other") {

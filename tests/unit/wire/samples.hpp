@@ -144,7 +144,7 @@ struct log_entry_codec {
   }
 };
 /// A record is decoded by its key, of which the class letter is enough.
-inline constexpr std::string_view record_classes = "gmsljqbkEHOvupdtTVoci";
+inline constexpr std::string_view record_classes = "gmsljqbkEHOvupdtTVocir";
 template <std::size_t I>
 struct record_codec {
   using value = std::variant_alternative_t<I, machine::record::alternatives>;
