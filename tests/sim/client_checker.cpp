@@ -1,5 +1,7 @@
 #include "sim/client_checker.hpp"
 
+#include <utility>
+
 #include <fmt/format.h>
 
 namespace coterie::sim {
@@ -7,6 +9,27 @@ namespace coterie::sim {
 namespace {
 constexpr std::string_view client_counter_prefix = "increment/";
 }  // namespace
+
+client_checker::client_checker(world& w, committed_log& log) : world_(w) {
+  log.told.emplace_back([this](const committed_log::item& command) { after_command(command); });
+}
+
+std::string client_checker::new_key() {
+  return keyed_ids_.emplace(fmt::format("once{}", keyed_ids_.size()), 0).first->first;
+}
+
+void client_checker::after_command(const committed_log::item& command) {
+  const auto* add = std::get_if<machine::queue_add>(&command.body);
+  const auto* append = std::get_if<machine::journal_append>(&command.body);
+  const auto& result = command.came.result;
+  if (!result.ok() || (add == nullptr && append == nullptr)) return;
+  const auto known = keyed_ids_.find(add != nullptr ? add->items.front().key : append->key);
+  if (known == keyed_ids_.end()) return;
+  const auto id = result.ids.empty() ? result.value : result.ids.front();
+  if (const auto first = std::exchange(known->second, id); first != 0 && first != id)
+    world_.watch.violation(
+        fmt::format("the write with the key {} was applied twice, as {} and {}", known->first, first, id));
+}
 
 std::string client_checker::new_counter() { return fmt::format("{}{}", client_counter_prefix, ++last_counter_); }
 

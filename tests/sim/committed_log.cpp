@@ -44,13 +44,13 @@ void committed_log::execute(const raft::entry& e) {
   if (!raft::is_command(e.kind)) return;
   auto commands = wire::decode_commands(e.payload.view());
   if (!commands) return;
-  for (auto& c : *commands) {
+  for (const auto& c : *commands) {
     const auto* order = std::get_if<machine::order_job>(&c.body);
     const auto cancelled = order != nullptr && order->what == machine::job_order::cancel ? order->id : std::string();
-    const auto came = machine_.apply(e.index, e.term, std::move(c));
-    machine_.take_writes();
+    const auto came = machine_.apply(e.index, e.term, c);
+    const auto writes = machine_.take_writes();
     for (const auto& notify : told)
-      notify({e.index, e.term, came, came.result.ok() && !came.duplicate ? cancelled : ""});
+      notify({e.index, e.term, came, c.body, writes, came.result.ok() && !came.duplicate ? cancelled : ""});
   }
 }
 

@@ -17,7 +17,9 @@ class committed_log {
     log_index index;
     term_number term;
     const machine::applied& came;  ///< of the command
-    std::string cancelled{};       ///< job whose runs it cancelled
+    const machine::command_body& body;
+    const std::vector<machine::write>& writes;
+    std::string cancelled{};  ///< job whose runs it cancelled
   };
 
   explicit committed_log(world& w) : world_(w), machine_(w.limits()) {}

@@ -1,5 +1,7 @@
 #include "sim/dispatch_checker.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 namespace coterie::sim {
@@ -18,6 +20,7 @@ void dispatch_checker::after_command(const machine::applied& command) {
       check_delivery(*queues.find(taken->queue), taken->card);
   for (const auto& [name, queue] : queues.all()) {
     if (queue.record().controls.rate_limit == 0) recent_.erase(name);
+    check_timeouts(queue);
     for (const auto& [fence, delivery] : queue.record().detached) {
       if (!delivery.timed_out) continue;
       marks_.add("world.handlers_outlive_grace");
@@ -25,6 +28,16 @@ void dispatch_checker::after_command(const machine::applied& command) {
       if (has == nullptr || !has->stopping.contains(fence))
         world_.watch.violation(fmt::format("{}: entry {} timed out, but its stop is not listed", name, delivery.id));
     }
+  }
+}
+
+void dispatch_checker::check_timeouts(const machine::queue& queue) {
+  for (const auto& [id, card] : queue.lanes().in_memory()) {
+    const auto timeout = std::max(card.details.handler_timeout, queue.record().controls.handler_timeout);
+    const bool is_from_level_6 = card.due_stamp != wall_time();
+    if (card.place != machine::entry_place::taken || timeout.count() == 0 || !is_from_level_6) continue;
+    if (std::ranges::none_of(queue.deliveries().deadlines(), [entry = id](const auto& d) { return d.second == entry; }))
+      world_.watch.violation(fmt::format("{}: the handler of entry {} has lost its timeout", queue.record().name, id));
   }
 }
 

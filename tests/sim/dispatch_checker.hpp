@@ -16,6 +16,7 @@ class dispatch_checker {
 
  private:
   void after_command(const machine::applied&);
+  void check_timeouts(const machine::queue&);
   void check_delivery(const machine::queue&, const machine::entry_card&);
 
   world& world_;

@@ -136,6 +136,7 @@ std::optional<arguments> parse(int argc, char** argv) {
       std::string name;
       good = text(name) && bug_of(name);
       if (good) a.run.bug = *bug_of(name);
+      a.run.stop_at_first = true;  // a cluster with a corrupt state may never settle
     } else {
       good = false;
     }

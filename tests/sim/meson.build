@@ -5,6 +5,7 @@ world_sources = files(
   'committed_log.cpp',
   'dispatch_checker.cpp',
   'draw.cpp',
+  'entry_model.cpp',
   'founding.cpp',
   'job_checker.cpp',
   'matrix.cpp',
@@ -16,6 +17,7 @@ world_sources = files(
   'scenario.cpp',
   'schedule.cpp',
   'session_client.cpp',
+  'session_client_resends.cpp',
   'session_client_work.cpp',
   'share_checker.cpp',
   'time_checker.cpp',
@@ -96,13 +98,18 @@ foreach bug : ['early_ack', 'lost_fsync']
 endforeach
 # Schedules that failed once, cut down to the faults that were needed.
 foreach kept : [
+  'cancelled_handlers',
+  'changes_cross_changes',
   'copy_of_the_only_member',
+  'entries_outlast_a_leap',
   'invalidation_dies_with_its_node',
   'last_voter_leaves',
   'late_renewal',
   'leave_under_a_hold',
   'loads_cross_removals',
   'lost_holds_with_delays',
+  'new_cursors',
+  'resends_after_lapses',
   'stalled_leader_leaves',
   'voters_leave_one_after_another',
   'wiped_voter_comes_back',
@@ -111,7 +118,13 @@ foreach kept : [
 endforeach
 # Few seeds come to these bugs.
 foreach bug, kept : {
+  'blind_resend': 'resends_after_lapses',
+  'cursor_from_zero': 'new_cursors',
+  'endless_cancel': 'cancelled_handlers',
+  'moving_past': 'entries_outlast_a_leap',
+  'paused_schedule': 'entries_outlast_a_leap',
   'skipped_delay': 'lost_holds_with_delays',
+  'stale_change': 'changes_cross_changes',
   'stale_lease': 'late_renewal',
   'stale_load': 'loads_cross_removals',
 }

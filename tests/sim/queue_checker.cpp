@@ -21,10 +21,6 @@ void queue_checker::added(const std::string& message, std::uint64_t id) {
     world_.watch.violation(fmt::format("the key '{}' gave entries {} and {}", mine.what.key, mine.first_id, id));
 }
 
-void queue_checker::ordering(std::uint64_t id, machine::entry_order what) {
-  (what == machine::entry_order::retry ? retried_ : may_be_removed_).insert(id);
-}
-
 std::uint64_t queue_checker::given(std::size_t node, const std::string& queue, const wire::queue_entry& e,
                                    virtual_time until) {
   const auto fail = [&](const std::string& what) {
@@ -35,8 +31,9 @@ std::uint64_t queue_checker::given(std::size_t node, const std::string& queue, c
   if (asked == items_.end() || asked->second.queue != queue || asked->second.what.group != e.item.group ||
       (known != acknowledged_.end() && known->second != e.item.message))
     fail(fmt::format("as '{}', which nobody added so", e.item.message));
-  else if (exclusion_ && !may_start_early_.contains(e.id) &&
-           world_.now() + unnoticed_leap < asked->second.first_asked + world_.shortest(e.item.delay))
+  else if (!retried_.contains(e.id) &&
+           ((e.id > missed_up_to_ && highest_stamp_ < asked->second.what.not_before) ||
+            (exclusion_ && world_.now() + unnoticed_leap < asked->second.first_asked + world_.shortest(e.item.delay))))
     fail("before its time");
   if (!fences_[queue].insert(e.fence).second) fail(fmt::format("by fence {}, which was given before", e.fence));
   const bool may_time_out = asked != items_.end() && asked->second.what.handler_timeout.count() != 0;
@@ -45,7 +42,8 @@ std::uint64_t queue_checker::given(std::size_t node, const std::string& queue, c
     if (removed_.contains(e.id)) fail("after it was removed");
     check_alone(mine);
   }
-  check_order(queue, e);
+  check_order(queue, e,
+              e.item.delay.count() != 0 || (asked != items_.end() && asked->second.what.not_before != wall_time()));
   works_.emplace(++last_work_, mine);
   return last_work_;
 }
@@ -60,15 +58,18 @@ void queue_checker::check_alone(const work& w) {
 }
 
 // Fences tell the order of takings, whenever their nodes hear of them.
-void queue_checker::check_order(const std::string& queue, const wire::queue_entry& e) {
-  if (e.item.group.empty() || e.item.delay.count() != 0 || retried_.contains(e.id)) return;
+void queue_checker::check_order(const std::string& queue, const wire::queue_entry& e, bool is_delayed) {
+  const auto& retries = ranks_[e.id];
+  const auto later = retries.lower_bound(e.fence);
+  if (e.item.group.empty() || unordered_.contains(e.id) || (is_delayed && later == retries.begin())) return;
+  const auto position = later == retries.begin() ? rank(e.id, 0) : std::prev(later)->second;
   auto& all = in_order_[fmt::format("{} {} {}", queue, e.item.group, e.item.priority)];
-  auto& mine = all.try_emplace(e.id, fences{e.fence, e.fence}).first->second;
+  auto& mine = all.try_emplace(position, fences{e.fence, e.fence}).first->second;
   mine = {std::min(mine.first, e.fence), std::max(mine.last, e.fence)};
-  for (const auto& [id, other] : all)
-    if ((id < e.id && other.last > mine.first) || (id > e.id && other.first < mine.last))
-      return world_.watch.violation(
-          fmt::format("{}: entries {} and {} of group '{}' are out of order", queue, id, e.id, e.item.group));
+  for (const auto& [at, other] : all)
+    if ((at < position && other.last > mine.first) || (at > position && other.first < mine.last))
+      return world_.watch.violation(fmt::format("{}: entry {} of group '{}' is out of order with the one at {}.{}",
+                                                queue, e.id, e.item.group, at.first, at.second));
 }
 
 void queue_checker::extended(std::uint64_t number, virtual_time until) {
@@ -87,8 +88,7 @@ std::string queue_checker::ended(std::uint64_t number, bool done) {
 }
 
 bool queue_checker::may_be_gone(std::uint64_t id) const {
-  return done_.contains(id) || may_be_removed_.contains(id) ||
-         items_.at(acknowledged_.at(id)).what.expires.count() != 0;
+  return done_.contains(id) || discarded_.contains(id) || items_.at(acknowledged_.at(id)).what.expires.count() != 0;
 }
 
 std::string queue_checker::undone() const {

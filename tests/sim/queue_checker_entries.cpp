@@ -34,19 +34,61 @@ std::vector<std::uint64_t> queue_checker::covered(const std::string& queue, cons
   return ids;
 }
 
-void queue_checker::changing(const wire::change_entries& request) {
-  for (auto id = request.filter.range.after + 1; id < request.filter.range.before; ++id) {
-    const auto message = acknowledged_.find(id);
-    if (message != acknowledged_.end() && !is_selected(request.queue, request.filter, items_.at(message->second)))
-      continue;
-    (request.action == machine::entry_action::retry ? retried_ : may_be_removed_).insert(id);
-    if (request.action == machine::entry_action::retry) may_start_early_.insert(id);
-    if (request.release_keys) may_lose_key_.insert(id);
-  }
+bool queue_checker::selects(const wire::change_entries& request, std::uint64_t id) const {
+  const auto message = acknowledged_.find(id);
+  return is_within(request.filter.range, id) &&
+         (message == acknowledged_.end() || is_selected(request.queue, request.filter, items_.at(message->second)));
 }
 
-void queue_checker::changed(const wire::change_entries& request, virtual_time began,
-                            const wire::entries_changed& page) {
+void queue_checker::check_requested(const std::string& queue, std::uint64_t id, bool is_retry) const {
+  for (const auto& [number, request] : unanswered_)
+    if (request.queue == queue && (request.action == machine::entry_action::retry) == is_retry && selects(request, id))
+      return;
+  world_.watch.violation(fmt::format("{}: entry {} is changed although no request selects it", queue, id));
+}
+
+void queue_checker::retried(const std::string& queue, std::uint64_t id, bool rejoins, std::uint64_t last_id,
+                            std::uint64_t last_fence) {
+  check_requested(queue, id, true);
+  retried_.insert(id);
+  if (rejoins) ranks_[id][last_fence] = {last_id, ++retries_};
+}
+
+void queue_checker::discarded(const std::string& queue, std::uint64_t id) {
+  check_requested(queue, id, false);
+  discarded_.insert(id);
+}
+
+void queue_checker::missed_commands(std::uint64_t last_id) {
+  missed_up_to_ = last_id;
+  for (const auto& [number, request] : unanswered_)
+    for (auto id = request.filter.range.after + 1; id <= last_id && id < request.filter.range.before; ++id) {
+      if (!selects(request, id)) continue;
+      (request.action == machine::entry_action::retry ? retried_ : discarded_).insert(id);
+      if (request.action == machine::entry_action::retry) unordered_.insert(id);
+    }
+}
+
+std::uint64_t queue_checker::changing(const wire::change_entries& request) {
+  for (auto id = request.filter.range.after + 1; request.release_keys && id < request.filter.range.before; ++id)
+    if (selects(request, id)) may_lose_key_.insert(id);
+  unanswered_.emplace(++last_change_, request);
+  return last_change_;
+}
+
+std::uint64_t queue_checker::ordering(const wire::order_entry& o) {
+  const bool is_retry = o.what == machine::entry_order::retry;
+  return changing(
+      {o.queue, is_retry ? machine::entry_action::retry : machine::entry_action::purge, {wire::entry_range::of(o.id)}});
+}
+
+void queue_checker::ordered(std::uint64_t number, bool has_changed) {
+  const auto request = unanswered_.extract(number).mapped();
+  if (has_changed && request.action == machine::entry_action::purge) removed_.insert(request.filter.range.after + 1);
+}
+
+void queue_checker::changed(std::uint64_t number, virtual_time began, const wire::entries_changed& page) {
+  const auto request = unanswered_.extract(number).mapped();
   if (request.action == machine::entry_action::retry) return;
   for (const auto id : covered(request.queue, request.filter, page.rest, began)) {
     auto& known = known_.at(id);
@@ -98,7 +140,7 @@ const char* queue_checker::contradiction(const wire::entry_status& status, virtu
   const bool is_pending = !is_final(status.state) && !retried_.contains(id);
   if (known.swept < began && is_pending && !status.stopping) return "after a cancellation covered it";
   if (known.awaited < began && is_pending) return "after a wait for it returned";
-  if (status.state == entry_state::cancelled && !may_be_removed_.contains(id)) return "although nobody cancelled it";
+  if (status.state == entry_state::cancelled && !discarded_.contains(id)) return "although nobody cancelled it";
   if (status.state != entry_state::completed) return nullptr;
   if (known.cancelled < began) return "after it was cancelled";
   return known.results.contains(status.result) ? nullptr : "with a result that no handler reported";

@@ -93,8 +93,10 @@ void session_client::send_write(wire::request request, reply_handler then) {
 
 void session_client::open() {
   const auto credential = session_->header.credential;
-  const machine::open_client command{
-      .credential = credential, .instance = {"shop", fmt::to_string(credential.key)}, .ttl = session_->ttl};
+  const machine::open_client command{.credential = credential,
+                                     .instance = {"shop", fmt::to_string(credential.key)},
+                                     .named = true,
+                                     .ttl = session_->ttl};
   attempt(wire::client_open{command}, 0s, [this](const reply& r) {
     const auto* opened = std::get_if<wire::client_opened>(&r.what);
     if (opened == nullptr) return later(4 * client_retry_pause, [this] { open(); });
@@ -102,6 +104,7 @@ void session_client::open() {
     session_->valid_until = session_->began + opened->valid;
     later(std::max<duration>(session_->began + session_->ttl / 3 - world_.now(), 0s), [this] { renew(); });
     register_workers();
+    resend_keyed();
     poll();
   });
 }

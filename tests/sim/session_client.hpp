@@ -50,6 +50,12 @@ class session_client {
     std::map<std::string, std::uint32_t> busy_slots;  ///< By queue.
   };
 
+  struct keyed_write {
+    wire::request request;
+    session_epoch sent_in;
+    log_index seen;  ///< The highest index that the client had seen before the first attempt.
+  };
+
   // session_client.cpp has the session and its requests.
   /// Calls the function once the process runs, provided that the current session is still valid then.
   void later(duration, std::function<void()>);
@@ -76,11 +82,19 @@ class session_client {
   void end_delivery(const std::string& queue, const machine::entry_end&);
   void start(const wire::delivered_run&);
 
+  // session_client_resends.cpp has keyed writes, and the cursors of their journal.
+  void write_keyed(rng&);
+  void send_keyed(keyed_write);
+  void resend_keyed();
+  void take_new_cursor();
+
   world& world_;
   workload& work_;
   rng random_;
   std::optional<session> session_;
-  std::uint64_t generation_ = 0;  // It increases whenever a session lapses.
+  std::uint64_t generation_ = 0;                // It increases whenever a session lapses.
+  std::map<std::uint64_t, keyed_write> keyed_;  // They have no outcome yet, and outlive their session.
+  std::uint64_t last_keyed_ = 0;
   std::size_t node_ = 0;
   virtual_time frozen_until_{};
   bool is_silent_ = false;

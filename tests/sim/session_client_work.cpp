@@ -35,6 +35,10 @@ void session_client::act(const operation& o) {
     const bool try_only = r.chance(0.3);
     const duration longest = r.chance(0.2) ? 5s : r.chance(0.2) ? 5ms : 500ms;
     acquire(lock_names.at(o.name % lock_names.size()), try_only, r.between(0s, longest));
+  } else if (how < 80) {
+    write_keyed(r);
+  } else if (how < 82) {
+    take_new_cursor();
   } else {
     for (auto count = 1 + r.below(3); count > 0; --count) increment();
   }

@@ -36,8 +36,9 @@ workload::workload(world& w)
       messages(w),
       values(w),
       queues(w),
-      clients(w),
+      clients(w, log),
       dispatch(w, log, marks),
+      entries(w, log, queues, marks),
       transfers(w, *this),
       world_(w) {
   w.watch.stepped = [this](std::size_t i) {
@@ -56,6 +57,12 @@ workload::workload(world& w)
     if (const auto* f = std::get_if<failure>(&r)) {
       if (world_.tracing()) world_.trace(i, fmt::format("call {} is refused: {}", id, f->message));
       ++(f->code == errc::indeterminate ? unsure : refused);
+    }
+    // The queue checker must know the commands that these responses reflect, which the same step may have committed.
+    if (std::holds_alternative<wire::entry_given>(r) || std::holds_alternative<wire::entry_page>(r) ||
+        std::holds_alternative<wire::entries_changed>(r) || std::holds_alternative<wire::queue_changed>(r)) {
+      jobs.after_step(i);
+      log.after_step(i);
     }
     const auto it = calls_.find(id);
     if (it == calls_.end()) return;

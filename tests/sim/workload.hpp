@@ -12,6 +12,7 @@
 #include "sim/client_checker.hpp"
 #include "sim/committed_log.hpp"
 #include "sim/dispatch_checker.hpp"
+#include "sim/entry_model.hpp"
 #include "sim/job_checker.hpp"
 #include "sim/kv_checker.hpp"
 #include "sim/pipeline.hpp"
@@ -78,6 +79,7 @@ class workload {
 
   /// Returns the names of all queues that have workers in this world.
   std::vector<std::string> queues_in_use() const;
+  bool is_declared(const std::string& queue) const { return declared_.contains(queue); }
 
   counters marks;
   committed_log log;
@@ -97,6 +99,7 @@ class workload {
   queue_checker queues;
   client_checker clients;
   dispatch_checker dispatch;
+  entry_model entries;
   pipeline transfers;
   bool judges_time = false;
   std::uint64_t operations = 0, acknowledged = 0, refused = 0, unsure = 0;
@@ -184,6 +187,7 @@ class workload {
   void list_elsewhere(std::size_t node, const wire::list_entries&);
   void wait_for_entry(std::size_t node, std::uint64_t id);
   void change_entries(std::size_t node, const wire::change_entries&);
+  void race_with_load(std::size_t node, const std::string& queue, std::uint64_t id, duration ready_in);
 
   void passivate(const operation&);
   void activate(std::size_t node);

@@ -54,6 +54,10 @@ void workload::lift_limits(std::size_t node) {
     const auto& controls = queue.record().controls;
     if (controls != machine::queue_controls{.result_ttl = controls.result_ttl})
       on_node(node, 1ms, [this, node, request = without_limits(name)] { world_.call(node, request); });
+    // The time of the log may have been set back by hours since the entry was added.
+    const auto& scheduled = queue.record().scheduled;
+    if (scheduled.count != 0 && machine::time_of_order(scheduled.from) > log.state().globals().last_stamp + 10s)
+      change_entries(node, {name, machine::entry_action::retry, {{}, bit_of(machine::entry_state::delayed)}});
   }
 }
 
@@ -86,14 +90,23 @@ void workload::wait_for_entry(std::size_t node, std::uint64_t id) {
   });
 }
 
+// Two operators purge the same delayed entry at about the time when the leader loads it.
+void workload::race_with_load(std::size_t node, const std::string& queue, std::uint64_t id, duration ready_in) {
+  rng r(id);
+  if (ready_in <= 0s || r.chance(0.5)) return;
+  const wire::change_entries purge{queue, machine::entry_action::purge, {wire::entry_range::of(id)}};
+  const auto after = std::max<duration>(ready_in - r.between(0ms, 10ms), 1us);
+  for (const auto at : {node, (node + 1) % world_.size()}) on_node(at, after, [=, this] { change_entries(at, purge); });
+}
+
 void workload::change_entries(std::size_t node, const wire::change_entries& request) {
-  queues.changing(request);
+  const auto number = queues.changing(request);
   call(node, request, [=, this, began = world_.now()](auto, const wire::response& response, bool) {
     const auto* page = std::get_if<wire::entries_changed>(&response);
     if (page == nullptr) return;
     constexpr std::array names{"world.entries_retried", "world.entries_cancelled", "world.entries_purged"};
     if (!page->ids.empty()) marks.add(names.at(static_cast<std::size_t>(request.action)), page->ids.size());
-    queues.changed(request, began, *page);
+    queues.changed(number, began, *page);
     list_elsewhere(node, {request.queue, {request.filter.range}});
     auto next = request;
     next.filter.range = page->rest;

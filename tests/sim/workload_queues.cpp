@@ -1,6 +1,7 @@
 // Clients of queues: they add entries of all kinds, work on them, fail, ignore their stops, are killed, and ask for
 // entries to be tried again or removed.
 #include <array>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -48,6 +49,9 @@ void workload::use_queue(const operation& o) {
     const bool has_keys = r.chance(0.3);
     for (auto n = 1 + r.below(r.chance(0.1) ? 12 : 2); n > 0; --n)
       a.items.push_back(draw_item(r, fmt::format("q{}", ++next_message_), has_keys));
+    if (log.state().globals().level >= level_with::absolute_entry_times)
+      for (auto& item : a.items)
+        if (item.delay.count() % 2 == 1) item.not_before = world_.right_walls().first + std::exchange(item.delay, 0ms);
     if (world_.has_controls() && r.chance(0.1)) a.items.back().handler_timeout = 2s;
     if (has_keys && r.chance(0.3)) a.items.push_back(a.items.front());
     add_entries(o.node, a, has_keys ? r.below(3) : 0);
@@ -71,7 +75,10 @@ void workload::add_entries(std::size_t node, const wire::add_entries& a, std::ui
     if (const auto* added = std::get_if<wire::appended>(&w)) {
       ++acknowledged;
       if (added->ids.size() != a.items.size()) return world_.watch.violation("an add has more or fewer ids than items");
-      for (std::size_t i = 0; i < a.items.size(); ++i) queues.added(a.items[i].message, added->ids[i]);
+      for (std::size_t i = 0; i < a.items.size(); ++i) {
+        queues.added(a.items[i].message, added->ids[i]);
+        if (world_.has_controls()) race_with_load(node, a.queue, added->ids[i], a.items[i].delay);
+      }
     }
     const auto next = (node + 1) % world_.size();
     if (repeats > 0) on_node(next, repeats * 300ms, [this, next, a, repeats] { add_entries(next, a, repeats - 1); });
@@ -79,10 +86,8 @@ void workload::add_entries(std::size_t node, const wire::add_entries& a, std::ui
 }
 
 void workload::order_entry(std::size_t node, const wire::order_entry& o) {
-  queues.ordering(o.id, o.what);
-  call(node, o, [this, o](auto, const wire::response& w, bool) {
-    const auto* changed = std::get_if<wire::queue_changed>(&w);
-    if (changed != nullptr && changed->is && o.what == machine::entry_order::remove) queues.removed(o.id);
+  call(node, o, [this, number = queues.ordering(o)](auto, const wire::response& w, bool) {
+    if (const auto* changed = std::get_if<wire::queue_changed>(&w)) queues.ordered(number, changed->is);
   });
 }
 
@@ -191,7 +196,7 @@ std::string workload::left_in_queues(const machine::machine& state) {
   for (const auto& [name, q] : state.queues().all())
     if (const auto& r = q.record(); r.entries != 0 || r.bytes != 0)
       return fmt::format("the queue {} has {} entries: {} due, {} later, {} aside", name, r.entries, q.lanes().due(),
-                         r.later.count, r.aside.count);
+                         r.later.count + r.scheduled.count, r.aside.count);
   for (const auto& [name, q] : state.queues().all()) {
     const auto& r = q.record();
     if (!r.detached.empty() || !q.deliveries().by_session().empty() || !q.deliveries().deadlines().empty())
@@ -203,7 +208,7 @@ std::string workload::left_in_queues(const machine::machine& state) {
   if (state.queues().next_forget()) return "keys of entries are remembered still";
   for (std::size_t i = 0; i < world_.size(); ++i)
     for (const auto& queue : queues_in_use())
-      for (const char letter : {'L', 'P', 'T', 'd', 'p', 't'}) {
+      for (const char letter : {'L', 'P', 'T', 'd', 'p', 'r', 't'}) {
         auto [from, to] = machine::queue_keys(letter, queue);
         if (!world_.disk(i).range(engine::read{.id = {}, .from = std::move(from), .to = std::move(to)}).items.empty())
           return fmt::format("{} has rows '{}' of the empty queue {}", world_.name(i), letter, queue);

@@ -202,7 +202,7 @@ void world::trace(std::size_t i, const std::string& text) {
 }
 
 machine::limits world::limits() const {
-  machine::limits max;
+  machine::limits max{.bug = bug_};
   if (!has_queues()) return max;
   max.line_cards = max.groups = max.behind_cards = set_.queue_cards;
   max.group_cards = 2;
