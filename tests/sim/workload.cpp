@@ -38,7 +38,7 @@ workload::workload(world& w)
       queues(w),
       clients(w, log),
       dispatch(w, log, marks),
-      entries(w, log, queues, marks),
+      entry_lives(w, log, queues, marks),
       transfers(w, *this),
       world_(w) {
   w.watch.stepped = [this](std::size_t i) {

@@ -99,7 +99,7 @@ class workload {
   queue_checker queues;
   client_checker clients;
   dispatch_checker dispatch;
-  entry_model entries;
+  entry_model entry_lives;
   pipeline transfers;
   bool judges_time = false;
   std::uint64_t operations = 0, acknowledged = 0, refused = 0, unsure = 0;
