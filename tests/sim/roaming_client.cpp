@@ -152,8 +152,9 @@ void roaming_client::narrow_token() {
       fmt::format("t{}", last_token_), fmt::format("{:064x}", last_token_), machine::role::write, {"shop", "bank"}};
   auto narrow = wide;
   narrow.names.pop_back();
+  // Another client may have the same seed, and the same key would open the same session.
   const machine::open_client open{
-      .credential = {random_.next(), machine::credential_of(wide)}, .instance = {"shop", wide.id}, .ttl = 6s};
+      .credential = {~random_.next(), machine::credential_of(wide)}, .instance = {"shop", wide.id}, .ttl = 6s};
   ask<wire::done>(wire::add_token{wide}, [=, this](const auto&) {
     ask<wire::client_opened>(wire::client_open{open}, [=, this](const auto& opened) {
       wire::request renewal = wire::client_renew{};
