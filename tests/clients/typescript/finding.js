@@ -72,6 +72,8 @@ async function removeToken(use, sessions, causes) {
   await order("run", "s", "token", "remove", "short");
   assert.match((await aborted(held.lost)).cause.code, causes);
   await assert.rejects(held[Symbol.asyncDispose](), { code: "lock_lost" });
+  // The feed is interrupted, and only its new request shows that the token was not just narrowed.
+  assert.deepEqual((await feed.next()).value, { type: "gap" });
   await assert.rejects(feed.next(), { code: "no_token" });
   await assert.rejects(worker.done, { code: "no_token" });
 }

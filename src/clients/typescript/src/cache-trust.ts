@@ -3,7 +3,7 @@
 import { Cache } from "./caches.js";
 import { leaseTime } from "./clock.js";
 import type { Door } from "./door.js";
-import { CoterieError, hasCode, ignore, messageOf, unless } from "./errors.js";
+import { CoterieError, ignore, messageOf, unless } from "./errors.js";
 import type { Subject } from "./fallbacks.js";
 import { isFinal, type Transport } from "./transport.js";
 import { pause, Scope, type Signal } from "./waiting.js";
@@ -79,10 +79,8 @@ export class CacheTrust {
         else fallbacks.begin(this.#withoutLeases, () => this.#poll());
       } catch (error) {
         this.#scope.throwIfAborted();
-        // Narrowing a token also ends its open poll, so only a new poll's refusal is final.
-        const isInterrupted = this.#door && hasCode(error, "no_token");
         this.#door = undefined;
-        if (isFinal(error) && !isInterrupted) throw error;
+        if (isFinal(error)) throw error;
         await pause(RETRY_MS, this.#scope.signal);
         this.#onReady();
       }

@@ -14,7 +14,7 @@ from .fallbacks import NO_LEASES
 from .feed import Ending
 from .http import Connection, Request
 from .nodes import Node
-from .retries import Tries, interruption_of
+from .retries import Tries
 from .shapes import Json, encoded, ms, parse
 from .validity import lease_clock
 from .watches import CacheSubscription
@@ -97,7 +97,7 @@ class CacheFeed(CacheSubscription[None], Generic[V]):
                 self.client.fallbacks.begin(NO_LEASES)
                 break
             except Error as error:
-                return Ending(was_granted, interruption_of(error) if was_granted else error)
+                return Ending(was_granted, error)
             if response["lease"] is None:
                 return Ending(was_granted, Unavailable(f"{node} cannot grant a cache lease now"))
             was_granted = True

@@ -29,7 +29,7 @@ def passes(error: Error) -> bool:
 
 
 def interruption_of(error: Error) -> Error:
-    """Converts the error that ended an admitted stream or poll.
+    """Converts the error that ended an admitted stream.
 
     The token may only have been narrowed, which the response to a new request shows.
     """

@@ -22,8 +22,6 @@ public final class CacheLeases extends Retrier {
   private long sentAt;
   private int refusals;
   private boolean established;
-  /** Whether a node has answered the previous poll, and has therefore accepted the token. */
-  private boolean wasAnswered;
 
   /** The cache's side of the protocol. It is called on the loop. */
   public interface Listener {
@@ -79,7 +77,6 @@ public final class CacheLeases extends Retrier {
   void onResponse(Response response) {
     var body = response.json();
     established = true;
-    wasAnswered = true;
     if (body.has("lease")) {
       apply(body);
       attempts().reset();
@@ -94,9 +91,7 @@ public final class CacheLeases extends Retrier {
   }
 
   @Override
-  void onError(Failure reported) {
-    var failure = wasAnswered ? reported.asInterruption() : reported;
-    wasAnswered = false;
+  void onError(Failure failure) {
     var kind = failure.kind();
     boolean isRefused = kind == Failure.Kind.ELSEWHERE || kind == Failure.Kind.FULL;
     if (failure.is("not_found")) {

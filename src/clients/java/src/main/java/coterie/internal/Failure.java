@@ -111,8 +111,8 @@ public record Failure(CoterieException error, Kind kind, long pause, boolean com
   }
 
   /**
-   * Converts the failure that ended an admitted stream or poll. The token may only have been
-   * narrowed, which the response to a new request shows.
+   * Converts the failure that ended an admitted stream. The token may only have been narrowed,
+   * which the response to a new request shows.
    */
   Failure asInterruption() {
     return is("no_token") ? new Failure(error, Kind.SAFE, 0) : this;
