@@ -100,3 +100,4 @@ nav:
           - internals/decisions/0031-codecs-are-generated.md
           - internals/decisions/0032-client-sessions-are-not-attached.md
           - internals/decisions/0033-deliveries-outlive-their-entries.md
+          - internals/decisions/0034-resends-need-a-proof.md

@@ -418,6 +418,13 @@ int open64(const char* path, int flags, ...) {
   return open_file(real, path, flags, mode);
 }
 
+int mkostemps64(char* pattern, int suffix, int flags) {
+  REAL(mkostemps64);
+  const int fd = real(pattern, suffix, flags);
+  if (fd >= 0) self().opened(fd, pattern, flags | O_RDWR | O_CREAT, false);
+  return fd;
+}
+
 FILE* fopen(const char* path, const char* mode) {
   REAL(fopen);
   return open_stream(real, path, mode);
@@ -442,6 +449,12 @@ int fclose(FILE* f) {
 int rename(const char* from, const char* to) noexcept {
   REAL(rename);
   const int r = real(from, to);
+  if (r == 0) self().renamed(from, to);
+  return r;
+}
+int renameat2(int from_directory, const char* from, int to_directory, const char* to, unsigned flags) noexcept {
+  REAL(renameat2);
+  const int r = real(from_directory, from, to_directory, to, flags);
   if (r == 0) self().renamed(from, to);
   return r;
 }
