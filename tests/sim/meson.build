@@ -88,7 +88,7 @@ endforeach
 test('sim_controls', sim, args: ['--queues', '--first', '1001', '--seeds', '7', '--repeat-every', '7', '--marks', files('control_marks.txt')],
   suite: 'sim', timeout: 300)
 test('sim_client_controls', sim, args: ['--clients', '--first', '1001', '--seeds', '7', '--repeat-every', '7'], suite: 'sim', timeout: 300)
-foreach bug, seed : {'hasty_cancel': '1015', 'unfenced_transaction': '1002'}
+foreach bug, seed : {'endless_cancel': '1005', 'hasty_cancel': '1015', 'unfenced_transaction': '1002'}
   test('sim_finds_' + bug, sim, args: ['--queues', '--bug', bug, '--once', '--first', seed, '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
 # Every point of a durability boundary in every role.
@@ -98,7 +98,6 @@ foreach bug : ['early_ack', 'lost_fsync']
 endforeach
 # Schedules that failed once, cut down to the faults that were needed.
 foreach kept : [
-  'cancelled_handlers',
   'changes_cross_changes',
   'copy_of_the_only_member',
   'entries_outlast_a_leap',
@@ -120,7 +119,6 @@ endforeach
 foreach bug, kept : {
   'blind_resend': 'resends_after_lapses',
   'cursor_from_zero': 'new_cursors',
-  'endless_cancel': 'cancelled_handlers',
   'moving_past': 'entries_outlast_a_leap',
   'paused_schedule': 'entries_outlast_a_leap',
   'skipped_delay': 'lost_holds_with_delays',
