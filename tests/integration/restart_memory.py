@@ -29,6 +29,10 @@ def add(nodes, batch):
     return door(nodes.folder / "a" / "api.sock")("POST", "queues/mail", {"entries": entries}, batch=True, timeout_ms=60000).body["ids"]
 
 
+def manifest_size(nodes):
+    return sum(file.stat().st_size for file in (nodes.folder / "a" / "db").glob("MANIFEST-*"))
+
+
 def main():
     with tempfile.TemporaryDirectory(prefix="coterie-restart-") as folder:
         nodes = cluster(folder, "a")
@@ -38,6 +42,11 @@ def main():
                 print("a sanitizer changes the memory that a node needs")
                 sys.exit(77)
             ids = [add(nodes, batch) for batch in range(BATCHES)]
+            # A restart also replays the log since RocksDB's last flush. That memory is bounded by the write buffers, but
+            # varies by 40 MiB between two flushes, and does not depend on the number of keys.
+            unflushed = manifest_size(nodes)
+            while manifest_size(nodes) == unflushed:
+                ids.append(add(nodes, len(ids)))
             running = peak_mib(nodes)
             nodes.stop("a", 120)
             start(nodes)
