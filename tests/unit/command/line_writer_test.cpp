@@ -27,6 +27,10 @@ struct small_pipe {
   ~small_pipe() {
     for (const int fd : ends) ::close(fd);
   }
+  void fill() {
+    const std::string all(static_cast<std::size_t>(::fcntl(ends[1], F_GETPIPE_SZ)), '-');
+    REQUIRE(::write(ends[1], all.data(), all.size()) == std::ssize(all));
+  }
   void read_until(std::string_view what) {
     std::array<char, 4'096> part{};
     while (text.find(what) == std::string::npos) {
@@ -68,6 +72,7 @@ TEST_CASE("who writes lines waits for no reader; those that there was no room fo
 
 TEST_CASE("minor lines leave room for others") {
   small_pipe p;
+  p.fill();  // Otherwise, the writer could make room for the last minor lines.
   line_writer w(p.ends[1], options());
   for (int i = 0; i < 3'000; ++i) w.add("123456789\n", line_writer::kind::minor);
   w.wait_for_room();  // in vain
