@@ -62,7 +62,7 @@ int usage() {
              "  --shrink           when it fails: the faults that are needed for it, as a schedule\n"
              "  --trace            what happens, on standard error\n"
              "  --once             not twice;  --repeat-every N: one in N\n"
-             "  --progress         a line for each seed: what it covered\n"
+             "  --progress         a line for each seed: what it covered, and the hash of its actions\n"
              "  --list-marks       every counted branch that was taken, and how often\n"
              "  --marks FILE       every counted branch named there has to be taken\n"
              "  --bug NAME         plant it; 0 when it is found, and its schedule cut down to at most 20 faults:");
@@ -187,9 +187,9 @@ struct session {
     // A seed without a crash and a new leader shows nothing.
     if (r.crashes == 0 || r.leaders < 2) ++uncounted;
     if (args.progress)
-      fmt::print("seed {} {} {:.3f} {} {} {} {}\n", s.seed, r.violations.empty() ? "ok" : "VIOLATION",
+      fmt::print("seed {} {} {:.3f} {} {} {} {} {:016x}\n", s.seed, r.violations.empty() ? "ok" : "VIOLATION",
                  std::chrono::duration<double>(r.virtual_time).count(), r.operations, r.leaders, r.crashes,
-                 r.partitions);
+                 r.partitions, r.hash);
     if (args.progress) std::fflush(stdout);
     if (r.violations.empty()) return true;
     ++failed;

@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "base/assert.hpp"
-#include "base/hash.hpp"
 #include "base/overloaded.hpp"
+#include "sim/action_hash.hpp"
 #include "sim/zone_versions.hpp"
 #include "support/toy_notary.hpp"
 
@@ -519,27 +519,17 @@ void world::perform(std::size_t i, std::vector<engine::action>& actions) {
   const auto life = n.life;
   n.performing = true;
   for (auto& a : actions) {
-    mix(a.index() * 31 + i);
+    mix(hash_of(a) + i);
     if (n.life != life) break;
     std::visit(overloaded{
-                   [&](engine::send_datagram& x) {
-                     mix(hash64(x.data));
-                     send_datagram(i, x);
-                   },
-                   [&](engine::dial& x) {
-                     mix(x.id.value);
-                     dial(i, x);
-                   },
-                   [&](engine::send_frame& x) {
-                     mix(hash64(x.frame));
-                     send_frame(i, x);
-                   },
+                   [&](engine::send_datagram& x) { send_datagram(i, x); },
+                   [&](engine::dial& x) { dial(i, x); },
+                   [&](engine::send_frame& x) { send_frame(i, x); },
                    [&](engine::hang_up& x) { hang_up(i, x.id); },
                    [&](engine::answer& x) {
-                     mix(x.id.value * 64 + x.what.index());
                      if (watch.answered) watch.answered(i, x.id, x.what, x.last);
                    },
-                   [&](engine::lease& x) { mix(x.epoch.value); },
+                   [](engine::lease&) {},
                    [](engine::phase_changed&) {},
                    [&](engine::change_key_file& x) {
                      deliver(i, engine::key_file_changed{x.id, wire::key_outcome::refused, "it has no key file"});
