@@ -3,15 +3,16 @@
 #   sources         its .cpp files; with none, the layer is headers only
 #   uses            what its headers need, passed on to whoever uses the layer
 #   uses_privately  what only its .cpp files need
-layers = ['base', 'calendar', 'zones', 'raft', 'swim', 'machine', 'wire', 'engine', 'local', 'threads', 'store', 'secure', 'net', 'render', 'gateway', 'settings', 'runtime', 'api']
+layers = ['base', 'calendar', 'zones', 'raft', 'swim', 'machine', 'wire', 'kernel', 'services', 'node', 'local', 'threads', 'store',
+  'secure', 'net', 'render', 'gateway', 'settings', 'runtime', 'api']
+service_names = ['clients', 'jobs', 'journals', 'kv', 'locks', 'messages', 'queues', 'snapshots', 'tokens', 'transactions']
 
-# Several files of a folder compiled as one: a first build takes half the time, a later one more. With the tests it is
-# the whole folder, which is quicker still and needs more memory than a small machine has.
-files_at_once = build_tests ? '128' : '26'
-merged = get_option('merged') ? ['unity=on', 'unity_size=' + files_at_once] : []
+# Compiles up to this many files of a layer as one: a first build is much faster, and a later one slower.
+merged = get_option('merged') ? ['unity=on', 'unity_size=56'] : []
 
 src_include = include_directories('.', '../include')
 layer_libraries = []
+subdir('node/schemas')
 
 foreach layer : layers
   sources = []
@@ -49,7 +50,7 @@ if have_libcoterie
   # definition. With isolation, libcoterie calls renamed copies of its C++ libraries and looks up OpenSSL's functions in the
   # system's library alone (docs/internals/decisions/0021-libraries-with-names-of-their-own.md).
   copied = {'rocksdb': rocksdb_dep, 'capnp': capnp_dep, 'kj': kj_dep, 'prometheus-cpp-core': prometheus_cpp_core_dep}
-  who_call_them = ['coterie_store', 'coterie_wire', 'coterie_schemas', 'coterie_render']
+  who_call_them = ['coterie_store', 'coterie_wire', 'coterie_services', 'coterie_node', 'coterie_schemas', 'coterie_render']
   words = ['rocksdb=coterdb', 'capnp=capnc', '2kj=2kc', 'libkj=libkc', 'prometheus=prometheuc']
   originals = []
   foreach name, found : copied

@@ -29,16 +29,16 @@ line_writer_dep = declare_dependency(
 
 # Engines in one thread, for tests and measurements of single rules.
 nodes_dep = declare_dependency(
-  link_with: static_library('test_nodes', 'unit/engine/nodes.cpp', include_directories: tests_include, dependencies: engine_dep,
+  link_with: static_library('test_nodes', 'unit/engine/nodes.cpp', include_directories: tests_include, dependencies: node_dep,
     override_options: quickly_compiled),
-  dependencies: engine_dep,
+  dependencies: node_dep,
 )
 
 # A random valid value of everything that has an encoding.
 samples_dep = declare_dependency(
-  link_with: static_library('test_samples', 'unit/wire/samples.cpp', include_directories: tests_include, dependencies: wire_dep,
+  link_with: static_library('test_samples', 'unit/wire/samples.cpp', include_directories: tests_include, dependencies: node_dep,
     cpp_args: long_functions, override_options: hardly_run),
-  dependencies: wire_dep,
+  dependencies: node_dep,
 )
 
 # The suite `long` runs only when it is named.

@@ -9,10 +9,12 @@
 
 #include "api/edge.hpp"
 #include "coterie/backup.hpp"
-#include "engine/log/new_cluster.hpp"
-#include "engine/log/recovery.hpp"
+#include "kernel/log/recovery.hpp"
+#include "node/new_cluster.hpp"
 #include "runtime/clocks.hpp"
 #include "runtime/start.hpp"
+#include "services/snapshots/protocol.hpp"
+#include "services/tokens/tokens.hpp"
 #include "store/store.hpp"
 #include "threads/threads.hpp"
 #include "wire/codec.hpp"
@@ -33,7 +35,7 @@ struct origin {
 /// The saved state cannot know which of its tokens were revoked later, so the operator has to check them.
 std::string with_token_warning(const std::string& warning, const machine::machine& state) {
   std::vector<std::string> names;
-  for (const auto& [name, token] : state.tokens()) names.push_back(name);
+  for (const auto& [name, token] : tokens_in(state).all()) names.push_back(name);
   if (names.empty()) return warning;
   return fmt::format(
       "{}{}these API tokens were restored, even if they were revoked after this state was saved: {}. "
@@ -70,7 +72,7 @@ class building {
       if (!r)
         return fail(errc::bad_argument,
                     "a record in the saved state cannot be decoded: it is damaged or was written by a newer version");
-      if (engine::concerns_first_node(*r) || std::holds_alternative<machine::token_record>(*r))
+      if (engine::concerns_first_node(*r) || holds_alternative<machine::token_record>(*r))
         memory_.push_back(std::move(*r));
     }
     return store_->install_chunk(part);
@@ -135,7 +137,7 @@ result<wire::snapshot_page> read_page(std::ifstream& in, const std::string& name
   if (h->kind != wire::frame_kind::response || !wire::verify(*h, head, body)) return bad("checksum mismatch");
   auto r = wire::decode_response(body);
   if (!r) return bad(r.error().message);
-  auto* page = std::get_if<wire::snapshot_page>(&r->what);
+  auto* page = get_if<wire::snapshot_page>(&r->what);
   if (page == nullptr) return bad("unexpected content");
   return std::move(*page);
 }

@@ -11,6 +11,7 @@
 #include "coterie/caches.hpp"
 #include "local/cache_contents.hpp"
 #include "local/copy_order.hpp"
+#include "services/messages/protocol.hpp"
 #include "wire/request.hpp"
 
 namespace coterie::detail {

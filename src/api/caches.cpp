@@ -566,9 +566,8 @@ struct cache_manager::impl {
                                                           .settings = detail::digest_of(s),
                                                           .unbounded = unbounded},
                                      [c](const wire::response& r, bool) {
-                                       if (const auto* i = std::get_if<wire::invalidation_out>(&r))
-                                         c->on_invalidation(*i);
-                                       if (const auto* v = std::get_if<wire::cache_verified>(&r)) c->on_verified(v->is);
+                                       if (const auto* i = get_if<wire::invalidation_out>(&r)) c->on_invalidation(*i);
+                                       if (const auto* v = get_if<wire::cache_verified>(&r)) c->on_verified(v->is);
                                      });
       if (!stream) return tl::unexpected(stream.error());
       c->call = stream->id;

@@ -122,7 +122,7 @@ class leader_watch : public std::enable_shared_from_this<leader_watch> {
     calls_.submit(wire::list_locks{name_, wire::staleness{}},
                   [self = shared_from_this()](const wire::response& r, bool) {
                     self->is_looking_ = false;
-                    if (const auto* list = std::get_if<wire::lock_list>(&r)) self->tell(*list);
+                    if (const auto* list = get_if<wire::lock_list>(&r)) self->tell(*list);
                     if (self->is_outdated_) self->look();
                   });
   }
@@ -170,7 +170,7 @@ subscription election::watch(std::function<void(const std::optional<lock_info>&)
   const auto id = node->calls.submit(
       wire::follow_events{.lock = name_},
       [w = std::make_shared<leader_watch>(node->calls, name_, strand, std::move(f))](const wire::response& r, bool) {
-        if (std::holds_alternative<wire::event_out>(r)) w->look();
+        if (holds_alternative<wire::event_out>(r)) w->look();
       });
   if (!id) runtime::raise({errc::limit, "the node is overloaded: start the watch again later"});
   return detail::made<subscription>(

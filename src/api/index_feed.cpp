@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "api/core/node_core.hpp"
+#include "services/journals/protocol.hpp"
 #include "threads/threads.hpp"
 
 namespace coterie {
@@ -231,7 +232,7 @@ std::optional<wire::entries> index_feed::impl::read(std::uint64_t after, bool wa
   };
   const auto answer = std::make_shared<reply>();
   const auto on_answer = [self = shared_from_this(), answer](const wire::response& r, bool) {
-    const auto* f = std::get_if<failure>(&r);
+    const auto* f = get_if<failure>(&r);
     if (f != nullptr && f->code == errc::unavailable)
       self->node->life.at_next_state([self] {
         {
@@ -259,11 +260,11 @@ std::optional<wire::entries> index_feed::impl::read(std::uint64_t after, bool wa
     node->calls.cancel(call);
     return std::nullopt;
   }
-  if (auto* f = std::get_if<failure>(&*answer->what)) {
+  if (auto* f = get_if<failure>(&*answer->what)) {
     if (f->code == errc::closed) throw node_has_ended{f->message};
     runtime::raise(*f);
   }
-  return std::get<wire::entries>(std::move(*answer->what));
+  return get<wire::entries>(std::move(*answer->what));
 }
 
 void index_feed::impl::pause_after(const std::string& why) {
@@ -290,7 +291,7 @@ void index_feed::impl::pause_after(const std::string& why) {
 void index_feed::impl::count_missing(std::uint64_t after) {
   node->calls.submit(
       wire::read_journal{name, after, 1}, [self = shared_from_this(), after](const wire::response& r, bool) {
-        const auto* found = std::get_if<wire::entries>(&r);
+        const auto* found = get_if<wire::entries>(&r);
         if (found == nullptr) return;
         const std::scoped_lock lock(self->mutex);
         const bool stands = self->shown.state == index_state::retrying || self->shown.state == index_state::rebuilding;

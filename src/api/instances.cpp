@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "api/core/under_way.hpp"
+#include "services/clients/protocol.hpp"
 
 namespace coterie {
 
@@ -114,7 +115,7 @@ subscription instance_registry::watch(std::string_view application, std::functio
   const auto strand = core_->host->make_strand(std::move(e));
   const auto watcher = std::make_shared<instance_watch>(core_, application, strand, std::move(f));
   const auto on_change = [watcher](const wire::response& r, bool) {
-    if (std::holds_alternative<wire::done>(r)) watcher->refresh();
+    if (holds_alternative<wire::done>(r)) watcher->refresh();
   };
   const auto id = runtime::or_throw(core_->calls.open(wire::watch_clients{std::string(application)}, on_change)).id;
   watcher->refresh_after(ms(0));

@@ -7,6 +7,7 @@
 
 #include "coterie/jobs.hpp"
 #include "machine/types.hpp"
+#include "services/jobs/protocol.hpp"
 #include "wire/request.hpp"
 
 namespace coterie::detail {

@@ -92,9 +92,9 @@ class runner_entry final : public subscription_state, public std::enable_shared_
   };
 
   void on(const wire::response& r) {
-    if (const auto* run = std::get_if<wire::run_job>(&r)) return begin(*run);
-    if (const auto* stop = std::get_if<wire::stop_job>(&r)) return end(stop->fence);
-    if (!std::holds_alternative<failure>(r)) return;
+    if (const auto* run = get_if<wire::run_job>(&r)) return begin(*run);
+    if (const auto* stop = get_if<wire::stop_job>(&r)) return end(stop->fence);
+    if (!holds_alternative<failure>(r)) return;
     std::vector<std::uint64_t> all;
     {
       const std::scoped_lock lock(mutex_);

@@ -6,6 +6,7 @@
 
 #include "api/core/under_way.hpp"
 #include "machine/check.hpp"
+#include "services/journals/protocol.hpp"
 
 namespace coterie {
 
@@ -103,7 +104,7 @@ result<std::size_t> process(node_core& n, const place& at, std::size_t max, cons
   if (!size) return tl::unexpected(size.error());
   auto begun = n.calls.open(wire::begin_process{name, *size, at.consumer}, [](const wire::response&, bool) {});
   if (!begun) return tl::unexpected(begun.error());
-  auto* found = std::get_if<wire::entries>(&begun->first);
+  auto* found = get_if<wire::entries>(&begun->first);
   if (found == nullptr || found->list.empty()) return 0;
   const auto token = found->token;
   const auto batch = from_machine(name, std::move(found->list));
@@ -223,8 +224,8 @@ class watch final : public asking_again, public std::enable_shared_from_this<wat
 
  private:
   void on(const wire::response& r) {
-    if (std::holds_alternative<wire::journal_ready>(r)) return calls_->post_once(f_);
-    if (const auto* f = std::get_if<failure>(&r); f != nullptr && f->code == errc::unavailable)
+    if (holds_alternative<wire::journal_ready>(r)) return calls_->post_once(f_);
+    if (const auto* f = get_if<failure>(&r); f != nullptr && f->code == errc::unavailable)
       node_->life.at_next_state(
           [self = shared_from_this()] { std::ignore = self->begin(); });  // the loop is not refused
   }
@@ -248,7 +249,7 @@ class following final : public asking_again, public std::enable_shared_from_this
   /// May be called by read() itself, when the node takes no call.
   void on(const wire::response& r) {
     const auto self = shared_from_this();
-    if (const auto* e = std::get_if<wire::entries>(&r)) {
+    if (const auto* e = get_if<wire::entries>(&r)) {
       const auto page = std::make_shared<const journal_page>(page_of(next_.journal, *e));
       std::size_t size = 0;
       for (const auto& x : page->entries) size += x.type.size() + x.message.size();
@@ -259,7 +260,7 @@ class following final : public asking_again, public std::enable_shared_from_this
       });
       return;
     }
-    const auto* f = std::get_if<failure>(&r);
+    const auto* f = get_if<failure>(&r);
     if (f == nullptr || f->code == errc::closed) return;
     if (f->code == errc::unavailable) return node_->life.at_next_state([self] { self->read(); });
     calls_->post([self] { self->read(); });  // it had too much to do
@@ -302,7 +303,7 @@ class taking_batch final : public detail::under_way {
     std::exchange(finish_, nullptr)(detail::failed_call<journal_batch>(std::move(f)));
   }
   journal_batch batch_of(wire::response& a) {
-    auto* found = std::get_if<wire::entries>(&a);
+    auto* found = get_if<wire::entries>(&a);
     if (found == nullptr || found->list.empty())
       return detail::made<journal_batch>(node_, nullptr, std::vector<journal_entry>());
     auto turn = std::make_shared<detail::journal_turn>(

@@ -8,6 +8,8 @@
 
 #include "api/core/under_way.hpp"
 #include "api/queue_types.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/transactions/protocol.hpp"
 
 namespace coterie {
 
@@ -145,8 +147,8 @@ class kv_watch final : public detail::subscription_state, public std::enable_sha
   static constexpr std::size_t most_waiting = 9'999, most_bytes = 63u << 20;  // below what the strand takes
 
   void on(const wire::response& r) {
-    if (const auto* c = std::get_if<wire::kv_out>(&r)) return on(*c);
-    const auto* f = std::get_if<failure>(&r);
+    if (const auto* c = get_if<wire::kv_out>(&r)) return on(*c);
+    const auto* f = get_if<failure>(&r);
     if (f != nullptr && f->code != errc::closed) miss();
   }
   void on(const wire::kv_out& c) {

@@ -7,6 +7,7 @@
 #include "base/assert.hpp"
 #include "machine/check.hpp"
 #include "runtime/clocks.hpp"
+#include "services/locks/types.hpp"
 #include "threads/call_limit.hpp"
 #include "threads/host_process.hpp"
 
@@ -121,11 +122,11 @@ engine::call_id lock_core::ask(std::string name, const lock_options& o, std::opt
 }
 
 void lock_core::on_answer(waiting& w, const wire::response& r) {
-  if (std::holds_alternative<wire::lock_wanted>(r)) {
+  if (holds_alternative<wire::lock_wanted>(r)) {
     give_back_idle(w);
     return;
   }
-  if (std::holds_alternative<wire::lock_asked>(r)) {
+  if (holds_alternative<wire::lock_asked>(r)) {
     if (const auto u = grants_.look(w.name, w.number))
       node_->calls.submit(wire::tell_lock{{w.name, u->fence, u->used, u->since, u->label, 0}});
     return;
@@ -135,13 +136,13 @@ void lock_core::on_answer(waiting& w, const wire::response& r) {
   {
     const std::scoped_lock lock(w.mutex);
     if (w.granted) {
-      if (std::holds_alternative<failure>(r)) on_end(w);
+      if (holds_alternative<failure>(r)) on_end(w);
       return;
     }
-    if (const auto* l = std::get_if<wire::lock_granted>(&r)) {
+    if (const auto* l = get_if<wire::lock_granted>(&r)) {
       w.granted = true;
       (w.abandoned ? unwanted : w.grant) = accept(w, *l);
-    } else if (const auto* f = std::get_if<failure>(&r)) {
+    } else if (const auto* f = get_if<failure>(&r)) {
       w.failed = *f;
     }
     if (w.done()) then = std::move(w.then);

@@ -12,6 +12,7 @@
 #include "api/core/under_way.hpp"
 #include "local/kept_locks.hpp"
 #include "local/lock_holds.hpp"
+#include "services/locks/protocol.hpp"
 
 namespace coterie::detail {
 

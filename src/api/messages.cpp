@@ -1,6 +1,7 @@
 // Messages behind the public API: limits checked here, the rest is the engine's (bus). Keeps nothing.
 #include "api/core/node_core.hpp"
-#include "engine/services/messages/message_rules.hpp"
+#include "services/messages/message_rules.hpp"
+#include "services/messages/protocol.hpp"
 
 namespace coterie {
 
@@ -38,7 +39,7 @@ subscription messenger::listen(std::string_view channel, std::function<void(cons
   // From when the node has said that it listens.
   const auto stream = core_->calls.open_anywhere(
       wire::listen{std::string(channel)}, [calls, f = std::move(f)](const wire::response& r, bool) {
-        if (const auto* m = std::get_if<wire::message_out>(&r))
+        if (const auto* m = get_if<wire::message_out>(&r))
           calls->post([f, m = message{m->channel, m->body, m->sender, m->boot, m->seq}] { f(m); }, m->body.size());
       });
   if (!stream && stream.error().code == errc::limit) runtime::raise(stream.error());

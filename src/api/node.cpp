@@ -7,6 +7,7 @@
 #include "api/queue_types.hpp"
 #include "base/assert.hpp"
 #include "machine/check.hpp"
+#include "services/journals/protocol.hpp"
 
 namespace coterie {
 

@@ -7,6 +7,7 @@
 
 #include "api/core/under_way.hpp"
 #include "base/assert.hpp"
+#include "services/messages/protocol.hpp"
 #include "threads/call_limit.hpp"
 
 namespace coterie {
@@ -33,9 +34,9 @@ engine::call_id gather(detail::node_core& n, wire::ask_nodes q, std::optional<ms
   return n.calls.submit(
       std::move(q),
       [done = std::move(done), all = answers()](const wire::response& r, bool last) mutable {
-        if (const auto* a = std::get_if<wire::node_answer>(&r)) all.push_back(*a);
+        if (const auto* a = get_if<wire::node_answer>(&r)) all.push_back(*a);
         if (!last) return;
-        if (const auto* f = std::get_if<failure>(&r)) return done(tl::unexpected(*f));
+        if (const auto* f = get_if<failure>(&r)) return done(tl::unexpected(*f));
         std::ranges::sort(all, {}, &wire::node_answer::node);
         done(std::move(all));
       },
@@ -144,7 +145,7 @@ subscription messenger::answer(std::string_view channel, std::function<std::stri
                                  [calls, weak = std::weak_ptr(core_),
                                   f = std::make_shared<const std::function<std::string(const message&)>>(std::move(f))](
                                      const wire::response& r, bool) {
-                                   const auto* q = std::get_if<wire::question_out>(&r);
+                                   const auto* q = get_if<wire::question_out>(&r);
                                    if (q == nullptr) return;
                                    const auto until = std::chrono::steady_clock::now() + q->patience;
                                    calls->post(

@@ -78,7 +78,7 @@ errand<std::optional<entry_status>> find_entry(const std::string& name, std::uin
 errand<entry_status> await_entry(const std::string& name, std::uint64_t id, ms timeout) {
   const auto deadline = std::chrono::steady_clock::now() + bounded(timeout);
   const auto read = [name, id, timeout, deadline](result<wire::response> r) -> next_step<entry_status> {
-    if (r && std::holds_alternative<wire::done>(*r)) return wire::request(entry_lookup(name, id));
+    if (r && holds_alternative<wire::done>(*r)) return wire::request(entry_lookup(name, id));
     auto page = answer_as<wire::entry_page>(std::move(r));
     if (!page) return tl::unexpected(std::move(page.error()));
     if (page->entries.empty())

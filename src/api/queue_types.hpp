@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "coterie/queue.hpp"
-#include "wire/queue_requests.hpp"
+#include "services/queues/protocol.hpp"
 
 namespace coterie::detail {
 

@@ -45,7 +45,7 @@ class queue_worker final : public subscription_state, public std::enable_shared_
     const auto s = node_->calls.open(wire::work_queue{name_, at_a_time_},
                                      [self = shared_from_this()](const wire::response& r, bool) { self->on(r); });
     if (!s) return tl::unexpected(s.error());
-    number_ = std::get<wire::working>(s->first).worker;
+    number_ = get<wire::working>(s->first).worker;
     return {};
   }
 
@@ -84,9 +84,9 @@ class queue_worker final : public subscription_state, public std::enable_shared_
 
   // ---- on the loop
   void on(const wire::response& r) {
-    if (const auto* g = std::get_if<wire::entry_given>(&r)) return on_given({delivery_of(name_, g->entry), g->epoch});
-    if (const auto* s = std::get_if<wire::stop_entry>(&r)) return on_stop(s->fence);
-    if (const auto* f = std::get_if<failure>(&r)) on_failure(*f);
+    if (const auto* g = get_if<wire::entry_given>(&r)) return on_given({delivery_of(name_, g->entry), g->epoch});
+    if (const auto* s = get_if<wire::stop_entry>(&r)) return on_stop(s->fence);
+    if (const auto* f = get_if<failure>(&r)) on_failure(*f);
   }
 
   void on_given(given g) {

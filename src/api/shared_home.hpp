@@ -15,7 +15,7 @@
 
 #include "base/result.hpp"
 #include "coterie/node.hpp"
-#include "engine/seam.hpp"
+#include "kernel/seam.hpp"
 
 namespace coterie::runtime {
 

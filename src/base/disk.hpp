@@ -11,6 +11,7 @@
 #include "base/big_endian.hpp"
 #include "base/bytes.hpp"
 #include "base/ids.hpp"
+#include "base/level.hpp"
 
 namespace coterie::disk {
 
@@ -22,6 +23,16 @@ inline constexpr std::size_t spaces = 4;
 /// Stored formats (docs/internals/storage.md, Formats): the one that a new directory has, and the newest that this
 /// version reads.
 inline constexpr std::uint64_t first_format = 5, newest_format = 9;
+
+/// Returns the format of a directory whose state has this feature level.
+constexpr std::uint64_t format_at(feature_level level) {
+  if (level >= level_with::format_9) return 9;
+  if (level >= level_with::format_8) return 8;
+  if (level >= level_with::format_7) return 7;
+  return level > first_level ? 6 : first_format;
+}
+static_assert(format_at(newest_level) == newest_format);
+static_assert(format_at(newest_level - 1) < newest_format, "earlier versions must refuse the data of a new level");
 
 struct op {
   /// need_format: versions that don't know the format `value` (u64, big endian) refuse the directory from then on.

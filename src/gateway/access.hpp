@@ -8,7 +8,7 @@
 
 #include "base/time.hpp"
 #include "gateway/request.hpp"
-#include "machine/token_types.hpp"
+#include "services/tokens/types.hpp"
 
 namespace coterie::gateway {
 

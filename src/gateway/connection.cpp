@@ -8,7 +8,7 @@
 
 #include "gateway/exchange.hpp"
 #include "gateway/local_clients.hpp"
-#include "wire/response_size.hpp"
+#include "wire/request.hpp"
 
 namespace coterie::gateway {
 

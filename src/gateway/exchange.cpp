@@ -12,7 +12,12 @@
 #include "gateway/session_headers.hpp"
 #include "gateway/shapes.hpp"
 #include "render/items.hpp"
-#include "wire/response_size.hpp"
+#include "services/clients/protocol.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/messages/protocol.hpp"
+#include "services/tokens/protocol.hpp"
+#include "wire/request.hpp"
 
 namespace coterie::gateway {
 
@@ -28,17 +33,17 @@ constexpr duration backlog_age = 1s;
 
 /// Returns the size limit of a read whose size the engine can check before it builds the response, or null.
 std::uint32_t* max_bytes_of(wire::request& r) {
-  if (auto* get = std::get_if<wire::get_kv>(&r)) return &get->max_bytes;
-  if (auto* poll = std::get_if<wire::client_poll>(&r)) return &poll->max_bytes;
-  auto* journal = std::get_if<wire::read_journal>(&r);
+  if (auto* get = get_if<wire::get_kv>(&r)) return &get->max_bytes;
+  if (auto* poll = get_if<wire::client_poll>(&r)) return &poll->max_bytes;
+  auto* journal = get_if<wire::read_journal>(&r);
   return journal != nullptr ? &journal->max_bytes : nullptr;
 }
 
 /// Returns true if the caller has asked the node to hold the request until something happens.
 bool waits_for_event(const wire::request& r) {
-  if (const auto* poll = std::get_if<wire::client_poll>(&r)) return poll->wait > 0ms;
-  if (const auto* journal = std::get_if<wire::read_journal>(&r)) return journal->wait;
-  return std::holds_alternative<wire::wait_entry>(r);
+  if (const auto* poll = get_if<wire::client_poll>(&r)) return poll->wait > 0ms;
+  if (const auto* journal = get_if<wire::read_journal>(&r)) return journal->wait;
+  return holds_alternative<wire::wait_entry>(r);
 }
 
 /// Percent-encodes all but printable ASCII, so that a client cannot write control characters to the log.
@@ -172,7 +177,8 @@ void exchange::let_in() {
 }
 
 bool exchange::requires_quorum() const {
-  const auto value = lowered(asked.require_quorum.value_or("false"));
+  if (!asked.require_quorum) return false;
+  const auto value = lowered(*asked.require_quorum);
   if (value != "true" && value != "false") refuse(errc::bad_argument, "Coterie-Require-Quorum must be true or false");
   return value == "true";
 }
@@ -180,7 +186,7 @@ bool exchange::requires_quorum() const {
 // A change that the node has received keeps its own outcome, because `no_quorum` promises that nothing was done.
 void exchange::follow_quorum() {
   follow(wire::follow_quorum{}, [this, is_admitted = false](const wire::response& r, bool) mutable {
-    const auto* f = std::get_if<failure>(&r);
+    const auto* f = get_if<failure>(&r);
     if (!std::exchange(is_admitted, true)) return f != nullptr ? fail(problem_of(*f)) : read_body();
     if (f != nullptr && f->code == errc::no_quorum && (lasts() || !has_written_)) throw problem_of(*f);
   });
@@ -332,12 +338,12 @@ call_number exchange::call(wire::request r, std::optional<milliseconds> timeout,
   if (size <= wire::small_payload || is_finished_) return submit(std::move(r), timeout, is_stream, std::move(f));
   // The connection charges the bytes that `f` writes, and `f` may begin the next read.
   const hub::on_answer_of deliver = [this, then = std::move(f)](const wire::response& a, bool last) {
-    if (last || std::holds_alternative<wire::entries>(a)) release_response();
+    if (last || holds_alternative<wire::entries>(a)) release_response();
     then(a, last);
   };
   auto limited = r;
-  if (auto* journal = std::get_if<wire::read_journal>(&r)) journal->wait = false;
-  if (auto* poll = std::get_if<wire::client_poll>(&r)) poll->wait = 0ms;
+  if (auto* journal = get_if<wire::read_journal>(&r)) journal->wait = false;
+  if (auto* poll = get_if<wire::client_poll>(&r)) poll->wait = 0ms;
   auto read_all = [=, this, whole = std::move(r)] { submit(whole, timeout, is_stream, deliver); };
   auto* max_bytes = max_bytes_of(limited);
   if (max_bytes == nullptr) return reserve_response(size, std::move(read_all)), 0;
@@ -345,7 +351,7 @@ call_number exchange::call(wire::request r, std::optional<milliseconds> timeout,
   *max_bytes = static_cast<std::uint32_t>(has_room ? usual_response : wire::small_payload);
   submit(std::move(limited), timeout, is_stream,
          [=, this, again = std::move(read_all)](const wire::response& a, bool last) {
-           const auto* why = std::get_if<failure>(&a);
+           const auto* why = get_if<failure>(&a);
            why != nullptr&& is_limit(*why, limit_kind::response_too_large) ? reserve_response(size, again)
                                                                            : deliver(a, last);
          });
@@ -358,14 +364,14 @@ call_number exchange::submit(wire::request r, std::optional<milliseconds> timeou
   if (timeout_) timeout = timeout_;
   r.client = session;
   // An invalidation that has reached only some nodes is as harmless as one that has reached none.
-  has_written_ = has_written_ || (traits_of(r).writes() && !std::holds_alternative<wire::invalidate_cache>(r));
+  has_written_ = has_written_ || (traits_of(r).writes() && !holds_alternative<wire::invalidate_cache>(r));
   const auto own = std::make_shared<call_number>();
   *own = all.call(std::move(r), timeout, [this, own, f = std::move(f)](const wire::response& a, bool last) {
     if (last) std::erase_if(calls_, [&](const auto& c) { return c.first == *own; });
     guard_run([&] {
-      if (std::holds_alternative<wire::client_gone>(a))
+      if (holds_alternative<wire::client_gone>(a))
         throw problem{"session_ended", "the session has expired, was closed or revoked, or belongs to another caller"};
-      if (const auto* committed = std::get_if<wire::client_committed>(&a))
+      if (const auto* committed = get_if<wire::client_committed>(&a))
         commit_header_ = fmt::format("Coterie-Index: {}\r\n", committed->index.value);
       else
         f(a, last);

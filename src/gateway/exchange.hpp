@@ -17,6 +17,7 @@
 #include "gateway/problems.hpp"
 #include "gateway/request.hpp"
 #include "gateway/routes.hpp"
+#include "services/locks/types.hpp"
 
 namespace coterie::gateway {
 
@@ -77,14 +78,14 @@ class exchange : public std::enable_shared_from_this<exchange> {
   template <wire::declared_request Request, class F>
   void ask(Request r, F then, std::optional<milliseconds> timeout = {}) {
     call(std::move(r), timeout, false, [this, then = std::move(then)](const wire::response& a, bool) mutable {
-      if (const auto* wanted = std::get_if<wire::response_to<Request>>(&a)) return then(*wanted);
-      if (const auto* f = std::get_if<failure>(&a)) fail(*f);
+      if (const auto* wanted = get_if<wire::response_to<Request>>(&a)) return then(*wanted);
+      if (const auto* f = get_if<failure>(&a)) fail(*f);
     });
   }
   /// The same for a request that is chosen at run time and returns no value.
   void execute(wire::request r, std::function<void()> then, std::optional<milliseconds> timeout = {}) {
     call(std::move(r), timeout, false, [this, then = std::move(then)](const wire::response& a, bool) {
-      if (const auto* f = std::get_if<failure>(&a)) return fail(*f);
+      if (const auto* f = get_if<failure>(&a)) return fail(*f);
       then();
     });
   }

@@ -4,6 +4,8 @@
 
 #include "gateway/exchange.hpp"
 #include "gateway/local_clients.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/tokens/protocol.hpp"
 
 namespace coterie::gateway {
 
@@ -31,7 +33,7 @@ hub::~hub() {
 
 call_number hub::call(wire::request r, std::optional<std::chrono::milliseconds> timeout, on_answer_of f) {
   const auto number = ++last_call_;
-  const auto* acquire = std::get_if<wire::acquire_lock>(&r);
+  const auto* acquire = get_if<wire::acquire_lock>(&r);
   auto lock = acquire != nullptr ? acquire->name : std::string();
   calls_[number] = {node.submit(number, std::move(r), timeout), std::make_shared<on_answer_of>(std::move(f)),
                     std::move(lock)};
@@ -51,7 +53,7 @@ void hub::forget(call_number number, bool cancel) {
 
 // The node cannot know that no client saw this grant, and would keep the lock until its lease ends.
 void hub::release_unseen(call_number number, const wire::response& what) {
-  const auto* grant = std::get_if<wire::lock_granted>(&what);
+  const auto* grant = get_if<wire::lock_granted>(&what);
   if (grant == nullptr) return;
   for (const auto& [cancelled, lock] : cancelled_waits_)
     if (cancelled == number) return tell(wire::release_lock{lock, grant->fence});
@@ -67,7 +69,7 @@ void hub::on_answer(call_number number, const wire::response& what, bool last) {
   it->second.awaited_lock.clear();
   const auto f = it->second.answer;
   // The driver itself ends a stream that comes quicker than it is passed on.
-  if (last) forget(number, std::holds_alternative<failure>(what));
+  if (last) forget(number, holds_alternative<failure>(what));
   (*f)(what, last);
 }
 
@@ -112,7 +114,7 @@ bool hub::is_overdrawn(const account& a) const {
 void hub::follow_tokens() {
   call(wire::follow_tokens{}, {}, [this](const wire::response& r, bool last) {
     if (last && !halted_) ask_again_.set_in(1s);
-    const auto* list = std::get_if<wire::token_list>(&r);
+    const auto* list = get_if<wire::token_list>(&r);
     if (list == nullptr) return;
     tokens_.clear();
     ++token_lists_;

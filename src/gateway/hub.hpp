@@ -19,6 +19,7 @@
 #include "base/time.hpp"
 #include "gateway/monitoring.hpp"
 #include "gateway/quotas.hpp"
+#include "services/tokens/types.hpp"
 #include "wire/request.hpp"
 
 namespace coterie::gateway {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "services/clients/protocol.hpp"
+
 namespace coterie::gateway {
 
 namespace {

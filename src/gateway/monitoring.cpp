@@ -7,6 +7,7 @@
 
 #include "gateway/exchange.hpp"
 #include "gateway/page.hpp"
+#include "node/protocol.hpp"
 #include "render/cluster.hpp"
 #include "render/documents.hpp"
 #include "render/metrics.hpp"
@@ -39,8 +40,8 @@ void query_loop(exchange& x, Request r, std::function<void(const wire::response_
       std::make_shared<alarm>(x.all, x.guarded([&x] { reply_unavailable(x, "the node does not answer"); }));
   deadline->set_in(timeout);
   x.follow(std::move(r), [&x, deadline, next = std::move(then)](const wire::response& a, bool) {
-    if (const auto* wanted = std::get_if<wire::response_to<Request>>(&a)) return next(*wanted);
-    if (const auto* f = std::get_if<failure>(&a)) reply_unavailable(x, f->message);
+    if (const auto* wanted = get_if<wire::response_to<Request>>(&a)) return next(*wanted);
+    if (const auto* f = get_if<failure>(&a)) reply_unavailable(x, f->message);
   });
 }
 

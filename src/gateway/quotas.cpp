@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "wire/kv_requests.hpp"
+#include "services/kv/protocol.hpp"
 
 namespace coterie::gateway {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "machine/token_types.hpp"
+#include "services/tokens/types.hpp"
 
 namespace coterie::gateway {
 

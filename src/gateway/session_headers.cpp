@@ -4,8 +4,8 @@
 #include "gateway/arguments.hpp"
 #include "gateway/problems.hpp"
 #include "gateway/shapes.hpp"
-#include "machine/clients.hpp"
 #include "secure/tokens.hpp"
+#include "services/tokens/types.hpp"
 
 namespace coterie::gateway {
 

@@ -5,7 +5,7 @@
 
 #include "gateway/access.hpp"
 #include "gateway/request.hpp"
-#include "machine/client_types.hpp"
+#include "machine/command.hpp"
 
 namespace coterie::gateway {
 

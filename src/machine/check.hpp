@@ -1,28 +1,27 @@
-// What a command's arguments may be. Asked before a request is sent, so that a wrong argument costs no log entry; apply
-// asks again. Names of caches and labels follow the same rule although the machine has no caches.
+// Validation that several services share.
 #pragma once
 
+#include <cstddef>
+#include <map>
 #include <string>
 #include <string_view>
 
 #include "base/result.hpp"
+#include "machine/command.hpp"
 #include "machine/limits.hpp"
-#include "machine/types.hpp"
 
 namespace coterie::machine {
 
-result<void> check_name(std::string_view what, std::string_view name);  ///< 1-255 bytes of printable UTF-8
-/// 1-255 of [a-z0-9_.]; those of consumers are alike.
-result<void> check_journal(std::string_view name, std::string_view what = "journal");
-/// Accepts 1 to 255 characters from [a-z0-9_.-]. The name may also need a feature level; see queue_level().
-result<void> check_queue(std::string_view name);
-/// Refuses a backoff, other than the default, that its maximum would cut. Only the node that receives the request
-/// checks this, because earlier versions have committed such options.
-result<void> check_backoff(const queue_options&);
-result<void> check(const command_body&, const limits&);
-/// Shortens the message and the backoff of a worker's outcome, which must never be refused.
-void fit_to_limits(entry_end&, const limits&);
-/// At most so many bytes of it, and no part of a character.
+/// Accepts 1 to 255 bytes of printable UTF-8. `what` names the kind of thing in the error message.
+result<void> check_name(std::string_view what, std::string_view name);
+/// Accepts 1 to 255 characters from [a-z0-9_.], and optionally hyphens.
+result<void> check_identifier(std::string_view name, std::string_view what, bool allows_hyphens);
+/// Accepts UTF-8 of at most `most` characters.
+result<void> check_points(std::string_view what, std::string_view text, std::size_t most);
+result<void> check_tags(std::string_view whose, const std::map<std::string, std::string>&, const limits&);
+/// Returns the refusal for a resent write that has no idempotency key.
+result<void> resent_without_key();
+/// Returns at most `size` bytes of the text, without splitting a character.
 std::string cut_text(const std::string&, std::size_t size);
 
 }  // namespace coterie::machine

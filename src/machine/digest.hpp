@@ -1,9 +1,10 @@
-// A running hash over records, field by field, the same on every node. Not a format: never stored, never compared
-// across versions.
+// A running hash over records, which is the same on every node. It is not a format: it is never stored, and never
+// compared across versions. A struct is hashed by an overload of add_fields() that lists its fields.
 #pragma once
 
-#include <chrono>
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <type_traits>
 
@@ -14,54 +15,34 @@ namespace coterie::machine {
 
 class digest_builder {
  public:
-  void add(const global_record&);
-  void add(const member_record&, bool with_level);
-  void add(const session_record&);
-  void add(const lock_record&);
-  void add(const job_record&);
-  void add(const job_run_record&);
-  void add(const journal_record&);
-  void add(const journal_bucket&);
-  void add(const journal_key&);
-  void add(std::string_view key, const kv_value&);
-  void add(const queue_record&);
-  void add(const queue_group&);
-  void add(const queue_key&);
-  void add(const queue_removal&);
-  void add(const entry_card&);
-  void add(const token_record&);
-  void add(const client_record&);
-  void add(const instance_record&);
+  template <class... T>
+  void add(const T&... values) {
+    (field(values), ...);
+  }
   std::uint64_t value();
 
  private:
   template <class T>
-  requires std::is_arithmetic_v<T> || std::is_enum_v<T>
-  void field(T v) { number(static_cast<std::uint64_t>(v)); }
+  void field(const T& v) {
+    if constexpr (std::is_integral_v<T> || std::is_enum_v<T>)
+      number(static_cast<std::uint64_t>(v));
+    else
+      add_fields(*this, v);
+  }
   void field(double);
   void field(std::string_view);
+  void field(const std::string& s) { field(std::string_view(s)); }
   template <class Tag, class Rep>
   void field(strong<Tag, Rep> v) {
     number(v.value);
   }
-  void field(node_id v) {
-    number(v.hi);
-    number(v.lo);
-  }
-  void field(wall_time v) { number(static_cast<std::uint64_t>(v.time_since_epoch().count())); }
-  void field(milliseconds v) { number(static_cast<std::uint64_t>(v.count())); }
+  void field(node_id v) { add(v.hi, v.lo); }
+  void field(wall_time v) { field(v.time_since_epoch()); }
+  void field(milliseconds v) { field(v.count()); }
   template <class T>
   void field(const std::optional<T>& v) {
     number(v.has_value());
     if (v) field(*v);
-  }
-  void field(const answer&);
-  void field(const job_param&);
-  void field(const job_config&);
-  void field(const lane_record&);
-  template <class... T>
-  void fields(const T&... v) {
-    (field(v), ...);
   }
   void number(std::uint64_t);
   void fold();
@@ -69,5 +50,10 @@ class digest_builder {
   bytes buffer_;
   std::uint64_t hash_ = 0;
 };
+
+void add_fields(digest_builder&, const answer&);
+void add_fields(digest_builder&, const global_record&);
+void add_fields(digest_builder&, const member_record&);
+void add_fields(digest_builder&, const session_record&);
 
 }  // namespace coterie::machine

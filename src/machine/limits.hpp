@@ -7,9 +7,11 @@
 #include <cstdint>
 
 #include "base/planted_bug.hpp"
-#include "machine/kv_types.hpp"
 
 namespace coterie::machine {
+
+/// Clients go by these limits, too.
+inline constexpr std::size_t most_value_bytes = 1u << 20, max_queue_message_bytes = 1u << 20, max_result_bytes = 65'536;
 
 struct limits {
   using milliseconds = std::chrono::milliseconds;

@@ -234,15 +234,7 @@ answer registry::open(turn& t, const open_session& c) {
   return done(epoch.value);
 }
 
-void registry::open(const turn& t, const open_client& c, bool active) {
-  session_record s;
-  s.epoch = session_epoch(t.index.value);
-  s.node = c.node;
-  s.ttl = c.ttl;
-  s.active = active;
-  s.places = c.job_concurrency;
-  s.is_client = true;
-  s.tags = c.tags;
+void registry::open(const session_record& s) {
   restore(s);
   changed_sessions_.mark(s.epoch);
 }
@@ -295,11 +287,11 @@ answer registry::unregister_runner(turn& t, const std::string& runner) {
   return done();
 }
 
-answer registry::give_places(turn& t, const set_places& c) {
+answer registry::give_places(turn& t, std::uint32_t places, const std::vector<std::string>& apart) {
   auto* s = change(t.session);
   if (s == nullptr) return no_session();
-  s->places = c.places;
-  s->apart = c.apart;
+  s->places = places;
+  s->apart = apart;
   return done();
 }
 
@@ -383,7 +375,7 @@ void registry::collect(std::vector<write>& out) {
 }
 
 void registry::add_to(digest_builder& d, bool levels) const {
-  for (const auto& [id, m] : members_) d.add(m, levels);
+  for (const auto& [id, m] : members_) d.add(m, levels ? m.level : first_level);
   for (const auto& [epoch, s] : sessions_) d.add(s);
   for (const auto& [epoch, s] : client_sessions_) d.add(s);
 }

@@ -50,11 +50,12 @@ class registry {
   // ---- sessions ----
   /// value = epoch; a living session of the same node and nonce is answered as it is.
   answer open(turn&, const open_session&);
-  void open(const turn&, const open_client&, bool active);
+  /// Adds a client's session.
+  void open(const session_record&);
   void end(const turn&, session_epoch, bool expired);
   answer register_runner(turn&, const std::string& runner);
   answer unregister_runner(turn&, const std::string& runner);
-  answer give_places(turn&, const set_places&);
+  answer give_places(turn&, std::uint32_t places, const std::vector<std::string>& apart);
   /// Sessions of a node, rising.
   std::vector<session_epoch> sessions_of(node_id) const;
   bool has_session(node_id) const;

@@ -1,8 +1,8 @@
-// One apply, as the parts of the machine see it: where the entry stands, who asked, and where effects go. Internal to
-// src/machine.
+// The context in which a service applies one command: its place in the log, its caller, and where its effects go.
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -16,7 +16,15 @@
 
 namespace coterie::machine {
 
+class machine;
+class registry;
+
 struct turn {
+  machine& state;
+  registry& who;
+  /// Services may change only the counters, `removed` and `correct_from`.
+  global_record& globals;
+  counters& stats;
   log_index index;
   term_number term;
   wall_time stamp;        ///< the entry's, raised to the highest before it: never falls along the log
@@ -48,6 +56,10 @@ inline answer refuse_limit(const turn& t, limit_kind kind, std::string text) {
   return {errc::limit, 0, t.level >= level_with::limit_kinds ? 1 + static_cast<std::uint64_t>(kind) : 0,
           std::move(text)};
 }
+
+/// Checks a write whose key is not known. The refusal's value is 1, which marks it as final. An index that this log has
+/// not reached comes from another cluster.
+std::optional<answer> refuse_resend(const turn&, log_index resent_after, log_index forgotten_key);
 
 /// Keys of records that changed since they were last collected.
 template <class Key>

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "node/protocol.hpp"
 #include "render/items.hpp"
 
 namespace coterie::render {

@@ -8,6 +8,8 @@
 
 #include "render/counter_names.hpp"
 #include "render/queue_fields.hpp"
+#include "services/jobs/protocol.hpp"
+#include "services/locks/protocol.hpp"
 
 namespace coterie::render {
 

@@ -10,7 +10,29 @@
 #include <nlohmann/json.hpp>
 
 #include "base/time_text.hpp"
-#include "wire/request.hpp"
+#include "calendar/schedule.hpp"
+#include "wire/cluster_requests.hpp"
+
+// These are only declared, so that a change of one service does not recompile the users of all others.
+namespace coterie::machine {
+struct job_config;
+struct journal_entry;
+struct queue_options;
+struct token_record;
+}  // namespace coterie::machine
+namespace coterie::wire {
+struct client_info;
+struct entry_status;
+struct job_info;
+struct kv_info;
+struct lock_info;
+struct node_answer;
+struct queue_entry;
+struct queue_info;
+struct run_out;
+struct services_info;
+struct worker_info;
+}  // namespace coterie::wire
 
 namespace coterie::render {
 

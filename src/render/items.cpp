@@ -3,6 +3,12 @@
 #include <fmt/format.h>
 
 #include "base/utf8.hpp"
+#include "services/clients/protocol.hpp"
+#include "services/journals/types.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/messages/protocol.hpp"
+#include "services/tokens/types.hpp"
 
 namespace coterie::render {
 

@@ -26,5 +26,5 @@ sources += configure_file(
   output: 'page.cpp',
   configuration: {'PAGE': '\n'.join(page_lines)},
 )
-uses = [wire_dep, base_dep, nlohmann_json_dep]
+uses = [node_dep, base_dep, nlohmann_json_dep]
 uses_privately = [prometheus_cpp_core_dep]

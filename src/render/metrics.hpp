@@ -5,6 +5,10 @@
 #include <string>
 #include <vector>
 
+#include "services/jobs/protocol.hpp"
+#include "services/queues/protocol.hpp"
+#include "wire/cluster_requests.hpp"
+#include "wire/latencies.hpp"
 #include "wire/request.hpp"
 
 namespace coterie::render {

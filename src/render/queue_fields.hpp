@@ -2,7 +2,7 @@
 #pragma once
 
 #include "render/fields.hpp"
-#include "wire/queue_requests.hpp"
+#include "services/queues/protocol.hpp"
 
 namespace coterie::render {
 

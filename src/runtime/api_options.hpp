@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/address.hpp"
-#include "machine/token_types.hpp"
+#include "services/tokens/types.hpp"
 
 namespace coterie::runtime {
 

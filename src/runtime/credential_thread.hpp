@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/result.hpp"
-#include "engine/seam.hpp"
+#include "kernel/seam.hpp"
 #include "runtime/credentials.hpp"
 #include "secure/safe_file.hpp"
 

@@ -23,6 +23,7 @@
 #include "base/overloaded.hpp"
 #include "net/control_place.hpp"
 #include "net/transport.hpp"
+#include "node/protocol.hpp"
 #include "runtime/busy_wait.hpp"
 #include "runtime/clocks.hpp"
 #include "runtime/credential_thread.hpp"
@@ -316,7 +317,7 @@ void driver::impl::take_keys(result<std::shared_ptr<const secure::keyring>> now)
 /// To whoever neither waits for the node nor looks at its status.
 void driver::impl::tell_missing() {
   const auto told = [this](const wire::response& r, bool) {
-    const auto* s = std::get_if<wire::status_info>(&r);
+    const auto* s = get_if<wire::status_info>(&r);
     if (s == nullptr || (s->state != wire::node_phase::forming && s->state != wire::node_phase::joining)) return;
     log(log_level::warn, fmt::format("the node is still {}: {}", to_string(s->state), fmt::join(s->warnings, "; ")));
   };
@@ -560,11 +561,11 @@ void driver::impl::perform(std::vector<engine::action>& todo) {
 
 void driver::impl::answer(engine::answer& a) {
   // What the engine can't know.
-  if (auto* services = std::get_if<wire::services_info>(&a.what); services != nullptr && services->measured) {
+  if (auto* services = get_if<wire::services_info>(&a.what); services != nullptr && services->measured) {
     if (disk_thread) services->measured->fsync = disk_thread->sync_latency();
     if (api) services->measured->routes = api->latencies();
   }
-  if (auto* s = std::get_if<wire::status_info>(&a.what)) {
+  if (auto* s = get_if<wire::status_info>(&a.what)) {
     const auto now = read_clocks();
     s->clocks = {now.steady.time_since_epoch().count(), now.boot.time_since_epoch().count()};
     if (const auto& slow = meter.slow(); slow.turns > 0) {

@@ -12,7 +12,7 @@
 #include "base/log.hpp"
 #include "base/result.hpp"
 #include "base/time.hpp"
-#include "engine/engine.hpp"
+#include "node/engine.hpp"
 #include "runtime/api_options.hpp"
 #include "runtime/contact_page.hpp"
 #include "runtime/lease_page.hpp"

@@ -13,14 +13,10 @@ namespace {
 /// In the number of a call whose answers nobody waits for: those need no look into the table.
 constexpr std::uint64_t unheard = 1ull << 63;
 
-template <class T, class... Of>
-concept one_of = (std::same_as<T, Of> || ...);
-
 /// Published messages, and what has to wait until they are out.
 bool goes_with_messages(const wire::request& r) {
-  return std::visit(
-      []<class T>(const T&) { return one_of<T, wire::publish, wire::ask_nodes, wire::stop_node, wire::leave_cluster>; },
-      r);
+  return holds_alternative<wire::publish>(r) || holds_alternative<wire::ask_nodes>(r) ||
+         holds_alternative<wire::stop_node>(r) || holds_alternative<wire::leave_cluster>(r);
 }
 
 /// The key or the mark; null = the whole cache.
@@ -31,7 +27,7 @@ const std::string* name_in(const wire::invalidate_cache& i) {
 /// One that may be joined with others.
 template <class Request>
 auto* removal(Request& r, engine::call_id id) {
-  auto* i = std::get_if<wire::invalidate_cache>(&r);
+  auto* i = get_if<wire::invalidate_cache>(&r);
   const bool alone = i != nullptr && (i->wait || i->guard || (i->copy && i->copy->value));
   return i != nullptr && !alone && (id.value & unheard) != 0 ? i : nullptr;
 }
@@ -47,10 +43,10 @@ std::list<inbox::entry> make(Item&& what, std::size_t bytes = 0) {
 
 inbox::added inbox::add(wire::request&& what, on_answer& answer, options o) {
   const auto size = payload_size(what);
-  const bool heard = static_cast<bool>(answer), last_word = o.own || traits_of(what).releases;
+  const bool heard = static_cast<bool>(answer), last_word = o.own || traits_of(what).releases();
   const bool message = goes_with_messages(what);
   const bool counted =
-      rate_.is_set() && (std::holds_alternative<wire::publish>(what) || std::holds_alternative<wire::ask_nodes>(what));
+      rate_.is_set() && (holds_alternative<wire::publish>(what) || holds_alternative<wire::ask_nodes>(what));
   const auto now = counted ? std::chrono::steady_clock::now() : rate_limit::time{};
   bool too_fast = false;
   auto next = make(engine::call{{}, std::move(what), o.timeout}, size);
@@ -67,7 +63,7 @@ inbox::added inbox::add(wire::request&& what, on_answer& answer, options o) {
     const std::scoped_lock lock(mutex_);
     call.id = engine::call_id(++last_ | (heard ? 0 : unheard));
     // A removal behind a value that travels is not said by one before it.
-    if (const auto* put = std::get_if<wire::invalidate_cache>(&call.what); put && put->copy && put->copy->value)
+    if (const auto* put = get_if<wire::invalidate_cache>(&call.what); put && put->copy && put->copy->value)
       if (const auto queued = removals_.find(put->cache); queued != removals_.end()) queued->second.all = false;
     auto* i = removal(call.what, call.id);
     if (closed_) {

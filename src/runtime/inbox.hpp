@@ -16,8 +16,9 @@
 #include <variant>
 #include <vector>
 
-#include "engine/seam.hpp"
+#include "kernel/seam.hpp"
 #include "runtime/rate_limit.hpp"
+#include "services/messages/protocol.hpp"
 
 namespace coterie::runtime {
 

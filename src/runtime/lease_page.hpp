@@ -5,7 +5,7 @@
 #include <atomic>
 #include <cstdint>
 
-#include "engine/seam.hpp"
+#include "kernel/seam.hpp"
 
 namespace coterie::runtime {
 

@@ -17,4 +17,4 @@ sources = files(
   'doors/control_names.cpp',
   'doors/process_identity.cpp',
 )
-uses = [threads_dep, gateway_dep, render_dep, net_dep, secure_dep, store_dep, engine_dep, wire_dep, zones_dep, base_dep, asio_dep]
+uses = [threads_dep, gateway_dep, render_dep, net_dep, secure_dep, store_dep, node_dep, wire_dep, zones_dep, base_dep, asio_dep]

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "base/result.hpp"
-#include "engine/log/recovery.hpp"
+#include "kernel/log/recovery.hpp"
 #include "runtime/driver.hpp"
 #include "store/store.hpp"
 

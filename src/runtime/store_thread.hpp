@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/histogram.hpp"
-#include "engine/seam.hpp"
+#include "kernel/seam.hpp"
 #include "store/store.hpp"
 #include "threads/worker_thread.hpp"
 

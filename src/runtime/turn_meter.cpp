@@ -21,27 +21,17 @@ namespace {
 constexpr duration reading_period = 5ms;  // of turns: the processor's clock is read no more often, and as often
 constexpr std::size_t max_kinds = 3;
 
-/// As the source calls it, which is also what a person calls it: list_jobs.
-template <class T>
-std::string_view name_of(const T&) {
-  std::string_view s = __PRETTY_FUNCTION__;  // "... [with T = coterie::wire::list_jobs; ...]"
-  s.remove_prefix(s.find("T = "));
-  s = s.substr(0, s.find_first_of(";]"));
-  return s.substr(s.rfind(':') + 1);
-}
-
 std::string_view kind_of(const engine::event& e) {
-  return std::visit(
-      overloaded{
-          [](const engine::datagram_in&) { return "gossip"sv; },
-          [](const engine::frame_in&) { return "peers"sv; },
-          [](const engine::written&) { return "disk"sv; },
-          [](const engine::read_done&) { return "disk"sv; },
-          [](const engine::call& c) { return std::visit([](const auto& r) { return name_of(r); }, c.what); },
-          [](const engine::cancel_call&) { return "cancel"sv; },
-          [](const auto&) { return "other"sv; },
-      },
-      e);
+  return std::visit(overloaded{
+                        [](const engine::datagram_in&) { return "gossip"sv; },
+                        [](const engine::frame_in&) { return "peers"sv; },
+                        [](const engine::written&) { return "disk"sv; },
+                        [](const engine::read_done&) { return "disk"sv; },
+                        [](const engine::call& c) { return c.what.type().name(); },
+                        [](const engine::cancel_call&) { return "cancel"sv; },
+                        [](const auto&) { return "other"sv; },
+                    },
+                    e);
 }
 
 /// The most frequent first: "3 publish, 1 gossip".

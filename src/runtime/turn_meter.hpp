@@ -10,7 +10,7 @@
 #include <string>
 
 #include "base/time.hpp"
-#include "engine/seam.hpp"
+#include "kernel/seam.hpp"
 
 namespace coterie::runtime {
 

@@ -4,22 +4,15 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/address.hpp"
-#include "base/disk.hpp"
 #include "base/secret_text.hpp"
 #include "swim/types.hpp"
-#include "wire/client_requests.hpp"
-#include "wire/job_requests.hpp"
-#include "wire/latencies.hpp"
-#include "wire/lock_requests.hpp"
-#include "wire/message_requests.hpp"
-#include "wire/operation.hpp"
-#include "wire/queue_requests.hpp"
+#include "wire/reading.hpp"
+#include "wire/request.hpp"
 #include "wire/states.hpp"
 
 namespace coterie::wire {
@@ -81,12 +74,16 @@ struct status_info {
   std::string lead_zone{};      ///< as of set_lead_zone
   /// The node has applied everything that was committed before it started. Versions up to 0.4.0 report false.
   bool has_recovered = false;
+
+  static constexpr std::size_t payload_size() { return 0; }
 };
 
 struct replaceable_info {
   bool is = false;
   std::uint32_t may_fail = 0;
   std::string why;  ///< it is not: for people
+
+  static constexpr std::size_t payload_size() { return 0; }
 };
 
 struct member_info {
@@ -108,6 +105,8 @@ struct member_info {
 
 struct member_list {
   std::vector<member_info> members;
+
+  static constexpr std::size_t payload_size() { return 0; }
 };
 
 struct transition {
@@ -121,6 +120,8 @@ struct explanation {
   std::uint64_t epoch = 0, counter = 0;  ///< its incarnation
   std::uint32_t local_health = 0;        ///< how the node that was asked is (Lifeguard): 0 is good
   std::vector<transition> transitions;   ///< the last ones that this node saw, oldest first
+
+  static constexpr std::size_t payload_size() { return 0; }
 };
 
 struct round_trip {
@@ -128,6 +129,8 @@ struct round_trip {
   std::optional<double> estimated_ms;  ///< by their coordinates
   std::optional<double> measured_ms;   ///< by this node's probes, when it is one of the two
   double error = 0;                    ///< the estimate's relative error: the worse of the two
+
+  static constexpr std::size_t payload_size() { return 0; }
 };
 
 /// Something that happened, as this node learnt of it. docs/reference/events.md has the kinds and their fields.
@@ -136,41 +139,8 @@ struct event_out {
   wall_time time;
   std::string kind;
   std::map<std::string, std::string> fields;
-};
 
-/// How far a node has processed a journal, and how many entries follow.
-struct node_cursor {
-  std::string node;
-  std::uint64_t id = 0, behind = 0;
-};
-
-struct journal_info {
-  std::string name;
-  std::uint64_t retained = 0, last = 0;
-  std::vector<node_cursor> cursors;
-};
-
-struct node_cache {
-  std::string node;
-  cache_info cache;
-};
-
-/// The numbers say how many there are; the lists are parts of them, and show no parameters and no messages.
-struct services_info {
-  wall_time now;
-  std::uint64_t jobs = 0, locks = 0, journals = 0, caches = 0;
-  std::vector<job_info> next_jobs;   ///< those that run, then those that are due soonest
-  std::vector<run_out> last_runs;    ///< that this node saw end, the newest first
-  std::vector<lock_info> top_locks;  ///< those with most waiters first
-  std::vector<journal_info> first_journals;
-  std::vector<node_cache> first_caches;        ///< in the order of their names
-  std::map<std::string, std::uint64_t> heard;  ///< ms since a node said what its cursors and caches are
-  std::vector<event_out> events;               ///< the last ones, oldest first
-  std::vector<queue_info> queues{};            ///< all of them, without what runs here
-  std::uint64_t clients = 0;
-  std::vector<client_info> oldest_clients{};
-  /// The engine and then its driver fill this in for /metrics. It is never encoded, so it is null in other processes.
-  std::shared_ptr<latencies> measured{};
+  static constexpr std::size_t payload_size() { return described_item; }
 };
 
 /// Versions by name.
@@ -186,11 +156,15 @@ struct plugins_info {
   std::string shared_home;          ///< where this node has it; empty = none
   std::vector<plugin_set> sets;     ///< this node's first
   std::vector<std::string> silent;  ///< nodes that say nothing of theirs: older versions, and while nobody has any
+
+  static constexpr std::size_t payload_size() { return 0; }
 };
 
 /// Each path is absolute, or empty if the node has no such directory.
 struct directories {
   std::string data, shared;
+
+  static constexpr std::size_t payload_size() { return 0; }
 };
 
 enum class key_outcome : std::uint8_t { done, already, refused };
@@ -204,22 +178,14 @@ struct node_keys {
 /// What each member did, by name.
 struct keys_changed {
   std::vector<node_keys> nodes;
-};
 
-/// The same in all pages of a snapshot but view, items and more.
-struct snapshot_page {
-  std::uint64_t view = 0;
-  std::string cluster;
-  cluster_id id;
-  log_index index;   ///< the last entry whose effect is in it
-  term_number term;  ///< that entry's
-  wall_time taken;
-  std::vector<disk::item> items;
-  bool more = false;
+  static constexpr std::size_t payload_size() { return 0; }
 };
 
 using cluster_responses = type_list<status_info, replaceable_info, member_list, explanation, round_trip, event_out,
-                                    services_info, plugins_info, directories, keys_changed, snapshot_page>;
+                                    plugins_info, directories, keys_changed>;
+template <listed_in<cluster_responses> T>
+struct response_list<T> : cluster_responses {};
 
 // ---- requests ------------------------------------------------------------------------------------------------------
 
@@ -227,7 +193,7 @@ using cluster_responses = type_list<status_info, replaceable_info, member_list, 
 struct get_status {
   using response_type = status_info;
   static constexpr operation traits() {
-    return {.access = access_mode::read, .needs = prerequisite::none, .while_stopping = true};
+    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping};
   }
 };
 
@@ -237,7 +203,7 @@ struct get_members {
 
   using response_type = member_list;
   static constexpr operation traits() {
-    return {.access = access_mode::read, .needs = prerequisite::none, .while_stopping = true};
+    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping};
   }
 };
 
@@ -247,7 +213,7 @@ struct wait_members {
 
   using response_type = member_list;
   static constexpr operation traits() {
-    return {.access = access_mode::read, .needs = prerequisite::none, .no_route = "clients can poll the members"};
+    return {access_mode::read, prerequisite::none, first_level, admitted::normally, "clients can poll the members"};
   }
 };
 
@@ -260,7 +226,9 @@ struct follow_events {
   std::string lock{};
 
   using response_type = event_out;
-  static constexpr operation traits() { return {.access = access_mode::read, .needs = prerequisite::none}; }
+  static constexpr operation traits() {
+    return {access_mode::read, prerequisite::none, first_level, admitted::normally};
+  }
   std::size_t response_limit() const { return follow ? 0 : 4 * largest_item; }
 };
 
@@ -270,10 +238,8 @@ struct explain_member {
 
   using response_type = explanation;
   static constexpr operation traits() {
-    return {.access = access_mode::read,
-            .needs = prerequisite::none,
-            .while_stopping = true,
-            .no_route = "it is a diagnostic of the CLI"};
+    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping,
+            "it is a diagnostic of the CLI"};
   }
 };
 
@@ -283,10 +249,8 @@ struct get_round_trip {
 
   using response_type = round_trip;
   static constexpr operation traits() {
-    return {.access = access_mode::read,
-            .needs = prerequisite::none,
-            .while_stopping = true,
-            .no_route = "it is a diagnostic of the CLI"};
+    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping,
+            "it is a diagnostic of the CLI"};
   }
 };
 
@@ -297,7 +261,8 @@ struct init_without {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {.access = access_mode::write, .no_route = "no token exists before the cluster has formed"};
+    return {access_mode::write, prerequisite::log, first_level, admitted::normally,
+            "no token exists before the cluster has formed"};
   }
 };
 
@@ -307,7 +272,8 @@ struct discard_record {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {.access = access_mode::write, .no_route = "no token exists before the cluster has formed"};
+    return {access_mode::write, prerequisite::log, first_level, admitted::normally,
+            "no token exists before the cluster has formed"};
   }
 };
 
@@ -318,15 +284,17 @@ struct set_tags {
   std::vector<std::string> remove;
 
   using response_type = done;
-  static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::none}; }
+  static constexpr operation traits() {
+    return {access_mode::write, prerequisite::none, first_level, admitted::normally};
+  }
 };
 
 /// Removes this node from the cluster and stops it.
 struct leave_cluster {
   using response_type = done;
   static constexpr operation traits() {
-    return {
-        .access = access_mode::write, .releases = true, .no_route = "only the owner of the node's process may end it"};
+    return {access_mode::write, prerequisite::log, first_level, admitted::under_overload,
+            "only the owner of the node's process may end it"};
   }
 };
 
@@ -335,7 +303,9 @@ struct remove_node {
   std::string node;
 
   using response_type = done;
-  static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::formed_cluster}; }
+  static constexpr operation traits() {
+    return {access_mode::write, prerequisite::formed_cluster, first_level, admitted::normally};
+  }
 };
 
 /// Makes the named voter the leader, and responds when it leads.
@@ -343,13 +313,17 @@ struct transfer_leadership {
   std::string node;
 
   using response_type = done;
-  static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::formed_cluster}; }
+  static constexpr operation traits() {
+    return {access_mode::write, prerequisite::formed_cluster, first_level, admitted::normally};
+  }
 };
 
 /// Returns whether any one node can be stopped now. Fails with errc::no_quorum without a leader.
 struct get_replaceable {
   using response_type = replaceable_info;
-  static constexpr operation traits() { return {.access = access_mode::read, .while_stopping = true}; }
+  static constexpr operation traits() {
+    return {access_mode::read, prerequisite::log, first_level, admitted::while_stopping};
+  }
 };
 
 /// Sets the duration of read leases (docs/internals/consensus.md 1.8) to between 50 ms and 1 s, or to 0 for none.
@@ -358,7 +332,8 @@ struct set_read_lease {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {.access = access_mode::write, .no_route = "operators tune consensus with the CLI"};
+    return {access_mode::write, prerequisite::log, first_level, admitted::normally,
+            "operators tune consensus with the CLI"};
   }
 };
 
@@ -368,9 +343,8 @@ struct set_lead_zone {
 
   using response_type = done;
   static constexpr operation traits() {
-    return {.access = access_mode::write,
-            .level = level_with::lead_by_distance,
-            .no_route = "operators tune consensus with the CLI"};
+    return {access_mode::write, prerequisite::log, level_with::lead_by_distance, admitted::normally,
+            "operators tune consensus with the CLI"};
   }
 };
 
@@ -379,14 +353,8 @@ struct hold_level {
   bool hold = false;
 
   using response_type = done;
-  static constexpr operation traits() { return {.access = access_mode::write, .needs = prerequisite::formed_cluster}; }
-};
-
-/// Returns an overview of all services in the cluster. It needs no quorum.
-struct get_services {
-  using response_type = services_info;
   static constexpr operation traits() {
-    return {.access = access_mode::read, .needs = prerequisite::none, .while_stopping = true};
+    return {access_mode::write, prerequisite::formed_cluster, first_level, admitted::normally};
   }
 };
 
@@ -394,17 +362,17 @@ struct get_services {
 struct get_plugins {
   using response_type = plugins_info;
   static constexpr operation traits() {
-    return {.access = access_mode::read,
-            .needs = prerequisite::none,
-            .while_stopping = true,
-            .no_route = "it is a diagnostic of the CLI"};
+    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping,
+            "it is a diagnostic of the CLI"};
   }
 };
 
 /// Makes this node active, and responds when it can acquire locks and run jobs.
 struct activate_node {
   using response_type = done;
-  static constexpr operation traits() { return {.access = access_mode::write}; }
+  static constexpr operation traits() {
+    return {access_mode::write, prerequisite::log, first_level, admitted::normally};
+  }
 };
 
 /// Makes this node passive, and responds when it has no work left. Running jobs have `drain` to complete.
@@ -413,21 +381,8 @@ struct passivate_node {
   bool until_restart = false;  ///< else until somebody activates it, also after restarts
 
   using response_type = done;
-  static constexpr operation traits() { return {.access = access_mode::write}; }
-};
-
-/// Reads one page of the replicated state, starting at the key `from`. The first page (view 0) freezes a view, which is
-/// closed after the last page or after 30 s without a request.
-struct read_snapshot {
-  std::uint64_t view = 0;
-  bytes from;
-  bool stale = false;  ///< the first page freezes this node's own state, without asking the leader
-
-  using response_type = snapshot_page;
   static constexpr operation traits() {
-    return {.access = access_mode::privileged_read,
-            .needs = prerequisite::formed_cluster,
-            .no_route = "a snapshot contains all data and the tokens' hashes"};
+    return {access_mode::write, prerequisite::log, first_level, admitted::normally};
   }
 };
 
@@ -435,10 +390,8 @@ struct read_snapshot {
 struct stop_node {
   using response_type = done;
   static constexpr operation traits() {
-    return {.access = access_mode::write,
-            .needs = prerequisite::none,
-            .releases = true,
-            .no_route = "only the owner of the node's process may end it"};
+    return {access_mode::write, prerequisite::none, first_level, admitted::under_overload,
+            "only the owner of the node's process may end it"};
   }
 };
 
@@ -449,16 +402,17 @@ struct change_keys {
 
   using response_type = keys_changed;
   static constexpr operation traits() {
-    return {.access = access_mode::write,
-            .needs = prerequisite::none,
-            .no_route = "cluster keys must not pass through the API"};
+    return {access_mode::write, prerequisite::none, first_level, admitted::normally,
+            "cluster keys must not pass through the API"};
   }
 };
 
 /// Returns the paths of this node's data directory and shared directory.
 struct get_directories {
   using response_type = directories;
-  static constexpr operation traits() { return {.access = access_mode::read, .needs = prerequisite::none}; }
+  static constexpr operation traits() {
+    return {access_mode::read, prerequisite::none, first_level, admitted::normally};
+  }
 };
 
 /// Responds with `done` once a quorum has confirmed that this node's replica is current, and fails with `no_quorum` as
@@ -466,14 +420,16 @@ struct get_directories {
 struct follow_quorum {
   using response_type = done;
   static constexpr operation traits() {
-    return {.access = access_mode::read, .needs = prerequisite::none, .while_stopping = true};
+    return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping};
   }
 };
 
 using cluster_requests =
     type_list<get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without,
               discard_record, set_tags, leave_cluster, remove_node, transfer_leadership, get_replaceable,
-              set_read_lease, set_lead_zone, hold_level, get_services, get_plugins, get_directories, activate_node,
-              passivate_node, read_snapshot, stop_node, change_keys, follow_quorum>;
+              set_read_lease, set_lead_zone, hold_level, get_plugins, get_directories, activate_node, passivate_node,
+              stop_node, change_keys, follow_quorum>;
+template <listed_in<cluster_requests> T>
+struct request_list<T> : cluster_requests {};
 
 }  // namespace coterie::wire

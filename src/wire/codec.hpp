@@ -1,6 +1,7 @@
 // Bytes and structs: the one place that knows Cap'n Proto. A body is one unpacked segment (docs/internals/protocol.md).
 // All decoders are total: any bytes give a value or a failure, with memory bounded by the input's length and the limits
-// of its kind.
+// of its kind. The codecs of requests, responses, commands, records and peer messages are defined in src/node, which
+// knows all services.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +22,7 @@
 namespace coterie::wire {
 
 /// Whole frames, header included.
-bytes encode(const envelope&);
+bytes encode(const peer_frame&);
 /// `timeout`: how long the node may take; nullopt = its default.
 bytes encode(std::uint64_t call, const request&, std::optional<milliseconds> timeout = {});
 bytes encode(std::uint64_t call, const response&, bool last);  ///< last = no more answers to this call
@@ -37,7 +38,7 @@ struct decoded_response {
   bool last = true;
   response what;
 };
-result<envelope> decode_peer(byte_view body);
+result<peer_frame> decode_peer(byte_view body);
 result<decoded_request> decode_request(byte_view body);
 result<decoded_response> decode_response(byte_view body);
 result<std::uint64_t> decode_cancel(byte_view body);

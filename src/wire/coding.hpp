@@ -25,7 +25,7 @@
 #include "base/notary.hpp"
 #include "base/result.hpp"
 #include "base/time.hpp"
-#include "wire/schemas/common.capnp.h"
+#include "common.capnp.h"
 
 namespace coterie::wire {
 

@@ -5,7 +5,6 @@
 #include <type_traits>
 
 #include "base/secret_text.hpp"
-#include "machine/queue_types.hpp"
 #include "wire/coding.hpp"
 #include "wire/states.hpp"
 
@@ -71,9 +70,10 @@ inline void from_wire(capnp::Data::Reader from, public_key& v) { get_proof(from,
 
 /// For a count that earlier versions did not write.
 inline std::uint32_t at_least_one(std::uint32_t n) { return std::max(n, 1u); }
-inline std::uint8_t get_priority(std::uint8_t priority) {
-  require(priority < machine::priorities, "there is no such priority");
-  return priority;
+template <plain_number T>
+T at_most(T n, std::type_identity_t<T> max) {
+  require(n <= max, "a number is out of range");
+  return n;
 }
 
 template <class T>

@@ -4,6 +4,8 @@
 //   static constexpr operation traits();      not static if they depend on the request's fields
 //   std::size_t payload_size() const;        only if the request can be large: the bytes that it occupies
 //   std::size_t response_limit() const;      only if the response can be large: the bytes to reserve for it
+//
+// A response that has strings or lists declares payload_size() too. It may return 0 if they are always small.
 #pragma once
 
 #include <algorithm>
@@ -11,10 +13,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
-#include <vector>
 
 #include "base/level.hpp"
-#include "base/wide_variant.hpp"
 
 namespace coterie::wire {
 
@@ -31,16 +31,31 @@ enum class prerequisite : std::uint8_t {
   client_session,  ///< The same, and request::client must name a session.
 };
 
+/// Says when a node accepts a request that it would otherwise refuse.
+enum class admitted : std::uint8_t {
+  normally,
+  while_stopping,
+  under_overload,  ///< It ends work that was admitted earlier.
+  always,          ///< Both of these apply.
+};
+
 struct operation {
-  access_mode access = access_mode::write;
-  prerequisite needs = prerequisite::log;
+  /// Only the last argument is optional. `tools/check routes` requires it unless the HTTP API offers the request.
+  constexpr operation(access_mode a, prerequisite p, feature_level l, admitted when, std::string_view why_no_route = {})
+      : access(a), needs(p), level(l), admission(when), no_route(why_no_route) {}
+
+  access_mode access;
+  prerequisite needs;
   /// The request waits for this feature level before it submits a command or makes a linearizable read.
-  feature_level level = first_level;
-  bool while_stopping = false;  ///< A node that is stopping still accepts it.
-  bool releases = false;        ///< It ends work that was admitted earlier, so an overloaded node still accepts it.
-  std::string_view no_route{};  ///< The reason why the HTTP API does not offer it. `tools/check routes` requires one.
+  feature_level level;
+  admitted admission;
+  std::string_view no_route;
 
   constexpr bool writes() const { return access == access_mode::write; }
+  constexpr bool while_stopping() const {
+    return admission == admitted::while_stopping || admission == admitted::always;
+  }
+  constexpr bool releases() const { return admission >= admitted::under_overload; }
 };
 
 template <class T>
@@ -51,13 +66,6 @@ concept declared_request = requires(const T& r) {
 template <declared_request Request>
 using response_to = typename Request::response_type;
 
-/// The response to a request that returns no value.
-struct done {};
-/// The response to a request that adds entries to a journal or a queue.
-struct appended {
-  std::vector<std::uint64_t> ids;
-};
-
 /// Sizes of list items for response_limit(): one with a payload, and one that only describes something.
 inline constexpr std::size_t largest_item = 1u << 20, described_item = 1u << 10;
 
@@ -65,5 +73,14 @@ inline constexpr std::size_t largest_item = 1u << 20, described_item = 1u << 10;
 constexpr std::size_t page_size_of(std::size_t max_items, std::size_t each) {
   return std::min((max_items == 0 ? 10'000 : max_items) * each, 9 * largest_item);
 }
+
+/// Each item of a list counts this many bytes in addition to its strings.
+inline constexpr std::size_t item_overhead = 128;
+
+/// Requests and responses up to this size need no reservation, so they keep working under overload.
+inline constexpr std::size_t small_payload = 32u << 10;
+
+/// A payload exists up to this many times at once: as bytes, as a struct, and in transit between threads.
+inline constexpr std::size_t payload_copies = 3;
 
 }  // namespace coterie::wire

@@ -10,13 +10,6 @@
 
 namespace coterie::wire {
 
-inline auto& items(lock_list& l) { return l.locks; }
-inline auto& items(job_list& l) { return l.jobs; }
-inline auto& items(kv_list& l) { return l.values; }
-inline const std::string& name_of(const lock_info& l) { return l.name; }
-inline const std::string& name_of(const job_info& j) { return j.job.id; }
-inline const std::string& name_of(const kv_info& v) { return v.key; }
-
 /// The whole list that a request names, a part at a time. What is said of the first part's age is said of the whole.
 template <class Request, class List = response_to<Request>>
 class list_in_parts {

@@ -5,17 +5,15 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "base/disk.hpp"
 #include "base/ids.hpp"
-#include "base/wide_variant.hpp"
-#include "machine/types.hpp"
 #include "raft/types.hpp"
 #include "swim/genesis.hpp"
 #include "swim/types.hpp"
-#include "wire/request.hpp"
+#include "wire/cluster_requests.hpp"
+#include "wire/peer_message.hpp"
 
 namespace coterie::wire {
 
@@ -142,72 +140,6 @@ struct snapshot_ack {
   bool ok = false, installed = false;
 };
 
-/// Caches (docs/services/caches.md, "A lost message is found and repaired"): numbered by origin, cache and boot epoch.
-struct invalidation {
-  std::string cache;
-  std::uint64_t seq = 0;
-  std::optional<std::string> key;
-  bool want_ack = false;
-  std::optional<cache_copy> copy{};
-  std::string mark{};  ///< as of invalidate_cache
-};
-
-struct invalidations {
-  boot_epoch boot;
-  std::vector<invalidation> list;
-};
-
-/// Everything up to seq is applied.
-struct invalidation_ack {
-  boot_epoch boot;
-  std::string cache;
-  std::uint64_t seq = 0;
-};
-
-struct invalidation_pull {
-  std::string cache;
-  boot_epoch boot;
-  std::uint64_t after = 0;
-};
-
-/// The missing invalidations are not kept any more: clear the cache, and continue after `last`.
-struct invalidation_gone {
-  std::string cache;
-  boot_epoch boot;
-  std::uint64_t last = 0;
-};
-
-/// Part of a question to a node that keeps grants: are they in use? A grant that the reply does not name is not kept
-/// there.
-struct held_grant {
-  std::string name;
-  grant_id grant;
-};
-
-struct lock_question {
-  std::uint64_t id = 0;
-  std::vector<held_grant> grants;
-  bool last = false;  ///< who uses them is their last owner; fence 0 in a reply = its client does not say
-};
-
-struct lock_reply {
-  std::uint64_t id = 0;
-  std::vector<lock_use> uses;
-};
-
-/// Asked while somebody looks at the whole cluster (from level 2 on).
-struct services_question {};
-
-struct journal_cursor {
-  std::string journal;
-  std::uint64_t id = 0, ordinal = 0;
-};
-
-struct services_report {
-  std::vector<journal_cursor> cursors;
-  std::vector<cache_info> caches;
-};
-
 /// Asked of a node that has other plugins than the asking one. Only versions that know this question say by gossip
 /// which ones they have.
 struct plugins_question {};
@@ -227,29 +159,6 @@ struct key_report {
   std::uint64_t id = 0;
   key_outcome outcome{};
   std::string why;
-};
-
-struct user_message {
-  std::string channel, body;
-  boot_epoch boot;
-  std::uint64_t seq = 0;
-  std::string client_id{};
-};
-
-/// What an application asks the function that a host has for the channel (from level 3 on). Sent once.
-struct user_question {
-  std::uint64_t id = 0;  ///< chosen by the asking node
-  std::string channel, body;
-  std::chrono::milliseconds patience{0};  ///< so long the asking node waits
-  bool each_instance = false;             ///< Earlier versions ignore this, and answer once for the node.
-};
-
-struct user_answer {
-  std::uint64_t id = 0;
-  answer_kind what{};
-  std::string body;                       ///< or why there is none
-  std::optional<std::string> instance{};  ///< Without it, the answer applies to the whole node.
-  std::vector<std::string> roster{};      ///< If not empty, the message only lists the instances whose answers follow.
 };
 
 /// To the leader: may any one machine go now?
@@ -274,20 +183,12 @@ struct site_report {
   std::uint32_t usual_sync_us = 0, slow_sync_us = 0;
 };
 
-struct peer_message
-    : wide_variant<swim::hello, swim::genesis_message, swim::push_pull, swim::stream_ping, swim::stream_ack,
-                   raft::message, join_request, join_answer, forward, forward_refused, keepalives, keepalive_acks,
-                   snapshot_chunk, snapshot_ack, invalidations, invalidation_ack, invalidation_pull, invalidation_gone,
-                   user_message, hand_over, fetch, fetched, lock_question, lock_reply, services_question,
-                   services_report, plugins_question, plugins_report, key_order, key_report, user_question, user_answer,
-                   gate_question, gate_report, site_report> {
-  using compiled_once::compiled_once;
-};
-
-/// Every frame between peers names the cluster it is meant for; zero before genesis.
-struct envelope {
-  cluster_id cluster;
-  peer_message body;
-};
+using kernel_messages =
+    type_list<raft::message, forward, forward_refused, keepalives, keepalive_acks, fetch, fetched, snapshot_chunk,
+              snapshot_ack, swim::hello, swim::genesis_message, swim::push_pull, swim::stream_ping, swim::stream_ack,
+              join_request, join_answer, hand_over, plugins_question, plugins_report, key_order, key_report,
+              gate_question, gate_report, site_report>;
+template <listed_in<kernel_messages> T>
+struct peer_list<T> : kernel_messages {};
 
 }  // namespace coterie::wire

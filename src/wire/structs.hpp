@@ -2,30 +2,35 @@
 // `malformed`. They live beside the generated types, where put_list() and get_list() find them. Private to src/wire.
 #pragma once
 
+#include "common.codec.h"
+#include "genesis.capnp.h"
+#include "gossip.capnp.h"
 #include "machine/types.hpp"
+#include "raft.capnp.h"
 #include "raft/types.hpp"
+#include "record.capnp.h"
 #include "swim/genesis.hpp"
 #include "swim/types.hpp"
 #include "wire/coding.hpp"
-#include "wire/request.hpp"
-#include "wire/schemas/command.codec.h"
-#include "wire/schemas/common.codec.h"
-#include "wire/schemas/genesis.capnp.h"
-#include "wire/schemas/gossip.capnp.h"
-#include "wire/schemas/kv.codec.h"
-#include "wire/schemas/queue.codec.h"
-#include "wire/schemas/raft.capnp.h"
-#include "wire/schemas/record.capnp.h"
-#include "wire/schemas/session.codec.h"
 
 namespace coterie::wire {
 
 // Those that grew since the first release, with their size of then: tests/unit/wire/first_release_test.cpp.
 namespace schema {
+struct Command;
+struct EntryCard;
+struct FireJob;
 struct Invalidation;
+struct JobRun;
 struct Keepalive;
+struct LaneRecord;
 struct LockInfo;
+struct LockUse;
+struct LockWaiter;
 struct Member;
+struct QueueInfo;
+struct QueueItem;
+struct QueueWorker;
 struct ValueInfo;
 }  // namespace schema
 template <std::size_t Data, std::size_t Pointers>
@@ -95,27 +100,29 @@ raft::snapshot_meta get(SnapshotMeta::Reader);
 void put(RaftMessage::Builder, const raft::message&);
 raft::message get(RaftMessage::Reader);
 
-void put(Schedule::Builder, const calendar::schedule&);
-calendar::schedule get(Schedule::Reader);
-void put(Param::Builder, const machine::job_params::value_type&);
-machine::job_params::value_type get(Param::Reader);
+void put(GlobalRecord::Builder, const machine::global_record&);
+machine::global_record get(GlobalRecord::Reader);
+void put(MemberRecord::Builder, const machine::member_record&);
+machine::member_record get(MemberRecord::Reader);
+void put(SessionRecord::Builder, const machine::session_record&);
+machine::session_record get(SessionRecord::Reader);
 
-void put(JobRun::Builder, const machine::job_run_record&);
-machine::job_run_record get(JobRun::Reader);
-void put(JobRecord::Builder, const machine::job_record&);
-machine::job_record get(JobRecord::Reader);
-void put(JournalEntry::Builder, const machine::journal_entry&);
-machine::journal_entry get(JournalEntry::Reader);
-/// About how many bytes they take.
-std::size_t size_of(const std::vector<machine::journal_entry>&);
-inline std::size_t size_of(const machine::step_kv& v) {
-  return bytes_of(v) + 24 * v.conditions.size() + 56 * v.ops.size() + 168 * v.additions();
-}
-inline std::size_t size_of(const machine::queue_item& v) { return 136 + bytes_of(v); }
-inline std::size_t size_of(const std::vector<machine::queue_item>& items) {
-  std::size_t n = 0;
-  for (const auto& item : items) n += size_of(item);
-  return n;
-}
+/// Names the schema in which a record is stored. A record that is often larger than usual_size estimates its size.
+template <class Record>
+struct stored_as;
+template <class Root>
+struct root {
+  using type = Root;
+  static std::size_t size_of(const auto&) { return usual_size; }
+};
+
+template <>
+struct stored_as<machine::global_record> : root<GlobalRecord> {};
+template <>
+struct stored_as<machine::member_record> : root<MemberRecord> {};
+template <>
+struct stored_as<machine::session_record> : root<SessionRecord> {
+  static std::size_t size_of(const machine::session_record& v) { return 512 + v.used.size() * 72; }
+};
 
 }  // namespace coterie::wire::schema

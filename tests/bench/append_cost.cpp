@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "services/journals/protocol.hpp"
 #include "unit/engine/nodes.hpp"
 
 using namespace coterie;
@@ -24,7 +25,7 @@ double cpu_us() {
     std::vector<wire::request> all(in_flight, wire::append_journal{"j", "", {{"t", std::string(200, 'x')}}});
     const auto ids = w.calls(leader, std::move(all));
     for (const auto id : ids)
-      if (!std::holds_alternative<wire::appended>(w.take_answer(id))) return false;
+      if (!holds_alternative<wire::appended>(w.take_answer(id))) return false;
   }
   return true;
 }

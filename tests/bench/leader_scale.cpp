@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "services/journals/protocol.hpp"
 #include "unit/engine/nodes.hpp"
 
 namespace {
@@ -24,7 +25,7 @@ struct traffic {
   double frames = 0, bytes = 0;
   void add(const wire::peer_message& m) {
     ++frames;
-    bytes += static_cast<double>(wire::encode(wire::envelope{{}, m}).size());
+    bytes += static_cast<double>(wire::encode(wire::peer_frame{{}, m}).size());
   }
 };
 
@@ -47,7 +48,7 @@ class cluster {
     leader_ = w_.leader().value_or(0);
     for (std::size_t i = 0; i < real; ++i) {
       const auto answer = w_.ask(i, wire::get_status{});
-      const auto* status = answer ? std::get_if<wire::status_info>(&*answer) : nullptr;
+      const auto* status = answer ? get_if<wire::status_info>(&*answer) : nullptr;
       for (std::size_t p = 0; p < real && status != nullptr && status->place.depth == 1; ++p)
         if (w_[p].look().members->self().name == status->place.parent) first_level_.push_back({i, p});
     }
@@ -64,7 +65,7 @@ class cluster {
       if (from == leader_) out.add(m);
       if (from == leader_ && carries_entries(m)) entries.add(m);
       // The answers to those that are played end at the parent in whose name they spoke.
-      if (to == leader_ && !std::holds_alternative<wire::keepalive_acks>(m)) in.add(m);
+      if (to == leader_ && !holds_alternative<wire::keepalive_acks>(m)) in.add(m);
       return false;
     };
     run(counted);
@@ -90,8 +91,8 @@ class cluster {
   };
 
   static bool carries_entries(const wire::peer_message& m) {
-    if (const auto* f = std::get_if<wire::fetched>(&m)) return !f->entries.empty();
-    const auto* r = std::get_if<raft::message>(&m);
+    if (const auto* f = get_if<wire::fetched>(&m)) return !f->entries.empty();
+    const auto* r = get_if<raft::message>(&m);
     const auto* a = r ? std::get_if<raft::append_request>(&r->body) : nullptr;
     return a != nullptr && !a->entries.empty();
   }

@@ -6,7 +6,7 @@ benchmark_dep = dependency('benchmark', required: false, allow_fallback: false)
 if sources.length() > 0 and benchmark_dep.found()
   benchmark('bench', executable('bench', sources,
     include_directories: tests_include,
-    dependencies: [benchmark_dep, engine_dep, local_dep, store_dep],
+    dependencies: [benchmark_dep, node_dep, local_dep, store_dep],
     build_by_default: false,
   ))
 endif
@@ -21,7 +21,7 @@ benchmark('swim_scale', executable('swim_scale', 'swim_scale.cpp',
 # The simulated targets of docs/internals/membership.md 4, and smaller forms of them as a test.
 swim_targets = executable('swim_targets', 'swim_targets.cpp',
   include_directories: tests_include,
-  dependencies: engine_dep,
+  dependencies: node_dep,
 )
 test('swim_targets', swim_targets, suite: 'sim', timeout: 180,
   args: ['--reduced', 'restart', 'joins', 'leave', 'sick', 'starved', 'scale', 'scale_one', 'crashes', 'partition'])

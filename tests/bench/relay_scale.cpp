@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "services/journals/protocol.hpp"
 #include "unit/engine/nodes.hpp"
 
 namespace {
@@ -21,14 +22,14 @@ struct traffic {
   std::uint64_t frames = 0, bytes = 0;
   void add(const wire::peer_message& m) {
     ++frames;
-    bytes += wire::encode(wire::envelope{{}, m}).size();
+    bytes += wire::encode(wire::peer_frame{{}, m}).size();
   }
 };
 
 /// What only grows with what is written, apart from what is there anyway: gossip, heartbeats, held questions.
 bool carries_entries(const wire::peer_message& m) {
-  if (const auto* f = std::get_if<wire::fetched>(&m)) return !f->entries.empty();
-  const auto* r = std::get_if<raft::message>(&m);
+  if (const auto* f = get_if<wire::fetched>(&m)) return !f->entries.empty();
+  const auto* r = get_if<raft::message>(&m);
   const auto* a = r ? std::get_if<raft::append_request>(&r->body) : nullptr;
   return a != nullptr && !a->entries.empty();
 }
@@ -81,11 +82,11 @@ bool measure(std::size_t observers) {
   std::uint32_t deepest = 0;
   for (std::size_t i = 0; i < w.size(); ++i)
     if (const auto s = w.ask(i, wire::get_status{}))
-      if (const auto* status = std::get_if<wire::status_info>(&*s)) deepest = std::max(deepest, status->place.depth);
+      if (const auto* status = get_if<wire::status_info>(&*s)) deepest = std::max(deepest, status->place.depth);
   // All of them before anybody has an answer.
   std::uint64_t asked = 0;
   w.lose = [&](std::size_t, std::size_t to, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     asked += to == leader && r != nullptr && std::holds_alternative<raft::read_request>(r->body);
     return false;
   };

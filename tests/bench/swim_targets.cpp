@@ -18,7 +18,7 @@
 #include <fmt/format.h>
 
 #include "bench/lone_member.hpp"
-#include "engine/leader/views.hpp"
+#include "kernel/leader/views.hpp"
 
 namespace {
 

@@ -25,6 +25,10 @@
 
 #include <fmt/format.h>
 
+#include "services/jobs/protocol.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/messages/protocol.hpp"
 #include "session.hpp"
 
 namespace coterie::chaos {
@@ -75,7 +79,7 @@ class locking {
     const auto until = command::in(wait + 9'000ms);
     while (auto a = node.next(until)) {
       if (a->call != stream_) continue;
-      if (const auto* g = std::get_if<wire::lock_granted>(&a->what)) {
+      if (const auto* g = get_if<wire::lock_granted>(&a->what)) {
         from_ = now_ns();
         fence_ = g->fence;
         deadline_ = deadline_ns(g->deadline_raw_ns, g->deadline_boot_ns);
@@ -84,7 +88,7 @@ class locking {
       outcome o;
       o.call = call_;
       o.returned = now_ns();
-      if (auto* f = std::get_if<failure>(&a->what)) o.what = *f;
+      if (auto* f = get_if<failure>(&a->what)) o.what = *f;
       return s_.record_failed("acquire", key_, nullptr, o);
     }
     s_.silent(call_, 0);
@@ -139,9 +143,9 @@ class locking {
 
   void take(const command::client::answer& a) {
     if (a.call != stream_) return;
-    if (const auto* r = std::get_if<wire::lock_renewed>(&a.what))
+    if (const auto* r = get_if<wire::lock_renewed>(&a.what))
       deadline_ = deadline_ns(r->deadline_raw_ns, r->deadline_boot_ns);
-    else if (!told_lost_ && std::holds_alternative<failure>(a.what))
+    else if (!told_lost_ && holds_alternative<failure>(a.what))
       told_lost_ = now_ns();
   }
 
@@ -361,8 +365,8 @@ class caching {
       stream_ = node->send(wire::register_cache{cache_name});
       const auto until = command::in(5'000ms);
       while (auto a = node->next(until)) {
-        if (a->call == stream_ && std::holds_alternative<wire::done>(a->what)) return true;
-        if (a->call == stream_ && std::holds_alternative<failure>(a->what)) break;
+        if (a->call == stream_ && holds_alternative<wire::done>(a->what)) return true;
+        if (a->call == stream_ && holds_alternative<failure>(a->what)) break;
         take(*a);
       }
     } catch (const command::command_error&) {
@@ -378,7 +382,7 @@ class caching {
   }
 
   void take(const command::client::answer& a) {
-    const auto* i = std::get_if<wire::invalidation_out>(&a.what);
+    const auto* i = get_if<wire::invalidation_out>(&a.what);
     if (i == nullptr) return;
     if (i->key)
       values_.erase(*i->key);
@@ -424,7 +428,7 @@ class caching {
           take(*a);
           continue;
         }
-        sure = a && std::holds_alternative<wire::done>(a->what);
+        sure = a && holds_alternative<wire::done>(a->what);
         open = false;
         if (!a) drop();
       }

@@ -4,10 +4,10 @@ test('chaos_checks', files('checks_test.py'), suite: 'chaos')
 test('chaos_service_checks', files('service_checks_test.py'), suite: 'chaos')
 
 if is_variable('coterie_command')
-  chaos_client = executable('chaos_client', 'client.cpp', 'session.cpp', '../../tools/coterie/node/client.cpp',
-    '../../tools/coterie/node/remote.cpp', '../../tools/coterie/shell/errors.cpp', '../../tools/coterie/node/tcp.cpp',
+  chaos_client = executable('chaos_client', 'client.cpp', 'session.cpp', '../../tools/coterie/connection/client.cpp',
+    '../../tools/coterie/connection/remote.cpp', '../../tools/coterie/shell/errors.cpp', '../../tools/coterie/connection/tcp.cpp',
     include_directories: include_directories('../../tools/coterie'),
-    dependencies: [net_dep, secure_dep, wire_dep, base_dep, nlohmann_json_dep],
+    dependencies: [net_dep, secure_dep, node_dep, base_dep, nlohmann_json_dep],
     override_options: quickly_compiled + merged,
   )
   # Nothing of ours is linked: it has to be in a process before everything else.

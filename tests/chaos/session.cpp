@@ -85,13 +85,13 @@ outcome session::ask(const wire::request& r, milliseconds patience) {
     while (auto a = node->next(until)) {
       if (a->call != call) continue;
       o.returned = now_ns();
-      if (auto* f = std::get_if<failure>(&a->what))
+      if (auto* f = get_if<failure>(&a->what))
         o.what = std::move(*f);
       else
         o.what = std::move(a->what);
       return o;
     }
-    silent(o.call, static_cast<unsigned>(r.index()));
+    silent(o.call, r.type().name());
   } catch (const command::command_error&) {  // the node went away: whatever it did before
   }
   o.returned = now_ns();
@@ -125,7 +125,7 @@ void session::note(json j) {
   notes_.write(j);
 }
 
-void session::silent(std::int64_t call, unsigned request) {
+void session::silent(std::int64_t call, std::string_view request) {
   note({{"what", "silence"}, {"request", request}, {"call", call}, {"return", now_ns()}});
 }
 

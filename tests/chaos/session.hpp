@@ -14,7 +14,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "node/client.hpp"
+#include "connection/client.hpp"
 
 namespace coterie::chaos {
 
@@ -43,12 +43,12 @@ class line_file {
 struct outcome {
   std::variant<std::monostate, wire::response, failure> what;
   std::int64_t call = 0, returned = 0;
-  const failure* refused() const { return std::get_if<failure>(&what); }
+  const failure* refused() const { return get_if<failure>(&what); }
   bool unknown() const { return what.index() == 0; }
   template <class T>
   const T* get() const {
     const auto* r = std::get_if<wire::response>(&what);
-    return r != nullptr ? std::get_if<T>(r) : nullptr;
+    return r != nullptr ? get_if<T>(r) : nullptr;
   }
 };
 
@@ -81,7 +81,7 @@ class session {
   void record_failed(const char* op, const std::string& key, json input, const outcome&);
   void note(json);
   /// A node that is there gave no answer within the time-out that it was told, and 3 s more.
-  void silent(std::int64_t call, unsigned request);
+  void silent(std::int64_t call, std::string_view request);
 
   std::uint64_t below(std::uint64_t n) { return std::uniform_int_distribution<std::uint64_t>(0, n - 1)(random_); }
   bool chance(double p) { return std::bernoulli_distribution(p)(random_); }

@@ -6,6 +6,8 @@
 #include <string>
 
 #include "catch.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/engine/job_world.hpp"
 
 using namespace coterie;
@@ -44,7 +46,7 @@ struct world : job_world {
   engine::call_id lock(std::size_t i) { return call(i, wire::acquire_lock{"l", {}, {}}); }
   bool granted(engine::call_id id) {
     return std::ranges::any_of(answers(id).list,
-                               [](const auto& a) { return std::holds_alternative<wire::lock_granted>(a); });
+                               [](const auto& a) { return holds_alternative<wire::lock_granted>(a); });
   }
   bool done(engine::call_id id) {
     return run_until([&] { return answers(id).over; }) && is<wire::done>(answers(id).list.back());
@@ -54,7 +56,7 @@ struct world : job_world {
     const auto id = call(i, wire::follow_events{0, false});
     REQUIRE(run_until([&] { return answers(id).over; }));
     for (const auto& a : answers(id).list)
-      if (const auto* e = std::get_if<wire::event_out>(&a); e && e->kind == "node.state")
+      if (const auto* e = get_if<wire::event_out>(&a); e && e->kind == "node.state")
         for (const auto& [key, value] : e->fields)
           if (key == "state") r.push_back(value);
     return r;

@@ -174,7 +174,7 @@ TEST_CASE("a job of one node alone") {
   job.job.config.retries = 1;
   const auto at = w.last();
   w.add(job, at);
-  CHECK(w[at].look().machine->jobs().empty());
+  CHECK(jobs_in(*w[at].look().machine).all().empty());
   const auto runs_here = [&] {
     REQUIRE(w.run_until([&] { return !w.running().empty(); }, 3s));
     const auto run = w.running().back();

@@ -57,7 +57,7 @@ struct zoned_nodes : job_world {
     return all;
   }
   const machine::job_record& job_of(const std::string& id, std::size_t i = 0) const {
-    return (*this)[i].look().machine->jobs().at(id);
+    return jobs_in(*(*this)[i].look().machine).all().at(id);
   }
 };
 
@@ -165,7 +165,7 @@ TEST_CASE("zones that nobody has, and nodes with other versions") {
     const auto id = w.call(i, wire::follow_events{.since = 0, .follow = false});
     list kinds;
     for (const auto& a : w.answers(id).list)
-      if (const auto* e = std::get_if<wire::event_out>(&a); e != nullptr && e->kind.starts_with("zones."))
+      if (const auto* e = get_if<wire::event_out>(&a); e != nullptr && e->kind.starts_with("zones."))
         kinds.push_back(e->kind);
     CHECK(std::ranges::count(kinds, "zones.differ") >= 1);
     REQUIRE_FALSE(kinds.empty());

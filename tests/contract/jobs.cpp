@@ -41,7 +41,7 @@ struct host_nodes : job_world {
       }
     return all;
   }
-  const machine::job_record& record(std::size_t i) const { return (*this)[i].look().machine->jobs().at("j"); }
+  const machine::job_record& record(std::size_t i) const { return jobs_in(*(*this)[i].look().machine).all().at("j"); }
 };
 
 }  // namespace
@@ -124,7 +124,7 @@ TEST_CASE("a due run waits for a minute after its runner was last registered") {
   w.cancel(host, w.runners[host]);
   w.run(55s);
   REQUIRE_FALSE(w.record(0).last_outcome);
-  CHECK(w[0].look().machine->jobs().at("other").last_outcome == machine::outcome::unavailable);
+  CHECK(jobs_in(*w[0].look().machine).all().at("other").last_outcome == machine::outcome::unavailable);
 
   SECTION("the runner returns") {}
   SECTION("the leader restarts first") {

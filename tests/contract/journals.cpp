@@ -5,6 +5,8 @@
 #include <vector>
 
 #include "catch.hpp"
+#include "services/journals/journals.hpp"
+#include "services/journals/protocol.hpp"
 #include "unit/engine/expect.hpp"
 
 using namespace coterie;
@@ -53,7 +55,7 @@ struct journal_nodes : active_nodes {
     REQUIRE(is<wire::done>(ask(0, wire::keep_journal{"orders", 2s})));
     REQUIRE(run_until([&] {
       for (std::size_t i = 0; i < size(); ++i)
-        if ((*this)[i].look().machine->journals().at("orders").count != 0) return false;
+        if (journals_in(*(*this)[i].look().machine).all().at("orders").count != 0) return false;
       return true;
     }));
   }
@@ -115,7 +117,7 @@ TEST_CASE("hundreds of long messages at once arrive, also from a node that does 
   // What is on its way has a bound, for all of it goes out again when no answer comes.
   std::size_t under_way = 0;
   w.lose = [&](std::size_t, std::size_t, const wire::peer_message& m) {
-    if (const auto* f = std::get_if<wire::forward>(&m))
+    if (const auto* f = get_if<wire::forward>(&m))
       for (const auto& c : f->commands) under_way += c.size();
     return false;
   };
@@ -266,7 +268,7 @@ TEST_CASE("a consumer is told when there is something for it") {
   w.end(0, "index", w.begin(0, "index"));
   const auto ready = [&](engine::call_id id) {
     return std::ranges::count_if(w.answers(id).list,
-                                 [](const auto& r) { return std::holds_alternative<wire::journal_ready>(r); });
+                                 [](const auto& r) { return holds_alternative<wire::journal_ready>(r); });
   };
   const auto index = w.call(0, wire::watch_journal{"orders", "index"});
   const auto mail = w.call(0, wire::watch_journal{"orders", "mail"});

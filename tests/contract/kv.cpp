@@ -4,6 +4,11 @@
 #include <vector>
 
 #include "catch.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/kv/kv.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/transactions/protocol.hpp"
 #include "unit/engine/expect.hpp"
 
 using namespace coterie;
@@ -42,7 +47,7 @@ struct value_nodes : active_nodes {
   std::vector<std::string> seen(engine::call_id id) {
     std::vector<std::string> out;
     for (const auto& r : answers(id).list)
-      if (const auto* v = std::get_if<wire::kv_out>(&r))
+      if (const auto* v = get_if<wire::kv_out>(&r))
         out.push_back(fmt::format("{}{}@{}", v->key,
                                   v->value   ? "=" + *v->value
                                   : v->ended ? " ended"
@@ -77,7 +82,7 @@ TEST_CASE("of those who expect the same revision one gets his way") {
     calls.push_back(w.call(w.of(i), wire::set_kv{{"a", fmt::format("{}", i), false, now}}));
   w.run(1s);
   std::size_t changed = 0;
-  for (const auto id : calls) changed += std::get<wire::kv_set>(w.take_answer(id)).changed;
+  for (const auto id : calls) changed += get<wire::kv_set>(w.take_answer(id)).changed;
   CHECK(changed == 1);
 }
 
@@ -189,7 +194,7 @@ TEST_CASE("a value that a lock guards is changed by its present owner alone, wha
   const auto lock = [&](std::size_t caller) {
     const auto id = w.call(w.of(caller), wire::acquire_lock{"l", "", {}});
     REQUIRE(w.run_until([&] { return !w.answers(id).list.empty(); }));
-    return std::get<wire::lock_granted>(w.answers(id).list.front()).fence;
+    return get<wire::lock_granted>(w.answers(id).list.front()).fence;
   };
   const auto free = [&](std::size_t caller, std::uint64_t fence) {
     expect<wire::done>(w.ask(w.of(caller), wire::release_lock{"l", fence}));
@@ -254,7 +259,7 @@ TEST_CASE("a watch is told which changes were one step, also from further back")
   const auto more = [&](engine::call_id id) {
     std::string text;
     for (const auto& r : w.answers(id).list)
-      if (const auto* v = std::get_if<wire::kv_out>(&r)) text += v->more ? '+' : '.';
+      if (const auto* v = get_if<wire::kv_out>(&r)) text += v->more ? '+' : '.';
     return text;
   };
   CHECK(w.seen(all) == texts{"p/1=x@1", "p/2=x@1", "q=x@1", "p/1 removed@2", "p/2 removed@2"});
@@ -286,7 +291,7 @@ TEST_CASE("a value ends in time though the leader's disk stands still") {
   const auto leader = w.leader().value();
   w.hold_disk(leader);
   w.step(leader + 1, {{kv_action::put, "a", "1", 0, 20ms}});
-  REQUIRE(w[leader].look().machine->kv().all().empty());
+  REQUIRE(kv_in(*w[leader].look().machine).all().empty());
   CHECK(w.value(leader + 2, "a") == "1");
   w.pass(21ms);
   const auto before = w.now().steady;

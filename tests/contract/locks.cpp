@@ -5,6 +5,11 @@
 #include <vector>
 
 #include "catch.hpp"
+#include "services/journals/journals.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/locks.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/messages/protocol.hpp"
 #include "unit/engine/expect.hpp"
 
 using namespace coterie;
@@ -35,7 +40,7 @@ struct lock_nodes : active_nodes {
     return ask_for(caller, {"s", "", {}, false, true, permits, delay});
   }
   bool granted(engine::call_id id) {
-    return !answers(id).list.empty() && std::holds_alternative<wire::lock_granted>(answers(id).list.front());
+    return !answers(id).list.empty() && holds_alternative<wire::lock_granted>(answers(id).list.front());
   }
   bool holds(engine::call_id id) { return granted(id) && !answers(id).over; }
   std::size_t held(const std::vector<engine::call_id>& ids) {
@@ -43,7 +48,7 @@ struct lock_nodes : active_nodes {
   }
   std::uint64_t fence(engine::call_id id) {
     REQUIRE(granted(id));
-    return std::get<wire::lock_granted>(answers(id).list.front()).fence;
+    return get<wire::lock_granted>(answers(id).list.front()).fence;
   }
   std::optional<errc> error(engine::call_id id) {
     return answers(id).list.empty() ? std::nullopt : refusal(answers(id).list.back());
@@ -147,7 +152,7 @@ TEST_CASE("what a dead node shared is free after its lease, and after its delay 
 TEST_CASE("an owner who needs a longer delay gets a grant with one") {
   lock_nodes w(GENERATE(1, 3, 5));
   w.give_back(0, w.alone(0));
-  const auto with_delay = [&] { return w[0].look().machine->locks().at("l").holder->delay; };
+  const auto with_delay = [&] { return locks_in(*w[0].look().machine).all().at("l").holder->delay; };
   REQUIRE(with_delay() == 0ms);
   const auto a = w.ask_for(0, {"l", "", {}, true, false, 0, 7'000ms});
   REQUIRE(w.holds(a));
@@ -244,7 +249,7 @@ TEST_CASE("guarded appends and invalidations are for the present owner alone") {
   CHECK(refusal(append(0, a)) == errc::lock_lost);
   CHECK(refusal(forget(0, a)) == errc::lock_lost);
   CHECK(is<wire::done>(forget(1, b)));
-  CHECK(w[0].look().machine->journals().at("j").count == 3);
+  CHECK(journals_in(*w[0].look().machine).all().at("j").count == 3);
 }
 
 TEST_CASE("an entry under way when its owner gives the lock back never comes behind the next owner") {
@@ -256,8 +261,7 @@ TEST_CASE("an entry under way when its owner gives the lock back never comes beh
   const auto append = w.call(0, wire::append_journal{"j", "", {{"t", "m"}}, by_a});
   if (keeps) {  // its client is asked who has it, when it may give it to nobody else any more
     const auto told = [&](auto what) {
-      return std::ranges::any_of(w.answers(a).list,
-                                 [](const auto& r) { return std::holds_alternative<decltype(what)>(r); });
+      return std::ranges::any_of(w.answers(a).list, [](const auto& r) { return holds_alternative<decltype(what)>(r); });
     };
     REQUIRE(w.run_until([&] { return told(wire::lock_asked{}); }, 1s));
     CHECK(told(wire::lock_wanted{}));

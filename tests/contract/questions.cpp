@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "catch.hpp"
+#include "services/messages/protocol.hpp"
 #include "unit/engine/expect.hpp"
 
 using namespace coterie;
@@ -26,7 +27,7 @@ struct question_nodes : active_nodes {
   std::vector<wire::question_out> asked(engine::call_id taker) {
     std::vector<wire::question_out> r;
     for (const auto& a : answers(taker).list)
-      if (const auto* q = std::get_if<wire::question_out>(&a)) r.push_back(*q);
+      if (const auto* q = get_if<wire::question_out>(&a)) r.push_back(*q);
     return r;
   }
   /// Whatever this taker has been asked, also before.
@@ -42,12 +43,12 @@ struct question_nodes : active_nodes {
   outcomes told(engine::call_id id) {
     outcomes r;
     for (const auto& a : answers(id).list)
-      if (const auto* n = std::get_if<wire::node_answer>(&a)) CHECK(r.emplace(n->node, n->what).second);
+      if (const auto* n = get_if<wire::node_answer>(&a)) CHECK(r.emplace(n->node, n->what).second);
     return r;
   }
   std::string text(engine::call_id id, const std::string& whose) {
     for (const auto& a : answers(id).list)
-      if (const auto* n = std::get_if<wire::node_answer>(&a); n != nullptr && n->node == whose) return n->body;
+      if (const auto* n = get_if<wire::node_answer>(&a); n != nullptr && n->node == whose) return n->body;
     return "";
   }
   outcomes all(kind k) {
@@ -164,7 +165,7 @@ TEST_CASE("nodes of earlier versions are not asked, and passive ones are") {
   const auto taker = w.taker(0);
   bool said = false;
   w.lose = [&](std::size_t, std::size_t, const wire::peer_message& m) {
-    said |= std::holds_alternative<wire::user_question>(m);
+    said |= holds_alternative<wire::user_question>(m);
     return false;
   };
   expect<wire::done>(w.ask(0, wire::passivate_node{}));

@@ -7,6 +7,7 @@
 
 #include "fuzz/standalone.hpp"
 #include "gateway/exchange.hpp"
+#include "services/queues/protocol.hpp"
 #include "unit/gateway/stage.hpp"
 
 using namespace coterie;
@@ -18,7 +19,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   test::stage s;
   const auto refuse_all = [&s] {
     while (const auto call = s.calls.empty() ? decltype(s.calls)::node_type() : s.calls.extract(s.calls.begin()))
-      if (!std::holds_alternative<wire::work_queue>(call.mapped()))  // its body goes on
+      if (!holds_alternative<wire::work_queue>(call.mapped()))  // its body goes on
         s.hub->on_answer(call.key(), failure{errc::no_quorum, "no"}, true);
   };
   {

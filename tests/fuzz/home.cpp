@@ -3,9 +3,9 @@
 // With libFuzzer this is a target. Without (COTERIE_STANDALONE) it is a program: `fuzz_home N FOLDER` damages the files
 // of the folder N times at random; `fuzz_home --corpus FOLDER` writes what the nodes of a simulated cluster leave on
 // their disks.
-#include "engine/engine.hpp"
 #include "fuzz/image.hpp"
 #include "fuzz/standalone.hpp"
+#include "node/engine.hpp"
 
 using namespace coterie;
 
@@ -31,6 +31,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
 }
 
 #ifdef COTERIE_STANDALONE
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
 #include "sim/world.hpp"
 
 namespace {

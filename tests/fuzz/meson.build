@@ -2,35 +2,21 @@
 targets = {
   'api': gateway_dep,
   'crontab': [crontab_dep, calendar_dep],
-  'decode': wire_dep,
-  'home': engine_dep,
+  'decode': node_dep,
+  'home': node_dep,
   'text': [calendar_dep, base_dep],
   'zone': zones_dep,
 }
 fuzz_targets = []
 if get_option('fuzz')
-  # The engine takes longer to compile than all the rest: fuzz_recovery is tested, and fuzz_home is built when asked for.
-  # Nor do decoders run Raft or gossip, so they get only the types of these layers.
-  objects = []
-  foreach library : layer_libraries
-    if library.name().split('_')[1] in ['machine', 'schemas', 'wire', 'secure', 'render', 'gateway']
-      objects += library.extract_all_objects(recursive: false)
-    endif
-  endforeach
-  decoders_dep = declare_dependency(
-    link_with: static_library('decoders', '../../src/raft/types.cpp', '../../src/swim/genesis_record.cpp',
-      '../../src/engine/log/recovery.cpp', '../../src/engine/log/packed_records.cpp',
-      objects: objects, dependencies: calendar_dep),
-    dependencies: [calendar_dep, capnp_dep, kj_dep, openssl_dep, prometheus_cpp_core_dep, nlohmann_json_dep],
-  )
-  foreach name, dep : targets + {'api': decoders_dep, 'decode': decoders_dep, 'recovery': decoders_dep}
+  foreach name, dep : targets + {'recovery': node_dep}
     target = executable('fuzz_' + name, name + '.cpp',
       include_directories: tests_include,
       dependencies: dep,
       cpp_args: '-fsanitize=fuzzer',
       link_args: '-fsanitize=fuzzer',
     )
-    if name == 'home'
+    if name == 'home' # fuzz_recovery is tested instead, and this is built on request
       continue
     endif
     fuzz_targets += target

@@ -1,5 +1,5 @@
 // The half of fuzz_home that reads a data directory, as a target of libFuzzer that needs no engine.
-#include "engine/log/recovery.hpp"
+#include "kernel/log/recovery.hpp"
 
 #include <cstdint>
 #include <cstdlib>

@@ -307,6 +307,8 @@ def installed_by_meson(root):
     (root.path / "usr/local").rename(root.path / "home/user/.local")
     status, out = root.run("/home/user/.local/bin/coterie", "--version")
     check("it starts in a home, too", status == 0 and out.startswith("coterie "), out)
+    status, out = root.run("/home/user/.local/bin/coterie", "bench", "cache", "--entries", "100", "--threads", "1", "--rounds", "1", "--lasts", "10ms")
+    check("coterie bench finds the installed benchmarks", status == 0, out)
 
 
 HOST = """#include <atomic>

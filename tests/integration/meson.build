@@ -57,7 +57,7 @@ if scripts.length() > 0 and is_variable('coterie_command')
     test('integration_' + fs.stem(script), files(script),
       suite: 'integration',
       env: {'COTERIE': coterie_command.full_path()},
-      depends: coterie_command,
+      depends: script == 'bench.py' ? [coterie_command, coterie_bench] : coterie_command,
       timeout: 300,
       priority: script in ['api_holds.py', 'bench.py', 'crontab.py', 'faults.py', 'queues.py', 'replace.py', 'slow_consumer.py', 'upgrade.py', 'web_page.py'] ? 1 : 0, # they take longest
     )
@@ -69,7 +69,7 @@ if scripts.length() > 0 and is_variable('coterie_command')
     test('integration_installed', files('installed.py'), suite: 'integration', env: {'COTERIE': coterie_command.full_path()},
       depends: [coterie_command, libcoterie, pages], timeout: 600, priority: 1)
     test('long_packages', files('packages.py'), suite: 'long', env: {'COTERIE': coterie_command.full_path()},
-      depends: [coterie_command, libcoterie, pages], timeout: 3600)
+      depends: [coterie_command, coterie_bench, libcoterie, pages], timeout: 3600)
   endif
 endif
 

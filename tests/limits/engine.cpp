@@ -12,6 +12,11 @@
 #include <fmt/format.h>
 
 #include "limits/arguments.hpp"
+#include "services/jobs/protocol.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/locks.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/messages/protocol.hpp"
 #include "unit/engine/nodes.hpp"
 
 namespace {
@@ -53,7 +58,7 @@ class cluster : public test::nodes {
   engine::call_id hold(std::size_t i, const std::string& name) {
     const auto id = call(i, wire::acquire_lock{name, "", {}, true});
     check(run_until([&] { return !answers(id).list.empty(); }), "no answer about a lock");
-    check(std::holds_alternative<wire::lock_granted>(answers(id).list.front()), "a lock was not granted");
+    check(holds_alternative<wire::lock_granted>(answers(id).list.front()), "a lock was not granted");
     return id;
   }
   /// So many calls, a part at a time, each of which has to be answered well.
@@ -66,7 +71,7 @@ class cluster : public test::nodes {
       check(run_until([&] { return std::ranges::none_of(ids, [&](auto id) { return answers(id).list.empty(); }); }),
             "no answers");
       for (const auto id : ids)
-        if (const auto* f = std::get_if<failure>(&answers(id).list.front())) fail(f->message);
+        if (const auto* f = get_if<failure>(&answers(id).list.front())) fail(f->message);
       made.insert(made.end(), ids.begin(), ids.end());
     }
   }
@@ -95,7 +100,7 @@ class cluster : public test::nodes {
   }
   errc refusal(std::size_t i, wire::request r) {
     const auto a = ask(i, std::move(r));
-    const auto* f = a ? std::get_if<failure>(&*a) : nullptr;
+    const auto* f = a ? get_if<failure>(&*a) : nullptr;
     return f ? f->code : errc{};
   }
   /// Some time passes, and all is as it was.
@@ -143,8 +148,8 @@ std::vector<table> tables() {
          // One of three owners is gone: its locks are free, for whoever asks, and in the end all.
          w.when = "when an owner was gone";
          w.kill(w.other);
-         const auto held = w.state().locks().size();
-         check(w.run_until([&] { return w.state().locks().size() <= held - n / 3 + 1; }, 60s),
+         const auto held = locks_in(w.state()).all().size();
+         check(w.run_until([&] { return locks_in(w.state()).all().size() <= held - n / 3 + 1; }, 60s),
                "locks of the dead stay");
          w.rest();
          return w.longest;
@@ -207,7 +212,7 @@ std::vector<table> tables() {
            return wire::add_job{std::move(j)};
          });
          w.rest();
-         check(std::get<wire::job_list>(*w.ask(w.owner, wire::list_jobs{"job-7", ""})).jobs.size() == 1, "no job");
+         check(get<wire::job_list>(*w.ask(w.owner, wire::list_jobs{"job-7", ""})).jobs.size() == 1, "no job");
          w.rest();
          return w.longest;
        }},
@@ -240,7 +245,7 @@ std::vector<table> tables() {
        [](std::size_t n) {
          cluster w;
          w.lose = [](std::size_t, std::size_t, const wire::peer_message& m) {
-           const auto* r = std::get_if<raft::message>(&m);
+           const auto* r = get_if<raft::message>(&m);
            return r != nullptr && std::holds_alternative<raft::read_request>(r->body);
          };
          for (std::size_t k = 0; k < n; ++k) {

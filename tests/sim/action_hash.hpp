@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "engine/seam.hpp"
+#include "kernel/seam.hpp"
 
 namespace coterie::sim {
 

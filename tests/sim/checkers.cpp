@@ -155,8 +155,8 @@ void durability_checker::sent(std::size_t from, byte_view frame) {
   if (!e) return;
   const auto& disk = world_.disk(from);
   const auto fail = [&](const std::string& what) { world_.watch.violation(world_.name(from) + ": " + what); };
-  if (const auto* m = std::get_if<raft::message>(&e->body)) look(from, *m);
-  if (const auto* f = std::get_if<wire::fetched>(&e->body); f && !f->entries.empty()) {
+  if (const auto* m = get_if<raft::message>(&e->body)) look(from, *m);
+  if (const auto* f = get_if<wire::fetched>(&e->body); f && !f->entries.empty()) {
     const auto* r = world_.node(from).look().raft;
     const auto last = f->entries.back().index;
     const bool written = disk.contains(disk::space::log, engine::log_key(last)) || is_durable(disk, last);

@@ -11,6 +11,8 @@
 #include <tuple>
 #include <vector>
 
+#include "services/journals/types.hpp"
+#include "services/messages/protocol.hpp"
 #include "sim/committed_log.hpp"
 #include "sim/world.hpp"
 

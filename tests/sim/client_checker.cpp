@@ -4,6 +4,11 @@
 
 #include <fmt/format.h>
 
+#include "services/clients/clients.hpp"
+#include "services/jobs/jobs.hpp"
+#include "services/kv/kv.hpp"
+#include "services/queues/types.hpp"
+
 namespace coterie::sim {
 
 namespace {
@@ -19,8 +24,8 @@ std::string client_checker::new_key() {
 }
 
 void client_checker::after_command(const committed_log::item& command) {
-  const auto* add = std::get_if<machine::queue_add>(&command.body);
-  const auto* append = std::get_if<machine::journal_append>(&command.body);
+  const auto* add = get_if<machine::queue_add>(&command.body);
+  const auto* append = get_if<machine::journal_append>(&command.body);
   const auto& result = command.came.result;
   if (!result.ok() || (add == nullptr && append == nullptr)) return;
   const auto known = keyed_ids_.find(add != nullptr ? add->items.front().key : append->key);
@@ -58,15 +63,16 @@ void client_checker::renewed(log_index state, log_index committed_when_sent) {
 }
 
 std::string client_checker::unsettled(const machine::machine& state) const {
-  if (!state.client_sessions().empty() || !state.clients().all().empty()) return "a silent client still has a session";
-  for (const auto& [id, job] : state.jobs())
+  if (!state.client_sessions().empty() || !clients_in(state).all().empty())
+    return "a silent client still has a session";
+  for (const auto& [id, job] : jobs_in(state).all())
     for (const auto& run : job.running)
       if (state.session(run.session) == nullptr) return fmt::format("an ended session still runs {}", id);
-  for (const auto& [key, stored] : state.kv().all())
+  for (const auto& [key, stored] : kv_in(state).all())
     if (key.starts_with(client_counter_prefix) && stored.value != "1")
       return fmt::format("a single increment set {} to {}", key, stored.value);
   for (const auto& counter : incremented_)
-    if (!state.kv().all().contains(counter)) return fmt::format("the acknowledged increment of {} is lost", counter);
+    if (!kv_in(state).all().contains(counter)) return fmt::format("the acknowledged increment of {} is lost", counter);
   return {};
 }
 

@@ -1,6 +1,9 @@
 #include "sim/committed_log.hpp"
 
+#include "services/jobs/types.hpp"
 #include "wire/codec.hpp"
+
+#include <algorithm>
 
 namespace coterie::sim {
 
@@ -45,7 +48,7 @@ void committed_log::execute(const raft::entry& e) {
   auto commands = wire::decode_commands(e.payload.view());
   if (!commands) return;
   for (const auto& c : *commands) {
-    const auto* order = std::get_if<machine::order_job>(&c.body);
+    const auto* order = get_if<machine::order_job>(&c.body);
     const auto cancelled = order != nullptr && order->what == machine::job_order::cancel ? order->id : std::string();
     const auto came = machine_.apply(e.index, e.term, c);
     const auto writes = machine_.take_writes();

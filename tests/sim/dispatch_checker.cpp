@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "services/queues/queues.hpp"
+
 namespace coterie::sim {
 
 dispatch_checker::dispatch_checker(world& w, committed_log& log, counters& marks)
@@ -14,9 +16,9 @@ dispatch_checker::dispatch_checker(world& w, committed_log& log, counters& marks
 }
 
 void dispatch_checker::after_command(const machine::applied& command) {
-  const auto& queues = log_.state().queues();
+  const auto& queues = queues_in(log_.state());
   for (const auto& event : command.happened)
-    if (const auto* taken = std::get_if<machine::entry_taken>(&event))
+    if (const auto* taken = get_if<machine::entry_taken>(&event))
       check_delivery(*queues.find(taken->queue), taken->card);
   for (const auto& [name, queue] : queues.all()) {
     if (queue.record().controls.rate_limit == 0) recent_.erase(name);

@@ -6,6 +6,7 @@
 #include <map>
 #include <string>
 
+#include "services/queues/queue.hpp"
 #include "sim/committed_log.hpp"
 
 namespace coterie::sim {

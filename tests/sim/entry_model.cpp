@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "engine/services/queues/queue_rows.hpp"
+#include "services/queues/queue_rows.hpp"
 
 namespace coterie::sim {
 
@@ -54,9 +54,9 @@ void entry_model::after_command(const committed_log::item& command) {
   const auto& globals = log_.state().globals();
   const auto& result = command.came.result;
   const bool has_effect = result.ok() && !command.came.duplicate;
-  const auto* change = has_effect ? std::get_if<machine::queue_change>(&command.body) : nullptr;
+  const auto* change = has_effect ? get_if<machine::queue_change>(&command.body) : nullptr;
   const auto* order = has_effect && result.value == static_cast<std::uint64_t>(machine::order_outcome::done)
-                          ? std::get_if<machine::queue_order>(&command.body)
+                          ? get_if<machine::queue_order>(&command.body)
                           : nullptr;
   cards before;
   for (const auto id :
@@ -75,8 +75,7 @@ void entry_model::after_command(const committed_log::item& command) {
                  static_cast<machine::entry_states>(retries ? bit_of(entry_state::dead) : ~bit_of(entry_state::active)),
                  before, order->card ? &*order->card : nullptr);
   }
-  if (const auto* add = std::get_if<machine::queue_add>(&command.body);
-      add != nullptr && has_effect && result.ids.empty())
+  if (const auto* add = get_if<machine::queue_add>(&command.body); add != nullptr && has_effect && result.ids.empty())
     for (std::size_t i = 0; i < add->items.size(); ++i)
       if (add->items[i].not_before != wall_time()) scheduled_.insert(result.value + i);
 
@@ -92,7 +91,7 @@ void entry_model::follow_writes(const std::vector<machine::write>& writes) {
     auto& rows = letter == 't' ? in_memory_ : on_disk_;
     if (const auto* erase = std::get_if<machine::erase>(&write)) rows.erase(id_in_key(erase->key));
     if (const auto* put = std::get_if<machine::put>(&write)) {
-      const auto& [queue, how, card] = std::get<machine::filed_card>(put->value);
+      const auto& [queue, how, card] = get<machine::filed_card>(put->value);
       if (deleted_.contains(card.id))
         world_.watch.violation(fmt::format("{}: entry {} is back after it was deleted", queue, card.id));
       rows.insert_or_assign(card.id, card);

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "services/kv/protocol.hpp"
 #include "sim/side_worlds.hpp"
 
 namespace coterie::sim {
@@ -28,9 +29,9 @@ class careless_people {
     world_.watch.violation = [this](const std::string& v) { complain(v); };
     world_.watch.ended = [this](std::size_t i) { ended(i); };
     world_.watch.answered = [this](std::size_t i, engine::call_id id, const wire::response& r, bool) {
-      if (const auto* s = std::get_if<wire::status_info>(&r)) judge(i, *s);
+      if (const auto* s = get_if<wire::status_info>(&r)) judge(i, *s);
       const auto used = uses_.extract(id);
-      if (!used.empty() && std::holds_alternative<wire::kv_set>(r)) used_.emplace(used.mapped(), world_.now());
+      if (!used.empty() && holds_alternative<wire::kv_set>(r)) used_.emplace(used.mapped(), world_.now());
     };
   }
 

@@ -5,6 +5,9 @@
 #include <fmt/format.h>
 
 #include "base/overloaded.hpp"
+#include "node/services.hpp"
+#include "services/clients/types.hpp"
+#include "services/jobs/jobs.hpp"
 #include "sim/zone_versions.hpp"
 
 namespace coterie::sim {
@@ -47,7 +50,7 @@ std::string text_of(std::optional<wall_time> t) {
 /// The entry replaces the job, and with it settles what the old version owes.
 bool replaces(const committed_log::item& item, const std::string& job) {
   return std::ranges::any_of(item.came.happened, [&](const auto& h) {
-    const auto* x = std::get_if<machine::job_changed>(&h);
+    const auto* x = get_if<machine::job_changed>(&h);
     return x != nullptr && x->id == job && !x->removed;
   });
 }
@@ -83,7 +86,7 @@ void job_checker::started(std::size_t node, const machine::job_run_record& r) {
   if (const auto from = ahead_.extract(r.fence); from && world_.now() < from.mapped())
     fail(r.job, r.scheduled, "begins before its time");
   // As its node has it, which may know more than is agreed yet, and as it is agreed: the node may be behind.
-  const auto& jobs = world_.node(node).look().machine->jobs();
+  const auto& jobs = jobs_in(*world_.node(node).look().machine).all();
   const auto here = jobs.find(r.job);
   const auto job = accounts_.find(r.job);
   const bool alone = exclusion_ && job != accounts_.end() && here != jobs.end() && here->second.version == r.version &&
@@ -142,7 +145,7 @@ bool job_checker::offered(const std::string& runner) const {
 
 void job_checker::read_anew() {
   accounts_.clear();
-  for (const auto& [id, job] : log_.state().jobs()) {
+  for (const auto& [id, job] : jobs_in(log_.state()).all()) {
     account a{.version = job.version, .config = job.config, .due = job.next, .rules = job.rules, .last = job.last};
     for (const auto& r : job.running) a.running.insert(r.fence);
     for (const auto& r : job.owed) {
@@ -163,16 +166,16 @@ void job_checker::trace(const committed_log::item& item) const {
                        r.scheduled.time_since_epoch().count(), r.attempt, r.fence, r.session, what));
   };
   for (const auto& h : item.came.happened) {
-    if (const auto* x = std::get_if<machine::run_claimed>(&h))
+    if (const auto* x = get_if<machine::run_claimed>(&h))
       say(x->run, fmt::format("claimed, to begin {} ms later", (x->begins - x->run.claimed).count()));
-    if (const auto* x = std::get_if<machine::run_finished>(&h))
+    if (const auto* x = get_if<machine::run_finished>(&h))
       say(x->run, fmt::format("{}: {}", machine::to_string(*x->run.what), x->run.message));
-    if (const auto* x = std::get_if<machine::job_changed>(&h); x != nullptr && !x->removed)
-      for (const auto& r : log_.state().jobs().at(x->id).owed) say(r, fmt::format("owed, for {}", r.coalesced));
-    if (const auto* x = std::get_if<machine::job_changed>(&h))
-      world_.trace(
-          0, fmt::format("entry {}: {} {}", item.index, x->id,
-                         x->removed ? "removed" : "changed, next " + text_of(log_.state().jobs().at(x->id).next)));
+    if (const auto* x = get_if<machine::job_changed>(&h); x != nullptr && !x->removed)
+      for (const auto& r : jobs_in(log_.state()).all().at(x->id).owed) say(r, fmt::format("owed, for {}", r.coalesced));
+    if (const auto* x = get_if<machine::job_changed>(&h))
+      world_.trace(0, fmt::format("entry {}: {} {}", item.index, x->id,
+                                  x->removed ? "removed"
+                                             : "changed, next " + text_of(jobs_in(log_.state()).all().at(x->id).next)));
   }
 }
 
@@ -187,7 +190,8 @@ void job_checker::agreed(const committed_log::item& item) {
     if (!offered(a.config.runner)) not_offered_[a.config.runner] = world_.now();
   std::set<session_epoch> over;
   for (const auto& h : item.came.happened)
-    std::visit(
+    visit_in(
+        engine::all_happenings(), h,
         overloaded{
             [&](const machine::session_opened& x) {
               opened_before_ = std::exchange(last_opened_, world_.now());
@@ -223,8 +227,7 @@ void job_checker::agreed(const committed_log::item& item) {
               raised_in_ = item.term;
             },
             [](const auto&) {},
-        },
-        h);
+        });
   if (const auto a = accounts_.find(item.cancelled); a != accounts_.end())
     a->second.lost.clear(), a->second.failed.clear();
 }
@@ -247,7 +250,7 @@ void job_checker::waits(const machine::job_run_record& r) {
 
 // A replaced job owes nothing of its old schedule any more (docs/services/jobs.md, "Replacing").
 void job_checker::changed(const std::string& id, log_index index, wall_time stamp) {
-  const auto& job = log_.state().jobs().at(id);
+  const auto& job = jobs_in(log_.state()).all().at(id);
   const auto [it, fresh] = accounts_.try_emplace(id);
   auto& a = it->second;
   if (fresh) a.since = machine::fence_of(grant_id(index.value));
@@ -312,8 +315,8 @@ void job_checker::fired(const machine::job_run_record& r, const committed_log::i
 
 // A newer time takes the place of a run that several nodes were not able to begin, and that waits for another try.
 void job_checker::drop_refused(const std::string& job, account& a) const {
-  const auto now = log_.state().jobs().find(job);
-  if (now == log_.state().jobs().end() || log_.state().globals().level < 4 ||
+  const auto now = jobs_in(log_.state()).all().find(job);
+  if (now == jobs_in(log_.state()).all().end() || log_.state().globals().level < 4 ||
       a.config.on_misfire == machine::misfire_policy::fire_all)
     return;
   std::erase_if(a.lost, [&](const auto& x) {
@@ -395,9 +398,9 @@ void job_checker::judge_record(const account& a, const machine::job_run_record& 
   } else if (r.what == machine::outcome::skipped) {
     if (a.config.on_overlap == machine::overlap_policy::skip && !a.running.empty()) return;
     if (a.running.size() >= most_at_once || a.lost.size() >= most_at_once) return;
-    const auto now = log_.state().jobs().find(r.job);
+    const auto now = jobs_in(log_.state()).all().find(r.job);
     // Retries took places when the leader looked, and may have gone with this entry.
-    if (replaces(item, r.job) && now != log_.state().jobs().end() &&
+    if (replaces(item, r.job) && now != jobs_in(log_.state()).all().end() &&
         now->second.owed.size() + a.most_failed >= most_at_once)
       return;
     // By the policy of the moment when the leader looked: the job may have been replaced since.
@@ -415,8 +418,8 @@ void job_checker::judge_record(const account& a, const machine::job_run_record& 
 void job_checker::judge_claim(const account& a, const machine::job_run_record& r, const committed_log::item& item) {
   if (is_one_by_one(a.config) && !a.running.empty())
     fail(r.job, r.scheduled, "is to run while a run before it is not finished");
-  if (const auto job = log_.state().jobs().find(r.job);
-      job != log_.state().jobs().end() && job->second.paused && !r.by_hand)
+  if (const auto job = jobs_in(log_.state()).all().find(r.job);
+      job != jobs_in(log_.state()).all().end() && job->second.paused && !r.by_hand)
     fail(r.job, r.scheduled, "begins in a pause");
   if (is_old(item, r)) return;
   const auto p = sessions_.find(r.session);
@@ -427,8 +430,8 @@ void job_checker::judge_claim(const account& a, const machine::job_run_record& r
 
 /// A job owes so many runs at most, those that failed among them.
 bool job_checker::may_owe(const machine::job_run_record& r, const account& a) const {
-  const auto job = log_.state().jobs().find(r.job);
-  if (job == log_.state().jobs().end()) return a.lost.size() < most_at_once;
+  const auto job = jobs_in(log_.state()).all().find(r.job);
+  if (job == jobs_in(log_.state()).all().end()) return a.lost.size() < most_at_once;
   const auto& owed = job->second.owed;
   const auto same = [&](const auto& x) { return x.scheduled == r.scheduled && x.attempt == r.attempt; };
   return owed.size() < most_at_once || std::ranges::any_of(owed, same);
@@ -476,8 +479,8 @@ bool job_checker::makes_up(wall_time until) const {
 // Pauses between retries are 12 s at most here.
 std::string job_checker::unrepeated() const {
   for (const auto& [id, a] : accounts_) {
-    const auto job = log_.state().jobs().find(id);
-    if (job != log_.state().jobs().end() && job->second.paused) continue;
+    const auto job = jobs_in(log_.state()).all().find(id);
+    if (job != jobs_in(log_.state()).all().end() && job->second.paused) continue;
     // What it owes it may only run one by one, and that goes on.
     if (is_one_by_one(a.config) && world_.now() - a.claimed < 5s) continue;
     for (const auto& [run, when] : a.failed)

@@ -10,6 +10,7 @@
 #include <tuple>
 #include <vector>
 
+#include "services/jobs/types.hpp"
 #include "sim/committed_log.hpp"
 
 namespace coterie::sim {

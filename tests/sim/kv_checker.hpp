@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "services/kv/protocol.hpp"
 #include "sim/world.hpp"
 
 namespace coterie::sim {

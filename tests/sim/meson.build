@@ -40,8 +40,8 @@ world_sources = files(
 world_dep = declare_dependency(
   include_directories: tests_include,
   link_with: static_library('sim_world', world_sources, include_directories: tests_include,
-    dependencies: [engine_dep, local_dep, secure_dep, linearizability_dep], override_options: merged),
-  dependencies: [engine_dep, local_dep, secure_dep, linearizability_dep],
+    dependencies: [node_dep, local_dep, secure_dep, linearizability_dep], override_options: merged),
+  dependencies: [node_dep, local_dep, secure_dep, linearizability_dep],
 )
 sim = executable('sim', 'main.cpp', include_directories: tests_include, dependencies: [world_dep, get_variable('jemalloc_dep', [])])
 

@@ -6,6 +6,10 @@
 
 #include <fmt/format.h>
 
+#include "services/journals/journals.hpp"
+#include "services/kv/kv.hpp"
+#include "services/queues/queues.hpp"
+#include "services/transactions/protocol.hpp"
 #include "sim/workload.hpp"
 
 namespace coterie::sim {
@@ -19,13 +23,13 @@ std::string ledger_name(std::size_t step) { return fmt::format("ledger{}", step)
 std::int64_t amount_of(std::uint64_t number) { return 1 + static_cast<std::int64_t>(rng(number).below(1'000'000)); }
 
 std::int64_t balance_of(const machine::machine& state, std::size_t account) {
-  const auto it = state.kv().all().find(account_key(account));
-  return it == state.kv().all().end() ? 0 : std::stoll(it->second.value);
+  const auto it = kv_in(state).all().find(account_key(account));
+  return it == kv_in(state).all().end() ? 0 : std::stoll(it->second.value);
 }
 
 std::uint64_t ledger_size(const machine::machine& state, std::size_t step) {
-  const auto it = state.journals().find(ledger_name(step));
-  return it == state.journals().end() ? 0 : it->second.total;
+  const auto it = journals_in(state).all().find(ledger_name(step));
+  return it == journals_in(state).all().end() ? 0 : it->second.total;
 }
 
 machine::step_kv transaction_for(std::uint64_t number, std::size_t step) {
@@ -84,11 +88,11 @@ void pipeline::handle(const std::string& queue, const wire::queue_entry& entry, 
 }
 
 bool pipeline::on_response(std::uint64_t number, std::size_t step, const wire::response& response) {
-  if (const auto* error = std::get_if<failure>(&response); error != nullptr && error->code == errc::lock_lost) {
+  if (const auto* error = get_if<failure>(&response); error != nullptr && error->code == errc::lock_lost) {
     work_.marks.add("world.transactions_fenced");
     return true;
   }
-  const auto* outcome = std::get_if<wire::kv_stepped>(&response);
+  const auto* outcome = get_if<wire::kv_stepped>(&response);
   if (outcome == nullptr || !outcome->done) return false;
   const bool is_last = step == stage_names.size();
   if (is_last) work_.marks.add("world.transfers_settled");
@@ -104,7 +108,7 @@ std::string partial_transfer(const machine::machine& state) {
   for (std::size_t account = 0; account <= transfer_steps; ++account) sum += balance_of(state, account);
   if (sum != 0) return fmt::format("the balances add up to {}", sum);
   for (std::size_t stage = 0; stage < stage_names.size(); ++stage) {
-    const auto* queue = state.queues().find(stage_names.at(stage));
+    const auto* queue = queues_in(state).find(stage_names.at(stage));
     const auto totals = queue != nullptr ? queue->record().totals : machine::queue_totals();
     const auto entered = ledger_size(state, stage), left = ledger_size(state, stage + 1);
     const auto balance = balance_of(state, stage + 1);
@@ -119,7 +123,7 @@ std::string pipeline::unbalanced(const machine::machine& state) const {
   std::uint64_t count = 0;
   std::int64_t sum = 0;
   for (std::uint64_t number = 1; number <= last_transfer_; ++number) {
-    if (state.kv().all().contains(transfer_key(number))) {
+    if (kv_in(state).all().contains(transfer_key(number))) {
       ++count;
       sum += amount_of(number);
     } else if (committed_.contains({number, 0})) {

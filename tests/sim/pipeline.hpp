@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "services/queues/protocol.hpp"
 #include "sim/world.hpp"
 
 namespace coterie::sim {

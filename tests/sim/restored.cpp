@@ -5,7 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "engine/log/new_cluster.hpp"
+#include "node/new_cluster.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/queues/queues.hpp"
 #include "sim/side_worlds.hpp"
 #include "sim/workload.hpp"
 #include "wire/codec.hpp"
@@ -72,7 +74,7 @@ class restored_cluster {
     world_.watch.violation = [this](const std::string& v) { complain(v); };
     world_.watch.answered = [this](std::size_t, engine::call_id id, const wire::response& r, bool) {
       if (id == asked_ && !answer_) answer_ = r;
-      if (const auto* g = std::get_if<wire::entry_given>(&r); g != nullptr && id == asked_) fence_ = g->entry.fence;
+      if (const auto* g = get_if<wire::entry_given>(&r); g != nullptr && id == asked_) fence_ = g->entry.fence;
     };
   }
 
@@ -105,7 +107,8 @@ class restored_cluster {
   void check_queues() {
     const auto state = [this] { return world_.node(0).look().machine; };
     const auto is_idle = [](const auto& queue) { return queue.second.deliveries().by_session().empty(); };
-    if (!world_.run_while_not([&] { return std::ranges::all_of(state()->queues().all(), is_idle); }, restore_patience))
+    if (!world_.run_while_not([&] { return std::ranges::all_of(queues_in(*state()).all(), is_idle); },
+                              restore_patience))
       complain("a queue keeps deliveries of the old cluster");
     if (const auto wrong = partial_transfer(*state()); !wrong.empty()) complain(wrong);
   }
@@ -116,9 +119,9 @@ class restored_cluster {
     asked_ = world_.next_call();
     world_.call(draw_.below(members), std::move(r));
     world_.run_while_not([this] { return answer_.has_value(); }, restore_patience);
-    const auto* a = answer_ ? std::get_if<Answer>(&*answer_) : nullptr;
+    const auto* a = answer_ ? get_if<Answer>(&*answer_) : nullptr;
     if (a != nullptr) return *a;
-    const auto* f = answer_ ? std::get_if<failure>(&*answer_) : nullptr;
+    const auto* f = answer_ ? get_if<failure>(&*answer_) : nullptr;
     complain(fmt::format("a client gets {}", f != nullptr ? "'" + f->message + "'" : "no answer"));
     return std::nullopt;
   }

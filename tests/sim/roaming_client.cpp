@@ -4,7 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "machine/clients.hpp"
+#include "services/clients/clients.hpp"
+#include "services/tokens/protocol.hpp"
 #include "sim/workload.hpp"
 
 namespace coterie::sim {
@@ -64,18 +65,18 @@ void roaming_client::watch() {
   at_->calls.push_back(world_.next_call());
   work_.call(at_->node, std::move(all), [this](engine::call_id id, const wire::response& r, bool last) {
     if (!at_ || at_->calls.back() != id) return;
-    if (const auto* begun = std::get_if<wire::kv_list>(&r)) {
+    if (const auto* begun = get_if<wire::kv_list>(&r)) {
       at_->watching_since = world_.now();
       revision_ = revision_.value_or(begun->revision);
     }
-    if (const auto* change = std::get_if<wire::kv_out>(&r)) {
+    if (const auto* change = get_if<wire::kv_out>(&r)) {
       if (change->revision != *revision_ + 1)
         world_.watch.violation(
             fmt::format("a watch that has moved got revision {} after {}", change->revision, *revision_));
       if (!change->more) revision_ = change->revision;
     }
     if (!last) return;
-    if (const auto* f = std::get_if<failure>(&r); f != nullptr && f->code == errc::retention_gap) revision_.reset();
+    if (const auto* f = get_if<failure>(&r); f != nullptr && f->code == errc::retention_gap) revision_.reset();
     detach();
   });
 }
@@ -121,7 +122,7 @@ void roaming_client::invalidate() {
   const auto version = work_.caches.changed(key);
   const wire::invalidate_cache request{.cache = "names", .key = key, .wait = true, .require_quorum = true};
   work_.call(node, request, [this, expected, key, version, node](engine::call_id, const wire::response& r, bool) {
-    if (!std::holds_alternative<wire::done>(r)) return;
+    if (!holds_alternative<wire::done>(r)) return;
     work_.marks.add("world.quorum_invalidations");
     // The checkers learn of the step's commits after its responses.
     world_.after(0ns, [this, expected, key, version, node] {
@@ -141,7 +142,7 @@ void roaming_client::ask(wire::request request, std::function<void(const Respons
   const auto node = random_.below(world_.size());
   if (is_stopped_ || !world_.up(node)) return;
   work_.call(node, std::move(request), [then = std::move(then)](engine::call_id, const wire::response& r, bool last) {
-    if (const auto* expected = std::get_if<Response>(&r); expected != nullptr && last) then(*expected);
+    if (const auto* expected = get_if<Response>(&r); expected != nullptr && last) then(*expected);
   });
 }
 

@@ -1,6 +1,6 @@
 #include "sim/scenario.hpp"
-#include "engine/leader/lead_placement.hpp"
-#include "engine/leader/voters.hpp"
+#include "kernel/leader/lead_placement.hpp"
+#include "kernel/leader/voters.hpp"
 
 #include <algorithm>
 #include <cctype>
@@ -11,6 +11,9 @@
 #include <fmt/format.h>
 
 #include "linearizability/checker.hpp"
+#include "services/jobs/jobs.hpp"
+#include "services/kv/kv.hpp"
+#include "services/locks/locks.hpp"
 #include "sim/side_worlds.hpp"
 #include "sim/workload.hpp"
 #include "sim/world.hpp"
@@ -588,15 +591,15 @@ class scenario {
   // Nobody asks for locks any more, and every client gives back or goes: what is held still was forgotten. So was the
   // session of a life that is over, and a member that came back.
   std::string left_over(const machine::machine& state) {
-    for (const auto& [name, l] : state.locks())
+    for (const auto& [name, l] : locks_in(state).all())
       if (l.holder)
         return fmt::format("the lock {} is held by session {}, fence {}", name, l.holder->session,
                            machine::fence_of(l.holder->grant));
-    for (const auto& [name, l] : state.locks())
+    for (const auto& [name, l] : locks_in(state).all())
       if (!l.sharers.empty())
         return fmt::format("the lock {} is shared by session {}, fence {}", name, l.sharers.front().session,
                            machine::fence_of(l.sharers.front()));
-    for (const auto& [key, v] : state.kv().all())
+    for (const auto& [key, v] : kv_in(state).all())
       if (v.owner && state.session(v.owner) == nullptr)
         return fmt::format("the value {} is there, and session {} is over", key, v.owner);
     std::set<session_epoch> present;
@@ -614,7 +617,7 @@ class scenario {
     constexpr auto late = 10s;
     auto slowest = wall_time::max();
     for (std::size_t i = 0; i < world_.size(); ++i) slowest = std::min(slowest, world_.clocks(i).wall);
-    for (const auto& [id, job] : state.jobs())
+    for (const auto& [id, job] : jobs_in(state).all())
       if (job.next && !job.paused && !work_.jobs.makes_up(*job.next) &&
           *job.next + machine::delay_of(job) + late < slowest)
         return fmt::format("{} is overdue: {} runs, {} owed, owner {}", id, job.running.size(), job.owed.size(),

@@ -49,14 +49,14 @@ void session_client::attempt(wire::request request, duration wait, reply_handler
   const auto node = node_;
   const auto finish = [this, shared, node, then = std::move(then)](const reply& r) {
     if (std::exchange(shared->is_over, true)) return;
-    if (std::holds_alternative<wire::client_gone>(r.what)) return lapse();
-    if (std::holds_alternative<failure>(r.what) && !r.committed && node_ == node) node_ = (node + 1) % world_.size();
+    if (holds_alternative<wire::client_gone>(r.what)) return lapse();
+    if (holds_alternative<failure>(r.what) && !r.committed && node_ == node) node_ = (node + 1) % world_.size();
     then(r);
   };
   const auto latency = [this] { return random_.between(50us, random_.chance(0.02) ? 3s : 2ms); };
   const auto receive = [this, shared, finish, latency, generation = generation_](engine::call_id,
                                                                                  const wire::response& response, bool) {
-    if (const auto* committed = std::get_if<wire::client_committed>(&response))
+    if (const auto* committed = get_if<wire::client_committed>(&response))
       shared->committed = committed->index;
     else if (generation == generation_ && !random_.chance(0.03))
       later(latency(), [finish, r = reply{response, shared->committed}] { finish(r); });
@@ -98,7 +98,7 @@ void session_client::open() {
                                      .named = true,
                                      .ttl = session_->ttl};
   attempt(wire::client_open{command}, 0s, [this](const reply& r) {
-    const auto* opened = std::get_if<wire::client_opened>(&r.what);
+    const auto* opened = get_if<wire::client_opened>(&r.what);
     if (opened == nullptr) return later(4 * client_retry_pause, [this] { open(); });
     session_->header.session = opened->session;
     session_->valid_until = session_->began + opened->valid;
@@ -113,7 +113,7 @@ void session_client::renew() {
   wire::request request = wire::client_renew{};
   request.client = session_->header;
   attempt(std::move(request), 0s, [this, sent = world_.now(), before = work_.consensus.committed()](const reply& r) {
-    const auto* state = std::get_if<wire::client_state>(&r.what);
+    const auto* state = get_if<wire::client_state>(&r.what);
     if (state == nullptr) return later(client_retry_pause, [this] { renew(); });
     on_state(*state);
     const auto until = session_->valid_until = sent + state->valid;
@@ -130,7 +130,7 @@ void session_client::poll() {
   wire::request request = wire::client_poll{session_->newest.index, session_->known, wait};
   request.client = session_->header;
   attempt(std::move(request), wait, [this](const reply& r) {
-    const auto* state = std::get_if<wire::client_state>(&r.what);
+    const auto* state = get_if<wire::client_state>(&r.what);
     if (state == nullptr) return later(client_retry_pause, [this] { poll(); });
     on_state(*state);
     session_->known = state->deliveries;

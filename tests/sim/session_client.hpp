@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "services/clients/protocol.hpp"
 #include "sim/world.hpp"
 
 namespace coterie::sim {

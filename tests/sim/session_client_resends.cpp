@@ -3,6 +3,8 @@
 
 #include <fmt/format.h>
 
+#include "services/journals/journals.hpp"
+#include "services/journals/protocol.hpp"
 #include "sim/session_client.hpp"
 #include "sim/workload.hpp"
 
@@ -25,7 +27,7 @@ void session_client::write_keyed(rng& r) {
     w.request = wire::add_entries{queue, {item}};
     world_.after(r.between(0s, 1s), [this, queue, key] { world_.call(node_, wire::release_queue_key{queue, key}); });
   } else {
-    if (!state.journals().contains(keyed_journal)) world_.call(node_, wire::keep_journal{keyed_journal, 1s});
+    if (!journals_in(state).all().contains(keyed_journal)) world_.call(node_, wire::keep_journal{keyed_journal, 1s});
     w.request = wire::append_journal{keyed_journal, key, {{"t", key}}};
   }
   send_keyed(w);
@@ -38,8 +40,8 @@ void session_client::send_keyed(keyed_write w) {
   keyed_.emplace(number, w);
   write(w.request, [this, number](const reply& r) {
     const auto request = keyed_.extract(number).mapped().request;
-    const auto* added = std::get_if<wire::appended>(&r.what);
-    if (const auto* add = std::get_if<wire::add_entries>(&request); add != nullptr && added != nullptr)
+    const auto* added = get_if<wire::appended>(&r.what);
+    if (const auto* add = get_if<wire::add_entries>(&request); add != nullptr && added != nullptr)
       work_.queues.added(add->items.front().message, added->ids.front());
     if (added == nullptr) work_.clients.marks.add("world.client_resends_refused");
   });
@@ -56,8 +58,8 @@ void session_client::resend_keyed() {
       continue;
     }
     auto w = keyed_.extract(number).mapped();
-    if (auto* add = std::get_if<wire::add_entries>(&w.request)) add->resent_after = w.seen;
-    if (auto* append = std::get_if<wire::append_journal>(&w.request)) append->resent_after = w.seen;
+    if (auto* add = get_if<wire::add_entries>(&w.request)) add->resent_after = w.seen;
+    if (auto* append = get_if<wire::append_journal>(&w.request)) append->resent_after = w.seen;
     work_.clients.marks.add("world.client_resends");
     send_keyed(std::move(w));
   }
@@ -68,7 +70,7 @@ void session_client::take_new_cursor() {
   if (work_.log.state().globals().level < level_with::retained_cursor_start) return;
   const machine::use_cursor take{keyed_journal, fmt::format("c{}", session_->last_seq.value)};
   write(wire::client_use_cursor{take}, [this](const reply& r) {
-    const auto* cursor = std::get_if<wire::cursor_position>(&r.what);
+    const auto* cursor = get_if<wire::cursor_position>(&r.what);
     if (cursor != nullptr && cursor->position != cursor->trimmed)
       world_.watch.violation("a new cursor does not start at the oldest retained entry");
   });

@@ -3,6 +3,8 @@
 
 #include <fmt/format.h>
 
+#include "services/locks/locks.hpp"
+#include "services/transactions/protocol.hpp"
 #include "sim/session_client.hpp"
 #include "sim/workload.hpp"
 
@@ -53,7 +55,7 @@ void session_client::register_workers() {
 void session_client::increment() {
   const auto counter = work_.clients.new_counter();
   write(wire::step_kv{{.ops = {{machine::kv_action::add, counter, "", 1}}}}, [this, counter](const reply& r) {
-    const auto* stepped = std::get_if<wire::kv_stepped>(&r.what);
+    const auto* stepped = get_if<wire::kv_stepped>(&r.what);
     if (stepped == nullptr) return world_.watch.violation("a client's increment was committed with an error");
     work_.clients.incremented(counter, stepped->gives);
   });
@@ -66,7 +68,7 @@ void session_client::acquire(const std::string& name, bool try_only, duration re
   const auto seq = session_->last_seq.next();
   session_->locks[seq] = {name};
   write(wire::client_acquire{name, "", try_only}, [this, seq](const reply& r) {
-    const auto* granted = std::get_if<wire::client_lock>(&r.what);
+    const auto* granted = get_if<wire::client_lock>(&r.what);
     if (granted == nullptr) return void(session_->locks.erase(seq));
     auto& lock = session_->locks.at(seq);
     lock.committed = r.committed;
@@ -111,12 +113,12 @@ void session_client::release(request_seq seq) {
 }
 
 void session_client::break_lock(std::size_t node) {
-  const auto& locks = work_.log.state().locks();
+  const auto& locks = locks_in(work_.log.state()).all();
   const auto it = locks.find(breakable_lock);
   if (it == locks.end() || !it->second.holder) return;
   const auto fence = machine::fence_of(*it->second.holder);
   work_.call(node, wire::break_lock{breakable_lock, fence}, [this, fence](auto, const wire::response& r, bool) {
-    if (std::holds_alternative<wire::done>(r)) work_.clients.broken(fence);
+    if (holds_alternative<wire::done>(r)) work_.clients.broken(fence);
   });
 }
 

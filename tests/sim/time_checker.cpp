@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "services/jobs/jobs.hpp"
+#include "services/jobs/types.hpp"
 #include "sim/zone_versions.hpp"
 
 namespace coterie::sim {
@@ -74,7 +76,7 @@ std::string time_checker::waiting(const std::function<bool(wall_time next)>& mak
   const bool judged = world_.now() > trusted_from_;
   const auto fastest = world_.right_walls().second;
   const auto slowest = judged ? world_.right_walls().first : world_.slowest_wall();
-  for (const auto& [id, job] : log_.state().jobs()) {
+  for (const auto& [id, job] : jobs_in(log_.state()).all()) {
     if (!job.next || job.paused) continue;
     if (*job.next + machine::delay_of(job) + late < slowest && !makes_up(*job.next))
       return fmt::format("{} is overdue", id);

@@ -6,6 +6,7 @@
 
 #include "base/assert.hpp"
 #include "base/random.hpp"
+#include "services/journals/protocol.hpp"
 
 namespace coterie::sim {
 
@@ -54,13 +55,13 @@ workload::workload(world& w)
   w.watch.damaged = [this](std::size_t i, const raft::recovered& before) { heals.damaged(i, before); };
   w.watch.sent = [this](std::size_t from, std::size_t, byte_view frame) { durability.sent(from, frame); };
   w.watch.answered = [this](std::size_t i, engine::call_id id, const wire::response& r, bool last) {
-    if (const auto* f = std::get_if<failure>(&r)) {
+    if (const auto* f = get_if<failure>(&r)) {
       if (world_.tracing()) world_.trace(i, fmt::format("call {} is refused: {}", id, f->message));
       ++(f->code == errc::indeterminate ? unsure : refused);
     }
     // The queue checker must know the commands that these responses reflect, which the same step may have committed.
-    if (std::holds_alternative<wire::entry_given>(r) || std::holds_alternative<wire::entry_page>(r) ||
-        std::holds_alternative<wire::entries_changed>(r) || std::holds_alternative<wire::queue_changed>(r)) {
+    if (holds_alternative<wire::entry_given>(r) || holds_alternative<wire::entry_page>(r) ||
+        holds_alternative<wire::entries_changed>(r) || holds_alternative<wire::queue_changed>(r)) {
       jobs.after_step(i);
       log.after_step(i);
     }
@@ -92,7 +93,7 @@ engine::call_id workload::call(std::size_t node, wire::request r, handler then) 
 
 void workload::ask_gate(std::size_t node, std::function<void(bool open)> then) {
   call(node, wire::get_replaceable{}, [then = std::move(then)](engine::call_id, const wire::response& r, bool) {
-    const auto* gate = std::get_if<wire::replaceable_info>(&r);
+    const auto* gate = get_if<wire::replaceable_info>(&r);
     then(gate != nullptr && gate->is);
   });
 }
@@ -138,7 +139,7 @@ void workload::register_node(std::size_t node) {
 
 void workload::keep_cache(std::size_t node) {
   call(node, wire::register_cache{"names"}, [this, node](auto, const wire::response& r, bool last) {
-    if (const auto* out = std::get_if<wire::invalidation_out>(&r)) caches.invalidated(node, out->key);
+    if (const auto* out = get_if<wire::invalidation_out>(&r)) caches.invalidated(node, out->key);
     if (!last) return;
     // Not registered: nothing may be kept.
     caches.invalidated(node, std::nullopt);
@@ -148,7 +149,7 @@ void workload::keep_cache(std::size_t node) {
 
 void workload::listen(std::size_t node) {
   call(node, wire::listen{"hints"}, [this, node](auto, const wire::response& r, bool last) {
-    if (const auto* m = std::get_if<wire::message_out>(&r)) messages.heard(node, *m);
+    if (const auto* m = get_if<wire::message_out>(&r)) messages.heard(node, *m);
     if (last) on_node(node, 500ms, [this, node] { listen(node); });
   });
 }
@@ -221,7 +222,7 @@ void workload::flood(std::size_t node, std::uint64_t thousands, std::uint64_t x)
     flooding_.insert(world_.next_call());
     call(node, std::move(what), [this, node, kind](auto id, const wire::response& w, bool last) {
       flooding_.erase(id);
-      if (kind == 2 && !last && std::holds_alternative<wire::lock_granted>(w)) world_.cancel(node, id);
+      if (kind == 2 && !last && holds_alternative<wire::lock_granted>(w)) world_.cancel(node, id);
     });
   }
 }
@@ -234,8 +235,7 @@ void workload::passivate(const operation& o) {
   const auto drain = std::chrono::milliseconds(r.chance(0.3) ? 0 : r.below(3'000));
   call(o.node, wire::passivate_node{drain}, [this, node = o.node](auto id, const wire::response& w, bool) {
     const auto it = resting_.find(node);  // maybe of a later time
-    if (it != resting_.end() && it->second.asked == id && std::holds_alternative<wire::done>(w))
-      it->second.passive = true;
+    if (it != resting_.end() && it->second.asked == id && holds_alternative<wire::done>(w)) it->second.passive = true;
   });
   const auto lasts = asleep_[o.node] = r.between(100ms, 12s);
   on_node(o.node, lasts, [this, node = o.node] { activate(node); });
@@ -245,7 +245,7 @@ void workload::activate(std::size_t node) {
   resting_.erase(node);
   call(node, wire::activate_node{}, [this, node](auto, const wire::response& w, bool) {
     if (resting_.contains(node)) return;
-    if (std::holds_alternative<failure>(w))
+    if (holds_alternative<failure>(w))
       on_node(node, 300ms, [this, node] { activate(node); });
     else
       asleep_.erase(node);
@@ -289,7 +289,7 @@ void workload::lock(const operation& o) {
 }
 
 void workload::on_lock_answer(engine::call_id id, lock_client& client, const wire::response& w, bool last) {
-  if (const auto* g = std::get_if<wire::lock_granted>(&w)) return on_granted(id, client, *g);
+  if (const auto* g = get_if<wire::lock_granted>(&w)) return on_granted(id, client, *g);
   const auto g = grants_.find(id);
   if (g == grants_.end()) {
     if (surely_nothing(w)) history_.refused(client.acquire);
@@ -299,16 +299,16 @@ void workload::on_lock_answer(engine::call_id id, lock_client& client, const wir
   const auto tell = [&](wire::request what) {
     on_node(client.node, 10us, [this, node = client.node, what = std::move(what)] { world_.call(node, what); });
   };
-  if (const auto* e = std::get_if<wire::lock_renewed>(&w)) {
+  if (const auto* e = get_if<wire::lock_renewed>(&w)) {
     g->second.until = std::max(g->second.until, world_.when(client.node, e->deadline_raw_ns, e->deadline_boot_ns));
     if (g->second.owner) locks.extended(g->second.owner, g->second.until);
   }
-  if (std::holds_alternative<wire::lock_asked>(w)) {
+  if (holds_alternative<wire::lock_asked>(w)) {
     if (const auto u = table.look(client.name, id.value))
       tell(wire::tell_lock{{client.name, u->fence, u->used, u->since, u->label, 0}});
   }
-  const bool over = last && std::holds_alternative<failure>(w);
-  if (std::holds_alternative<wire::lock_wanted>(w) || over)
+  const bool over = last && holds_alternative<failure>(w);
+  if (holds_alternative<wire::lock_wanted>(w) || over)
     if (const auto fence = table.want(client.name, id.value)) tell(wire::release_lock{client.name, *fence});
   if (!last) return;
   // Told that it is over: the owner stops at once.
@@ -376,8 +376,8 @@ void workload::release(const lock_client& c) {
   releasing_[op] = c;
   call(c.node, wire::release_lock{c.name, c.mine->fence}, [this, c, op](auto, const wire::response& w, bool) {
     releasing_.erase(op);
-    if (std::holds_alternative<wire::done>(w)) return history_.returned(op, value("done"), now());
-    if (!std::holds_alternative<failure>(w)) return;
+    if (holds_alternative<wire::done>(w)) return history_.returned(op, value("done"), now());
+    if (!holds_alternative<failure>(w)) return;
     history_.refused(op);
     lost(c);
   });
@@ -393,7 +393,7 @@ void workload::read_own(std::size_t node) {
   wire::staleness wanted;
   if (++own_reads_ % 2 == 0) wanted.max_age = 1s;
   call(node, wire::list_locks{"", wanted}, [this, node, wanted](auto, const wire::response& r, bool) {
-    const auto* l = std::get_if<wire::lock_list>(&r);
+    const auto* l = get_if<wire::lock_list>(&r);
     if (!l) return;
     if (!l->as_of || (wanted.max_age && (!l->as_of->age || *l->as_of->age > *wanted.max_age)))
       return world_.watch.violation(world_.name(node) + " gives another state than was asked for");
@@ -405,7 +405,7 @@ void workload::read(std::size_t node, wire::request what) {
   read_own(node);
   const auto before = consensus.committed();
   call(node, std::move(what), [this, before, node](auto, const wire::response& r, bool) {
-    if (!std::holds_alternative<failure>(r)) consensus.read_served(node, before);
+    if (!holds_alternative<failure>(r)) consensus.read_served(node, before);
   });
 }
 
@@ -428,7 +428,7 @@ void workload::append(std::size_t node, const std::string& journal, std::uint64_
   const auto op = history_.call(node, "append", journal, value(texts), now());
   call(node, std::move(a), [this, journal, texts, op](auto, const wire::response& w, bool) {
     if (surely_nothing(w)) history_.refused(op);
-    const auto* done = std::get_if<wire::appended>(&w);
+    const auto* done = get_if<wire::appended>(&w);
     if (!done) return;
     history_.returned(op, value(done->ids), now());
     ++acknowledged;
@@ -446,7 +446,7 @@ void workload::process(std::size_t node, const std::string& journal, const std::
   b.consumer = consumer;
   b.max = static_cast<std::uint32_t>(x == everything ? 1'000 : 1 + r.below(50));
   call(node, b, [this, node, journal, consumer, x, r](auto, const wire::response& w, bool) mutable {
-    const auto* e = std::get_if<wire::entries>(&w);
+    const auto* e = get_if<wire::entries>(&w);
     if (!e || e->list.empty()) return;
     journals.processing(node, journal, consumer, e->list);
     // All of it, nothing, or half of it is done.
@@ -458,7 +458,7 @@ void workload::process(std::size_t node, const std::string& journal, const std::
     end.cursor = how == 0 ? 0 : how == 1 ? e->list[e->list.size() / 2].id : e->list.back().id;
     on_node(node, r.between(0ms, 5ms), [this, node, end] {
       call(node, end, [this, node, end](auto, const wire::response& done, bool) {
-        if (!std::holds_alternative<wire::done>(done) || !end.cursor) return;
+        if (!holds_alternative<wire::done>(done) || !end.cursor) return;
         ++acknowledged;
         journals.processed(node, end.journal, end.consumer, end.cursor);
       });
@@ -471,11 +471,11 @@ void workload::peek(const operation& o) {
   const auto begun = now();
   const auto life = world_.life(o.node);
   call(o.node, wire::wait_visible{}, [this, o, begun, life](auto, const wire::response& seen, bool) {
-    if (!std::holds_alternative<wire::done>(seen) || world_.life(o.node) != life) return;
+    if (!holds_alternative<wire::done>(seen) || world_.life(o.node) != life) return;
     wire::peek_journal p;
     p.journal = journal_of(o);
     call(o.node, p, [this, o, p, begun, life](auto, const wire::response& w, bool) {
-      const auto* e = std::get_if<wire::entries>(&w);
+      const auto* e = get_if<wire::entries>(&w);
       if (!e || e->list.empty() || world_.life(o.node) != life) return;
       journals.seen(p.journal, e->list);
       auto entries = value::array();
@@ -516,7 +516,7 @@ void workload::invalidate(const operation& o) {
   i.key = key;
   i.wait = r.chance(0.3);
   call(o.node, i, [this, node = o.node, key, version](auto, const wire::response& w, bool) {
-    if (std::holds_alternative<wire::done>(w)) caches.acknowledged(node, key, version);
+    if (holds_alternative<wire::done>(w)) caches.acknowledged(node, key, version);
   });
 }
 

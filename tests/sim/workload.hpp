@@ -8,6 +8,8 @@
 
 #include "linearizability/history.hpp"
 #include "local/kept_locks.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/transactions/types.hpp"
 #include "sim/checkers.hpp"
 #include "sim/client_checker.hpp"
 #include "sim/committed_log.hpp"
@@ -27,7 +29,7 @@ namespace coterie::sim {
 
 /// Told in so many words that nothing was done; an outcome that is unknown is another matter.
 inline bool surely_nothing(const wire::response& r) {
-  const auto* f = std::get_if<failure>(&r);
+  const auto* f = get_if<failure>(&r);
   return f != nullptr && f->code != errc::indeterminate && f->code != errc::closed;
 }
 

@@ -1,6 +1,7 @@
 // Operators of queues: they change controls, list, look up and await entries, and retry, cancel or purge them in bulk.
 #include <fmt/format.h>
 
+#include "services/queues/queues.hpp"
 #include "sim/workload.hpp"
 
 namespace coterie::sim {
@@ -50,7 +51,7 @@ wire::control_queue without_limits(const std::string& queue) {
 }
 
 void workload::lift_limits(std::size_t node) {
-  for (const auto& [name, queue] : log.state().queues().all()) {
+  for (const auto& [name, queue] : queues_in(log.state()).all()) {
     const auto& controls = queue.record().controls;
     if (controls != machine::queue_controls{.result_ttl = controls.result_ttl})
       on_node(node, 1ms, [this, node, request = without_limits(name)] { world_.call(node, request); });
@@ -63,7 +64,7 @@ void workload::lift_limits(std::size_t node) {
 
 void workload::list_entries(std::size_t node, const wire::list_entries& request) {
   call(node, request, [=, this, began = world_.now()](auto, const wire::response& response, bool) {
-    const auto* page = std::get_if<wire::entry_page>(&response);
+    const auto* page = get_if<wire::entry_page>(&response);
     if (page == nullptr) return;
     marks.add("world.entry_pages");
     queues.listed(request, began, *page);
@@ -81,7 +82,7 @@ void workload::list_elsewhere(std::size_t node, const wire::list_entries& reques
 void workload::wait_for_entry(std::size_t node, std::uint64_t id) {
   const wire::wait_entry request{std::string(awaited_queue), id, 3s};
   call(node, request, [=, this, began = world_.now()](auto, const wire::response& response, bool) {
-    if (!std::holds_alternative<wire::done>(response)) return;
+    if (!holds_alternative<wire::done>(response)) return;
     if (world_.now() - began < world_.shortest(request.wait / 2)) {
       marks.add("world.entries_awaited");
       queues.awaited(request, began);
@@ -102,7 +103,7 @@ void workload::race_with_load(std::size_t node, const std::string& queue, std::u
 void workload::change_entries(std::size_t node, const wire::change_entries& request) {
   const auto number = queues.changing(request);
   call(node, request, [=, this, began = world_.now()](auto, const wire::response& response, bool) {
-    const auto* page = std::get_if<wire::entries_changed>(&response);
+    const auto* page = get_if<wire::entries_changed>(&response);
     if (page == nullptr) return;
     constexpr std::array names{"world.entries_retried", "world.entries_cancelled", "world.entries_purged"};
     if (!page->ids.empty()) marks.add(names.at(static_cast<std::size_t>(request.action)), page->ids.size());

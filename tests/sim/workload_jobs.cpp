@@ -51,8 +51,8 @@ void draw_zone(rng r, machine::job_config& c) {
 void workload::offer_runner(std::size_t node) {
   runners_[node] = world_.next_call();  // which may be refused before it returns
   call(node, wire::add_runner{runner_name}, [this, node](auto id, const wire::response& r, bool last) {
-    if (const auto* started = std::get_if<wire::run_job>(&r)) run(node, *started);
-    if (const auto* stop = std::get_if<wire::stop_job>(&r))
+    if (const auto* started = get_if<wire::run_job>(&r)) run(node, *started);
+    if (const auto* stop = get_if<wire::stop_job>(&r))
       if (const auto it = runs_.find(stop->fence); it != runs_.end() && !std::exchange(it->second.stopped, true))
         on_node(node, rng(stop->fence).between(0ms, 50ms), [this, node, f = stop->fence] { end_run(node, f); });
     if (last && runners_[node] == id) on_node(node, 500ms, [this, node] { offer_runner(node); });
@@ -121,7 +121,7 @@ void workload::add_job(const operation& o) {
   if (auto* once = std::get_if<calendar::once_schedule>(&j.job.config.when); once != nullptr && o.x % 2 == 0)
     once->at = world_.clocks(o.node).wall - milliseconds(o.x % 3'000);
   call(o.node, j, [this, o](auto, const wire::response& w, bool) {
-    const auto* f = std::get_if<failure>(&w);
+    const auto* f = get_if<failure>(&w);
     if (f != nullptr && f->message.find("meanwhile") != f->message.npos)
       world_.watch.violation(fmt::format("{}: a job can't be replaced: {}", world_.name(o.node), f->message));
   });

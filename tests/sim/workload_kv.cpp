@@ -28,7 +28,7 @@ void workload::use_register(const operation& o) {
 void workload::read_value(std::size_t node, const std::string& key, seen_value then) {
   const auto op = history_.call(node, "read", key, value(), now());
   call(node, wire::get_kv{key}, [this, op, then = std::move(then)](auto, const wire::response& w, bool) {
-    const auto* l = std::get_if<wire::kv_list>(&w);
+    const auto* l = get_if<wire::kv_list>(&w);
     if (l == nullptr) return;
     const auto* v = l->values.empty() ? nullptr : &l->values.front();
     const auto seen = v != nullptr ? value(v->value) : value();
@@ -45,7 +45,7 @@ void workload::write_value(std::size_t node, machine::change_kv c) {
   if (c.ends) history_.call(node, "write", key, value(), now());  // some time, or never
   call(node, wire::set_kv{std::move(c)}, [this, op](auto, const wire::response& w, bool) {
     if (surely_nothing(w)) history_.refused(op);
-    if (!std::holds_alternative<wire::kv_set>(w)) return;
+    if (!holds_alternative<wire::kv_set>(w)) return;
     history_.returned(op, "done", now());
     ++acknowledged;
   });
@@ -56,7 +56,7 @@ void workload::compare(std::size_t node, const std::string& key, const value& se
   const auto op = history_.call(node, "cas", key, {seen, value(text)}, now());
   call(node, wire::set_kv{{key, text, false, revision}}, [this, op](auto, const wire::response& w, bool) {
     if (surely_nothing(w)) history_.refused(op);
-    const auto* done = std::get_if<wire::kv_set>(&w);
+    const auto* done = get_if<wire::kv_set>(&w);
     if (done == nullptr) return;
     history_.returned(op, done->changed, now());
     ++acknowledged;
@@ -68,10 +68,10 @@ void workload::watch_kv(std::size_t node, bool anew) {
   wire::watch_kv all{"", true};
   if (!anew) all.after = values.known(node);
   call(node, std::move(all), [this, node](auto, const wire::response& w, bool last) {
-    if (const auto* begun = std::get_if<wire::kv_list>(&w)) values.begins(node, begun->revision);
-    if (const auto* v = std::get_if<wire::kv_out>(&w)) values.told(node, *v);
+    if (const auto* begun = get_if<wire::kv_list>(&w)) values.begins(node, begun->revision);
+    if (const auto* v = get_if<wire::kv_out>(&w)) values.told(node, *v);
     if (!last) return;
-    const auto* f = std::get_if<failure>(&w);
+    const auto* f = get_if<failure>(&w);
     const bool gone = f != nullptr && f->code == errc::retention_gap;
     on_node(node, 500ms, [this, node, gone] { watch_kv(node, gone); });
   });

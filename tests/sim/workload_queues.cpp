@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/random.hpp"
+#include "services/queues/queues.hpp"
 #include "sim/workload.hpp"
 
 namespace coterie::sim {
@@ -72,7 +73,7 @@ void workload::use_pipeline(std::size_t node, rng& r) {
 void workload::add_entries(std::size_t node, const wire::add_entries& a, std::uint64_t repeats) {
   for (const auto& item : a.items) queues.adding(a.queue, item);
   call(node, a, [this, node, a, repeats](auto, const wire::response& w, bool) {
-    if (const auto* added = std::get_if<wire::appended>(&w)) {
+    if (const auto* added = get_if<wire::appended>(&w)) {
       ++acknowledged;
       if (added->ids.size() != a.items.size()) return world_.watch.violation("an add has more or fewer ids than items");
       for (std::size_t i = 0; i < a.items.size(); ++i) {
@@ -87,13 +88,13 @@ void workload::add_entries(std::size_t node, const wire::add_entries& a, std::ui
 
 void workload::order_entry(std::size_t node, const wire::order_entry& o) {
   call(node, o, [this, number = queues.ordering(o)](auto, const wire::response& w, bool) {
-    if (const auto* changed = std::get_if<wire::queue_changed>(&w)) queues.ordered(number, changed->is);
+    if (const auto* changed = get_if<wire::queue_changed>(&w)) queues.ordered(number, changed->is);
   });
 }
 
 void workload::retry_aside(std::size_t node, const std::string& queue) {
   call(node, wire::list_aside{queue, 0, 5}, [this, node, queue](auto, const wire::response& w, bool) {
-    if (const auto* list = std::get_if<wire::entry_list>(&w))
+    if (const auto* list = get_if<wire::entry_list>(&w))
       for (const auto& e : list->entries)
         on_node(node, 1ms, [this, node, queue, id = e.id] { order_entry(node, {queue, id}); });
   });
@@ -106,7 +107,7 @@ void workload::begin_worker(std::size_t node, const std::string& queue) {
   machine::queue_options o{.attempts = 3, .pause = 50ms, .longest_pause = 1s};
   o.key_window = std::chrono::duration_cast<milliseconds>(queue_checker::key_window);
   call(node, wire::set_queue{queue, o}, [this, node, queue, again](auto, const wire::response& set, bool) {
-    if (!std::holds_alternative<wire::done>(set)) return again();
+    if (!holds_alternative<wire::done>(set)) return again();
     declared_.insert(queue);
     const auto id = world_.next_call();
     workers_[id] = {node, queue};
@@ -122,7 +123,7 @@ void workload::on_work(engine::call_id id, const wire::response& w) {
   const auto it = workers_.find(id);
   if (it == workers_.end()) return;
   auto& worker = it->second;
-  if (const auto* g = std::get_if<wire::entry_given>(&w)) {
+  if (const auto* g = get_if<wire::entry_given>(&w)) {
     works(worker.node, "gets an entry");
     if (is_stage(worker.queue)) return start_stage(id, g->entry);
     const auto until = world_.when(worker.node, g->deadline_raw_ns, g->deadline_boot_ns);
@@ -137,11 +138,11 @@ void workload::on_work(engine::call_id id, const wire::response& w) {
           worker.queue, machine::entry_action::cancel, {wire::entry_range::of(g->entry.id)}};
       on_node(worker.node, r.between(0ms, takes), [this, node = worker.node, cancel] { change_entries(node, cancel); });
     }
-  } else if (const auto* renewed = std::get_if<wire::lock_renewed>(&w)) {
+  } else if (const auto* renewed = get_if<wire::lock_renewed>(&w)) {
     for (const auto& [fence, e] : worker.has)
       if (!e.stopped && e.work != 0)
         queues.extended(e.work, world_.when(worker.node, renewed->deadline_raw_ns, renewed->deadline_boot_ns));
-  } else if (const auto* stop = std::get_if<wire::stop_entry>(&w)) {
+  } else if (const auto* stop = get_if<wire::stop_entry>(&w)) {
     if (const auto e = worker.has.find(stop->fence); e != worker.has.end()) e->second.stopped = true;
     if (rng(stop->fence).fork().chance(0.7))
       on_node(worker.node, 1ms, [this, id, fence = stop->fence] { end_entry(id, fence); });
@@ -193,11 +194,11 @@ void workload::end_worker(std::size_t node, const std::string& queue, bool kille
 }
 
 std::string workload::left_in_queues(const machine::machine& state) {
-  for (const auto& [name, q] : state.queues().all())
+  for (const auto& [name, q] : queues_in(state).all())
     if (const auto& r = q.record(); r.entries != 0 || r.bytes != 0)
       return fmt::format("the queue {} has {} entries: {} due, {} later, {} aside", name, r.entries, q.lanes().due(),
                          r.later.count + r.scheduled.count, r.aside.count);
-  for (const auto& [name, q] : state.queues().all()) {
+  for (const auto& [name, q] : queues_in(state).all()) {
     const auto& r = q.record();
     if (!r.detached.empty() || !q.deliveries().by_session().empty() || !q.deliveries().deadlines().empty())
       return fmt::format("the empty queue {} still has deliveries, {} of them detached", name, r.detached.size());
@@ -205,7 +206,7 @@ std::string workload::left_in_queues(const machine::machine& state) {
       return fmt::format("the queue {} still keeps {} results with {} bytes", name, r.finished.count, r.finished_bytes);
   }
   if (auto wrong = transfers.unbalanced(state); !wrong.empty()) return wrong;
-  if (state.queues().next_forget()) return "keys of entries are remembered still";
+  if (queues_in(state).next_forget()) return "keys of entries are remembered still";
   for (std::size_t i = 0; i < world_.size(); ++i)
     for (const auto& queue : queues_in_use())
       for (const char letter : {'L', 'P', 'T', 'd', 'p', 'r', 't'}) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/random.hpp"
+#include "services/journals/protocol.hpp"
 #include "sim/workload.hpp"
 
 namespace coterie::sim {
@@ -29,7 +30,7 @@ void workload::share(const operation& o) {
   if (r.chance(0.2)) a.delay = std::chrono::milliseconds(r.below(3'000));
   const auto id = ++last_hold_;
   call(o.node, a, [this, c, id, delay = a.delay](engine::call_id, const wire::response& w, bool last) mutable {
-    if (const auto* g = std::get_if<wire::lock_granted>(&w)) {
+    if (const auto* g = get_if<wire::lock_granted>(&w)) {
       c.fence = g->fence;
       works(c.node, "shares a lock");
       ++acknowledged;
@@ -39,7 +40,7 @@ void workload::share(const operation& o) {
       sharers_.emplace(id, c);
       use_share(id);
     }
-    if (const auto* e = std::get_if<wire::lock_renewed>(&w))
+    if (const auto* e = get_if<wire::lock_renewed>(&w))
       shares.extended(id, world_.when(c.node, e->deadline_raw_ns, e->deadline_boot_ns));
     if (last) {  // released, or told that it is over
       shares.lost(id);
@@ -56,7 +57,7 @@ void workload::use_share(std::uint64_t id) {
   const auto write = [this, c] {
     wire::append_journal a{"audit", "", {{c.name, fmt::format("{}", c.fence)}}, machine::lock_guard{c.name, c.fence}};
     call(c.node, std::move(a), [this, c, newest = shares.newest(c.name)](auto, const wire::response& w, bool) {
-      if (const auto* done = std::get_if<wire::appended>(&w))
+      if (const auto* done = get_if<wire::appended>(&w))
         for (const auto entry : done->ids) shares.effect(c.name, entry, c.fence, c.most == 1, newest);
     });
   };

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include "base/random.hpp"
+#include "services/kv/kv.hpp"
+#include "services/transactions/protocol.hpp"
 #include "sim/workload.hpp"
 #include "wire/codec.hpp"
 
@@ -41,7 +43,7 @@ void workload::use_steps(const operation& o) {
     s.ops.push_back({kv_action::put, prefix + "9", "no number"});
     s.ops.push_back({kv_action::add, prefix + "9", {}, 1});
     call(o.node, wire::step_kv{std::move(s)}, [this](auto, const wire::response& w, bool) {
-      if (std::holds_alternative<wire::kv_stepped>(w)) world_.watch.violation("a step adds to what is no number");
+      if (holds_alternative<wire::kv_stepped>(w)) world_.watch.violation("a step adds to what is no number");
     });
     return;
   }
@@ -59,7 +61,7 @@ void workload::write_group(std::size_t node, const std::string& prefix, machine:
   call(node, wire::step_kv{std::move(s)},
        [this, op, compares = to.from.has_value()](auto, const wire::response& w, bool) {
          if (surely_nothing(w)) history_.refused(op);
-         const auto* stepped = std::get_if<wire::kv_stepped>(&w);
+         const auto* stepped = get_if<wire::kv_stepped>(&w);
          if (stepped == nullptr) return;
          compares ? history_.returned(op, stepped->done, now()) : history_.returned(op, "done", now());
          ++acknowledged;
@@ -82,7 +84,7 @@ void workload::read_group(std::size_t node, const std::string& prefix, bool in_p
   };
   if (in_pages) return read_pages(node, {prefix, 0, {{}, 2}}, {}, std::move(judge));
   call(node, wire::get_kv{prefix, true}, [judge = std::move(judge)](auto, const wire::response& w, bool) {
-    if (const auto* l = std::get_if<wire::kv_list>(&w)) judge(l->values);
+    if (const auto* l = get_if<wire::kv_list>(&w)) judge(l->values);
   });
 }
 
@@ -90,7 +92,7 @@ void workload::read_pages(std::size_t node, const wire::page_kv& next, std::vect
                           std::function<void(const std::vector<wire::kv_info>&)> then) {
   call(node, next,
        [this, node, next, before = std::move(before), then = std::move(then)](auto, const wire::response& w, bool) {
-         const auto* l = std::get_if<wire::kv_list>(&w);
+         const auto* l = get_if<wire::kv_list>(&w);
          if (l == nullptr) return;
          auto all = before;
          all.insert(all.end(), l->values.begin(), l->values.end());
@@ -113,7 +115,7 @@ void workload::put_ending(std::size_t node, duration span, std::uint64_t x) {
   const wire::step_kv put{{{}, {{kv_action::put, key, text, 0, lasts}}}};
   call(node, put, [this, op, key, lasts, earliest, x](auto, const wire::response& w, bool) {
     if (surely_nothing(w)) history_.refused(op);
-    if (!std::holds_alternative<wire::kv_stepped>(w)) return;
+    if (!holds_alternative<wire::kv_stepped>(w)) return;
     history_.returned(op, "done", now());
     rng r(x);
     for (int i = 0; i < 5; ++i) {
@@ -130,9 +132,9 @@ void workload::read_ending(std::size_t node, const std::string& key, wall_time e
     const auto leader = world_.leader();
     if (!leader) return {};
     const auto v = world_.node(*leader).look();
-    const auto it = v.machine->kv().all().find(key);
-    const bool is_over = it == v.machine->kv().all().end() ? v.raft->applied() == v.raft->commit()
-                                                           : it->second.is_over(world_.node(*leader).lived());
+    const auto it = kv_in(*v.machine).all().find(key);
+    const bool is_over = it == kv_in(*v.machine).all().end() ? v.raft->applied() == v.raft->commit()
+                                                             : it->second.is_over(world_.node(*leader).lived());
     return v.raft->leader_ready() && is_over ? v.raft->current_term() : term_number();
   };
   read_value(node, key, [this, node, key, earliest, is_over_in, term = is_over_in()](const auto& seen, std::uint64_t) {
@@ -143,15 +145,15 @@ void workload::read_ending(std::size_t node, const std::string& key, wall_time e
 }
 
 std::string workload::left_of_values(const machine::machine& state) {
-  if (state.kv().count_over(wall_time::max(), 1) != 0) return "a value is still to end";
+  if (kv_in(state).count_over(wall_time::max(), 1) != 0) return "a value is still to end";
   for (std::size_t i = 0; i < world_.size(); ++i) {
     std::map<std::string, std::uint64_t> wanted, found;
     for (const auto& [key, row] :
          world_.disk(i).range(engine::read{{}, disk::space::state, {}, {}, SIZE_MAX, SIZE_MAX}).items) {
       const auto record = wire::decode_record(key, row).value();
-      if (const auto* v = std::get_if<machine::kv_record>(&record); v != nullptr && v->is.apart != 0)
+      if (const auto* v = get_if<machine::kv_record>(&record); v != nullptr && v->is.apart != 0)
         wanted[v->key] = v->is.revision;
-      if (const auto* text = std::get_if<machine::kv_text>(&record)) found[text->key] = text->revision;
+      if (const auto* text = get_if<machine::kv_text>(&record)) found[text->key] = text->revision;
     }
     if (found != wanted) return fmt::format("{} has other long values on its disk than its keys say", world_.name(i));
   }

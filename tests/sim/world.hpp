@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "base/random.hpp"
-#include "engine/engine.hpp"
-#include "engine/log/recovery.hpp"
+#include "kernel/log/recovery.hpp"
+#include "node/engine.hpp"
 #include "secure/datagram_guard.hpp"
 #include "sim/schedule.hpp"
 #include "support/memory_disk.hpp"

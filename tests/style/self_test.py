@@ -18,11 +18,11 @@ HEADER = HEAD + "#pragma once\n"
 HOSTS = HEADER + "#include <stop_token>\n#include <string>\nnamespace coterie {\nstruct node {};\nstruct job_params {};\n}  // namespace coterie\n"
 REQUESTS = HEADER + """struct pong {};  // A response needs no route.
 struct ping {
-  using response_type = pong;  // .no_route
+  using response_type = pong;  // admitted::normally, "a reason"
 };
 struct halt {
   using response_type = pong;
-  static constexpr operation traits() { return {.no_route = "a reason"}; }
+  static constexpr operation traits() { return {admitted::normally, "a reason"}; }
 };
 """
 
@@ -31,16 +31,16 @@ PLANTED = [
     ({"src/raft/a.cpp": HEAD + '#include "swim/b.hpp"\n'}, "src/raft/a.cpp:2: raft includes swim/b.hpp"),
     ({"src/machine/a.hpp": HEAD + '#include "raft/b.hpp"\n'}, "src/machine/a.hpp:2: machine includes raft/b.hpp"),
     ({"src/base/a.hpp": HEAD + '#include "calendar/b.hpp"\n'}, "src/base/a.hpp:2: base includes calendar/b.hpp"),
-    ({"src/net/a.cpp": HEAD + '#include "engine/b.hpp"\n'}, "src/net/a.cpp:2: net includes engine/b.hpp"),
+    ({"src/net/a.cpp": HEAD + '#include "kernel/b.hpp"\n'}, "src/net/a.cpp:2: net includes kernel/b.hpp"),
     ({"src/runtime/a.cpp": HEAD + '#include "api/b.hpp"\n'}, "src/runtime/a.cpp:2: runtime includes api/b.hpp"),
-    ({"src/engine/log/a.cpp": HEAD + '#include "engine/leader/b.hpp"\n'}, "src/engine/log/a.cpp:2: engine/log includes engine/leader/b.hpp"),
-    ({"src/engine/a.hpp": HEADER + '#include "engine/log/b.hpp"\n'}, "src/engine/a.hpp:3: engine includes engine/log/b.hpp"),
-    ({"src/engine/a.cpp": HEAD + "#include <asio.hpp>\n"}, "src/engine/a.cpp:2: engine includes asio.hpp: Asio stays in"),
-    ({"src/engine/a.cpp": HEAD + "#include <asio/ip/tcp.hpp>\n"}, "src/engine/a.cpp:2: engine includes asio/ip/tcp.hpp"),
+    ({"src/kernel/log/a.cpp": HEAD + '#include "kernel/leader/b.hpp"\n'}, "src/kernel/log/a.cpp:2: kernel/log includes kernel/leader/b.hpp"),
+    ({"src/kernel/a.hpp": HEADER + '#include "kernel/log/b.hpp"\n'}, "src/kernel/a.hpp:3: kernel includes kernel/log/b.hpp"),
+    ({"src/kernel/a.cpp": HEAD + "#include <asio.hpp>\n"}, "src/kernel/a.cpp:2: kernel includes asio.hpp: Asio stays in"),
+    ({"src/kernel/a.cpp": HEAD + "#include <asio/ip/tcp.hpp>\n"}, "src/kernel/a.cpp:2: kernel includes asio/ip/tcp.hpp"),
     ({"src/machine/a.cpp": HEAD + "#include <rocksdb/db.h>\n"}, "src/machine/a.cpp:2: machine includes rocksdb/db.h: RocksDB"),
     ({"src/runtime/a.cpp": HEAD + "#include <rocksdb/db.h>\n"}, "src/runtime/a.cpp:2: runtime includes rocksdb/db.h"),
     ({"src/raft/a.cpp": HEAD + "#include <capnp/message.h>\n"}, "src/raft/a.cpp:2: raft includes capnp/message.h"),
-    ({"src/engine/a.cpp": HEAD + '#include "wire/schemas/x.capnp.h"\n'}, "src/engine/a.cpp:2: engine includes wire/schemas"),
+    ({"src/kernel/a.cpp": HEAD + '#include "x.capnp.h"\n'}, "src/kernel/a.cpp:2: kernel includes x.capnp.h"),
     ({"src/swim/a.cpp": HEAD + "#include <thread>\n"}, "src/swim/a.cpp:2: swim includes <thread>"),
     ({"src/calendar/a.cpp": HEAD + "#include <mutex>\n"}, "src/calendar/a.cpp:2: calendar includes <mutex>"),
     ({"src/raft/a.hpp": HEAD + "#include <unordered_map>\n"}, "src/raft/a.hpp:2: raft includes <unordered_map>"),
@@ -49,9 +49,16 @@ PLANTED = [
     ({"src/raft/a.cpp": HEAD + "#include <boost/any.hpp>\n"}, "src/raft/a.cpp:2: raft includes <boost/any.hpp>: unknown"),
     ({"src/base/a.hpp": HEAD + "#include <mutex>\n"}, "src/base/a.hpp:2: base includes <mutex> in a header"),
     ({"src/raft/a.cpp": HEAD + "void f() { std::shuffle(a, b, c); }\n"}, "src/raft/a.cpp:2: raft has std::shuffle"),
-    ({"src/engine/a.cpp": HEAD + "auto t = std::chrono::steady_clock::now();\n"}, "src/engine/a.cpp:2: engine has steady_clock"),
-    ({"src/engine/a.cpp": HEAD + "\nvoid f() { throw 1; }\n"}, "src/engine/a.cpp:3: engine has throw"),
-    ({"src/swim/a.hpp": HEAD + "struct s { virtual void f(); };\n"}, "src/swim/a.hpp:2: swim has virtual"),
+    ({"src/kernel/a.cpp": HEAD + "auto t = std::chrono::steady_clock::now();\n"}, "src/kernel/a.cpp:2: kernel has steady_clock"),
+    ({"src/kernel/a.cpp": HEAD + "\nvoid f() { throw 1; }\n"}, "src/kernel/a.cpp:3: kernel has throw"),
+    ({"src/kernel/log/a.cpp": HEAD + '#include "services/kv/types.hpp"\n'}, "src/kernel/log/a.cpp:2: kernel includes services/kv/types.hpp"),
+    ({"src/machine/a.cpp": HEAD + '#include "services/kv/types.hpp"\n'}, "src/machine/a.cpp:2: machine includes services/kv/types.hpp"),
+    ({"src/services/kv/a.cpp": HEAD + '#include "services/jobs/types.hpp"\n'}, "src/services/kv/a.cpp:2: services/kv includes services/jobs"),
+    ({"src/services/kv/a.cpp": HEAD + '#include "node/services.hpp"\n'}, "src/services/kv/a.cpp:2: services includes node/services.hpp"),
+    ({"src/services/kv/a.cpp": HEAD + '#include "kv.codec.h"\n'}, "src/services/kv/a.cpp:2: services includes kv.codec.h"),
+    ({"src/gateway/a.cpp": HEAD + '#include "services/kv/kv.hpp"\n'}, "src/gateway/a.cpp:2: gateway includes services/kv/kv.hpp"),
+    ({"include/coterie/coterie.hpp": HOSTS, "include/coterie/a.hpp": HEADER}, "include/coterie/a.hpp:1: coterie.hpp does not include it"),
+    ({"include/coterie/coterie.hpp": HOSTS, "include/coterie/b.hpp": HEADER}, "include/coterie/b.hpp:1: it is not installed"),
     ({"src/runtime/a.cpp": HEAD + "task f() { co_return; }\n"}, "src/runtime/a.cpp:2: runtime has co_return"),
     ({"src/raft/a.cpp": HEAD + '#include "b.hpp"\n'}, 'src/raft/a.cpp:2: raft includes "b.hpp": write it relative to src'),
     ({"src/raft/a.cpp": HEAD + '#include "coterie/coterie.hpp"\n'}, "src/raft/a.cpp:2: raft includes coterie/coterie.hpp"),
@@ -62,11 +69,11 @@ PLANTED = [
     ({"tools/coterie/a.cpp": HEAD + '#include "raft/core.hpp"\n'}, "tools/coterie/a.cpp:2: tools/coterie includes raft/core.hpp"),
     ({"docs/examples/a.cpp": HEAD + '#include "base/ids.hpp"\n'}, "docs/examples/a.cpp:2: an example includes base/ids.hpp"),
     ({"src/raft/a.cpp": HEAD + 'void f() { stats_.add("odd"); }\n'}, "src/raft/a.cpp:2: counts 'odd': name it in"),
-    ({"src/engine/a.cpp": HEAD + 'void f() { events_.say("odd.news", {}); }\n'}, "src/engine/a.cpp:2: tells of 'odd.news': describe it in"),
+    ({"src/kernel/a.cpp": HEAD + 'void f() { events_.say("odd.news", {}); }\n'}, "src/kernel/a.cpp:2: tells of 'odd.news': describe it in"),
     ({"src/wire/a_requests.hpp": REQUESTS, "src/gateway/a.cpp": HEAD + "wire::ping_all a;  // wire::ping\n"},
      "src/wire/a_requests.hpp:4: ping has no HTTP route"),
     ({"src/wire/a_requests.hpp": REQUESTS, "src/gateway/a.cpp": HEAD + "wire::ping a;\nwire::halt b;\n"},
-     "src/wire/a_requests.hpp:7: halt declares .no_route, but"),
+     "src/wire/a_requests.hpp:7: halt gives a reason for having no route, but"),
     ({"src/raft/a.cpp": HEAD + "int   f( ){return 1;}\n"}, "src/raft/a.cpp:2: not as clang-format has it"),
     ({"src/raft/a.cpp": HEAD + "// T" + "ODO: later\n"}, "src/raft/a.cpp:2: 'T" + "ODO': an open end"),
     ({"src/raft/a.cpp": HEAD + "// As gone" + ".md 1 says.\n"}, "src/raft/a.cpp:2: cites gone.md, which is not there"),
@@ -87,12 +94,13 @@ CLEAN = {
     "src/base/a.hpp": HEADER + '#include <fmt/format.h>\n#include <tl/expected.hpp>\n#include "coterie/error.hpp"\n',
     "src/base/hash.cpp": HEAD + "#include <xxhash.h>\n",
     "src/raft/a.cpp": HEAD + '#include <map>\n#include "base/b.hpp"\n// std::shuffle, throw\nconst char* s = "virtual throw";\n',
-    "src/wire/a.cpp": HEAD + '#include <capnp/message.h>\n#include "machine/m.hpp"\n#include "wire/schemas/x.capnp.h"\n',
+    "src/wire/a.cpp": HEAD + '#include <capnp/message.h>\n#include "machine/m.hpp"\n#include "x.capnp.h"\n',
+    "src/services/kv/codec.cpp": HEAD + '#include "kv.codec.h"\n#include "services/locks/types.hpp"\n',
     "src/wire/a_requests.hpp": REQUESTS,
     "src/gateway/routes/a.cpp": HEAD + "wire::ping a;\n",
     "src/store/a.cpp": HEAD + "#include <rocksdb/db.h>\n#include <unistd.h>\n#include <mutex>\n",
     "src/net/a.cpp": HEAD + "#include <sys/socket.h>\n#include <asio.hpp>\nvoid f() { throw 1; }\n",
-    "src/engine/meson.build": "sources = files()\nuses = [wire_dep, base_dep]\n",
+    "src/kernel/meson.build": "sources = files()\nuses = [wire_dep, base_dep]\n",
     "tools/coterie/a.cpp": HEAD + '#include <CLI/CLI.hpp>\n#include <coterie/coterie.hpp>\n#include "b.hpp"\n',
     "docs/examples/a.cpp": HEAD + "#include <unistd.h>\n#include <coterie/coterie.hpp>\n",
     "docs/page.md": "# A page\n\n[here](#a-page), [there](../README.md#another-one)\n",
@@ -100,7 +108,7 @@ CLEAN = {
     "src/render/counter_names.hpp": HEADER + 'const char* names[] = {"bad", "worse"};\n',
     "src/net/b.cpp": HEAD + 'void f(bool x) { stats_.add(x ? "bad" : "worse"); }\n',
     "docs/reference/events.md": "| Kind | |\n|---|---|\n| `a.came`, `.went` | `b.no` |\n",
-    "src/engine/b.cpp": HEAD + 'void f(bool x) { say(x ? "a.came" : "a.went"); }\n',
+    "src/kernel/b.cpp": HEAD + 'void f(bool x) { say(x ? "a.came" : "a.went"); }\n',
     "src/raft/b.cpp": "// A file (docs/page.md 1.2, README.md).\nconst char* s = \"gone.md\";  // TO" + "DO(#12): better\n",
 }
 

@@ -6,7 +6,8 @@
 computing = ['api', 'linearizability', 'local', 'net', 'raft', 'runtime', 'store', 'swim']
 # TSan can find nothing in these.
 single_threaded = ['calendar', 'raft', 'swim', 'machine', 'wire', 'engine', 'linearizability']
-foreach folder : layers + ['command', 'linearizability']
+foreach folder : ['base', 'calendar', 'zones', 'raft', 'swim', 'machine', 'wire', 'engine', 'local', 'threads', 'store', 'secure', 'net',
+  'render', 'gateway', 'settings', 'runtime', 'api', 'command', 'linearizability']
   sources = []
   apart = []
   uses = []

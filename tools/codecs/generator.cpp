@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cctype>
 #include <cstdint>
+#include <filesystem>
 #include <fstream>
 #include <iostream>
 #include <map>
@@ -42,6 +43,8 @@ std::string constant_case(const std::string& name) {
   return out;
 }
 
+std::string stem_of(const char* path) { return std::filesystem::path(path).stem(); }
+
 std::string short_name(Node::Reader node) { return node.getDisplayName().slice(node.getDisplayNamePrefixLength()); }
 
 std::vector<Field::Reader> fields_of(Node::Reader node) {
@@ -64,10 +67,15 @@ class generator {
       if (node.isEnum()) code += enum_codec(node);
       if (node.isStruct() && !annotation(node, "custom")) code += codecs(node);
     }
+    std::string includes;
+    for (const auto import : file.getImports()) {
+      const auto name = stem_of(import.getName().cStr());
+      if (name != "c++" && name != "codec") includes += fmt::format("#include \"{}.codec.h\"\n", name);
+    }
     return fmt::format(
         "// Generated from {0} by tools/codecs.\n#pragma once\n\n#include \"wire/conversions.hpp\"\n"
-        "#include \"wire/schemas/{0}.h\"\n\nnamespace coterie::wire::schema {{\n\n{1}}}\n",
-        file.getFilename().cStr(), code);
+        "#include \"{0}.h\"\n{1}\nnamespace coterie::wire::schema {{\n\n{2}}}\n",
+        file.getFilename().cStr(), includes, code);
   }
 
  private:
@@ -114,6 +122,7 @@ class generator {
                          get_value(field, type.getList().getElementType(), "from", "e"));
     if (annotation(field, "name")) return fmt::format("{} = get_name({});", member, from);
     if (const auto via = annotation(field, "via")) return fmt::format("{} = {}({});", member, *via, from);
+    if (const auto max = annotation(field, "max")) return fmt::format("{} = at_most({}, {});", member, from, *max);
     if (const auto last = annotation(field, "last"))
       return fmt::format("{0} = get_enum({1}, std::remove_reference_t<decltype({0})>::{2});", member, from, *last);
     return fmt::format("from_wire({}, {});", from, member);
@@ -229,10 +238,9 @@ int main() try {
   const auto request = input.getRoot<CodeGeneratorRequest>();
   const generator codecs(request);
   for (const auto file : request.getRequestedFiles()) {
-    const std::string schema = file.getFilename();
     std::ofstream out;
     out.exceptions(std::ios::failbit | std::ios::badbit);
-    out.open(schema.substr(0, schema.rfind('.')) + ".codec.h");
+    out.open(stem_of(file.getFilename().cStr()) + ".codec.h");
     out << codecs.header(file) << std::flush;
   }
 } catch (const std::exception& e) {

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "node/client.hpp"
+#include "connection/client.hpp"
 #include "settings/table.hpp"
 
 namespace coterie::command {
@@ -19,7 +19,7 @@ struct common {
   std::string node;  ///< socket, directory, name or address; empty = the only one
   bool as_json = false;
   ms timeout{5'000};
-  std::string self;  ///< this executable
+  std::vector<std::string> arguments;  ///< The whole command line, without the name of the program.
   client connect() const { return client(find_node(node, timeout)); }
   /// To a node whose version supports the level: an older one ends the connection when it is asked what it does not
   /// know.
@@ -243,40 +243,7 @@ int journal_consumers(const common&, const std::string& name, const std::string&
 int journal_allow(const common&, const std::string& name, std::uint32_t characters);
 int journal_process(const common&, const journal_process_options&);
 
-// ---- queues: see commands/queue.hpp and commands/queue_entries.hpp
-
-// ---- kv.cpp
-struct kv_change {
-  std::optional<std::uint64_t> revision;  ///< that the key must have; 0 = it must not be there
-  bool ends_with_node = false;
-  std::string lock;  ///< only while that is held by `fence`; empty = in any case
-  std::uint64_t fence = 0;
-  std::string ttl;  ///< empty = for ever
-};
-struct addressed_message {
-  std::string target, type, message;  ///< The target is a queue or a journal.
-};
-/// Keys with their revision, value or amount.
-struct kv_step_options {
-  std::vector<std::pair<std::string, std::uint64_t>> conditions;
-  std::vector<std::string> prefixes, removed;
-  std::vector<std::pair<std::string, std::string>> values;
-  std::vector<std::pair<std::string, std::int64_t>> amounts;
-  std::vector<addressed_message> entries, appends;
-  machine::queue_item item;                    ///< The options of all `entries`.
-  bool if_current = false, completes = false;  ///< Both refer to the delivery that the environment names.
-  std::string result;                          ///< - = standard input
-};
-int kv_get(const common&, const std::string& key, const stale_options&);
-int kv_put(const common&, const std::string& key, const std::string& value, const kv_change&);  ///< - = standard input
-int kv_remove(const common&, const std::string& key, const kv_change&);
-int kv_remove_all(const common&, const std::string& prefix, const kv_change&);
-int kv_touch(const common&, const std::string& key, const kv_change&);
-int kv_add(const common&, const std::string& key, std::int64_t amount, const kv_change&);
-int kv_take_step(const common&, const kv_step_options&, const kv_change&);
-int kv_list(const common&, const std::string& prefix, bool values, const wire::page&, const stale_options&);
-/// `exact`: that key alone, not all that begin like it.
-int kv_watch(const common&, const std::string& key, bool exact, std::optional<std::uint64_t> after);
+// ---- queues and keys: see commands/queue.hpp, commands/queue_entries.hpp and commands/kv.hpp
 
 // ---- talk.cpp
 int cache_list(const common&);

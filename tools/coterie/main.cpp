@@ -57,6 +57,7 @@ std::string advice(const CLI::App& all, const std::vector<std::string>& words, b
 
 int start(std::vector<std::string> words) {
   grammar g(words);
+  g.c.arguments = words;
   // What stands behind -- is the user's own command, in the commands that take one.
   const auto dashes = std::find(words.begin(), words.end(), "--");
   if (std::find(words.begin(), dashes, "--json") != dashes) complain_in_json();

@@ -15,19 +15,6 @@ sources = files(
   'words/queues.cpp',
   'words/settings.cpp',
   'words/tokens.cpp',
-  'bench/agents.cpp',
-  'bench/bench.cpp',
-  'bench/bench_cache.cpp',
-  'bench/bench_cluster.cpp',
-  'bench/bench_jobs.cpp',
-  'bench/bench_locks.cpp',
-  'bench/bench_membership.cpp',
-  'bench/bench_queue.cpp',
-  'bench/cache_allocator.cpp',
-  'bench/cache_mixes.cpp',
-  'bench/caffeine.cpp',
-  'bench/measure.cpp',
-  'bench/serf.cpp',
   'commands/backup.cpp',
   'commands/cluster.cpp',
   'commands/crontab.cpp',
@@ -51,17 +38,17 @@ sources = files(
   'commands/queue_work.cpp',
   'commands/talk.cpp',
   'commands/token.cpp',
+  'connection/client.cpp',
+  'connection/lease_clocks.cpp',
+  'connection/remote.cpp',
+  'connection/restarts.cpp',
+  'connection/tcp.cpp',
   'doctor/doctor.cpp',
   'doctor/doctor_disk.cpp',
   'doctor/doctor_machine.cpp',
   'doctor/doctor_network.cpp',
   'doctor/seed_probe.cpp',
   'doctor/support.cpp',
-  'node/client.cpp',
-  'node/lease_clocks.cpp',
-  'node/remote.cpp',
-  'node/restarts.cpp',
-  'node/tcp.cpp',
   'run/config.cpp',
   'run/local_cluster.cpp',
   'run/log.cpp',
@@ -82,19 +69,41 @@ sources = files(
   'shell/synced.cpp',
   'shell/text.cpp',
 )
+bench_sources = files(
+  'bench/agents.cpp',
+  'bench/bench.cpp',
+  'bench/bench_cache.cpp',
+  'bench/bench_cluster.cpp',
+  'bench/bench_jobs.cpp',
+  'bench/bench_locks.cpp',
+  'bench/bench_membership.cpp',
+  'bench/bench_queue.cpp',
+  'bench/cache_allocator.cpp',
+  'bench/cache_mixes.cpp',
+  'bench/caffeine.cpp',
+  'bench/measure.cpp',
+  'bench/serf.cpp',
+)
 # Hosts choose their allocator themselves; the command's is chosen here.
 jemalloc_dep = dependency('jemalloc', required: get_option('jemalloc'), allow_fallback: false)
 if jemalloc_dep.found()
   sources += files('allocator.cpp')
 endif
 if sources.length() > 0 and have_libcoterie
-  # It has the layers in itself, not libcoterie: so it starts wherever it is installed.
-  coterie_command = executable('coterie', sources,
-    include_directories: include_directories('.'),
-    cpp_args: get_option('optimization') in ['0', 'g'] ? ['-DCOTERIE_QUICK_BUILD'] : [],
-    dependencies: [api_dep, settings_dep, render_dep, net_dep, secure_dep, wire_dep, zones_dep, base_dep, cli11_dep, tomlplusplus_dep, nlohmann_json_dep,
-      jemalloc_dep, cpp.find_library('dl', required: false)],
-    override_options: merged,
+  # The programs contain the layers instead of using libcoterie, so they start wherever they are installed.
+  cli_options = {
+    'include_directories': include_directories('.'),
+    'dependencies': [api_dep, settings_dep, render_dep, net_dep, secure_dep, node_dep, zones_dep, base_dep, cli11_dep, tomlplusplus_dep,
+      nlohmann_json_dep, jemalloc_dep, cpp.find_library('dl', required: false)],
+    'override_options': merged,
+  }
+  cli = static_library('cli', sources, pic: true, kwargs: cli_options)
+  bench_folder = get_option('libexecdir') / 'coterie'
+  coterie_command = executable('coterie', 'bench_launcher.cpp',
+    cpp_args: '-DCOTERIE_BENCH_INSTALLED="@0@"'.format('..' / bench_folder / 'coterie-bench'),
+    link_whole: cli,
     install: true,
+    kwargs: cli_options,
   )
+  coterie_bench = executable('coterie-bench', bench_sources, link_whole: cli, install: true, install_dir: bench_folder, kwargs: cli_options)
 endif

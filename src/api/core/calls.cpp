@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/assert.hpp"
+#include "services/journals/protocol.hpp"
 #include "threads/call_limit.hpp"
 
 namespace coterie::detail {
@@ -128,7 +129,7 @@ result<wire::response> calls::ask_any(wire::request r, std::optional<ms> patienc
                 fmt::format("no response within {} ms: the operation may still take effect", patience->count()));
   }
   auto a = answer.get();
-  if (auto* f = std::get_if<failure>(&a)) return tl::unexpected(with_time(std::move(*f), timeout));
+  if (auto* f = get_if<failure>(&a)) return tl::unexpected(with_time(std::move(*f), timeout));
   return a;
 }
 
@@ -152,7 +153,7 @@ result<calls::stream> calls::open(wire::request r, on_answer rest) {
 // The loop waits for no callback, so one may wait for the loop.
 result<calls::stream> calls::open_anywhere(wire::request r, on_answer rest) {
   // All others are answered at once.
-  const auto limit = std::holds_alternative<wire::begin_process>(r) ? runtime::call_limit() : std::nullopt;
+  const auto limit = holds_alternative<wire::begin_process>(r) ? runtime::call_limit() : std::nullopt;
   auto promise = std::make_shared<std::promise<wire::response>>();
   auto answer = promise->get_future();
   const auto id = submit(std::move(r),
@@ -168,7 +169,7 @@ result<calls::stream> calls::open_anywhere(wire::request r, on_answer rest) {
     return tl::unexpected(not_its_turn(*limit));
   }
   auto first = answer.get();
-  if (auto* f = std::get_if<failure>(&first)) return tl::unexpected(with_time(std::move(*f), {}));
+  if (auto* f = get_if<failure>(&first)) return tl::unexpected(with_time(std::move(*f), {}));
   return stream{id, std::move(first)};
 }
 

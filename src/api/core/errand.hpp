@@ -45,7 +45,7 @@ struct errand {
 template <class Response>
 result<Response> answer_as(result<wire::response>&& r) {
   if (!r) return tl::unexpected(std::move(r.error()));
-  if (auto* wanted = std::get_if<Response>(&*r)) return std::move(*wanted);
+  if (auto* wanted = get_if<Response>(&*r)) return std::move(*wanted);
   return fail(errc::unavailable, "internal error: the node returned an unexpected type of response");
 }
 

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "engine/members/non_voters.hpp"
+#include "kernel/members/non_voters.hpp"
 #include "runtime/start.hpp"
 #include "settings/check.hpp"
 #include "settings/words.hpp"

@@ -7,7 +7,7 @@ namespace coterie::detail {
 void owners::follow(node_id self, const std::string& name) {
   active_.emplace_back(self, name);
   calls_.submit(wire::follow_events{0, true}, [this](const wire::response& r, bool) {
-    const auto* e = std::get_if<wire::event_out>(&r);
+    const auto* e = get_if<wire::event_out>(&r);
     if (e != nullptr && (e->kind.starts_with("member.") || e->kind.starts_with("session."))) refresh_members();
   });
   refresh_members();
@@ -27,7 +27,7 @@ void owners::refresh_members() {
     {
       const std::scoped_lock lock(mutex_);
       refreshing_ = false;
-      if (const auto* list = std::get_if<wire::member_list>(&r)) {
+      if (const auto* list = get_if<wire::member_list>(&r)) {
         again = std::exchange(stale_, false);
         active_.clear();
         const wire::member_info* self = nullptr;

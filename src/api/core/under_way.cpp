@@ -21,7 +21,7 @@ call_failure cancellation() {
 void under_way::ask(wire::request r) {
   const auto on_first = [self = shared_from_this(), is_first = true](const wire::response& a, bool) mutable {
     if (!std::exchange(is_first, false)) return;
-    if (const auto* f = std::get_if<failure>(&a))
+    if (const auto* f = get_if<failure>(&a))
       self->on_answer(tl::unexpected(self->node_->calls.with_time(*f, self->terms_.limit)));
     else
       self->on_answer(a);

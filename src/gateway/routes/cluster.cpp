@@ -3,9 +3,11 @@
 
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
+#include "node/protocol.hpp"
 #include "render/cluster.hpp"
 #include "render/items.hpp"
 #include "secure/tokens.hpp"
+#include "services/tokens/protocol.hpp"
 
 namespace coterie::gateway {
 
@@ -18,8 +20,8 @@ class event_lines final : public activity {
     const auto after = x.query.number("after");
     x.begin();
     x.follow(wire::follow_events{after, true}, [this](const wire::response& r, bool) {
-      if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
-      const auto& e = std::get<wire::event_out>(r);
+      if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+      const auto& e = get<wire::event_out>(r);
       if (!x.is_slow()) x.say({{"type", "event"}, {"after", e.index}, {"event", render::to_json(e)}});
     });
   }
@@ -54,8 +56,8 @@ void list_events(exchange& x) {
   if (x.query.flag("watch")) return void(x.start<event_lines>());
   x.follow(wire::follow_events{x.query.number("after"), false},
            [&x, items = json()](const wire::response& r, bool last) mutable {
-             if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
-             if (const auto* e = std::get_if<wire::event_out>(&r)) items.push_back(render::to_json(*e));
+             if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+             if (const auto* e = get_if<wire::event_out>(&r)) items.push_back(render::to_json(*e));
              if (last) x.reply(page_of(std::move(items)));
            });
 }

@@ -5,6 +5,7 @@
 #include "gateway/routes/table.hpp"
 #include "gateway/session_headers.hpp"
 #include "render/items.hpp"
+#include "services/clients/protocol.hpp"
 
 namespace coterie::gateway {
 
@@ -23,7 +24,7 @@ class instance_lines final : public activity {
  public:
   explicit instance_lines(exchange& of) : activity(of), application_(x.query.text("application")) {
     x.follow(wire::watch_clients{application_}, [this](const wire::response& r, bool) {
-      if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
+      if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
       is_outdated_ = true;
       on_drained();
     });

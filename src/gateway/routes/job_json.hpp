@@ -3,6 +3,7 @@
 
 #include "gateway/arguments.hpp"
 #include "machine/types.hpp"
+#include "services/jobs/types.hpp"
 
 namespace coterie::gateway {
 

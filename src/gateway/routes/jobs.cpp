@@ -9,6 +9,7 @@
 #include "gateway/routes/table.hpp"
 #include "machine/limits.hpp"
 #include "render/items.hpp"
+#include "services/jobs/protocol.hpp"
 
 namespace coterie::gateway {
 

@@ -4,6 +4,7 @@
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
 #include "render/items.hpp"
+#include "services/journals/protocol.hpp"
 
 namespace coterie::gateway {
 
@@ -23,8 +24,8 @@ class journal_lines final : public activity {
     waits_for_client_ = x.is_slow();
     if (waits_for_client_) return;
     x.follow(wire::read_journal{x.name, after_, x.limit(), x.is_streaming()}, [this](const wire::response& r, bool) {
-      if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
-      tell(std::get<wire::entries>(r));
+      if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+      tell(get<wire::entries>(r));
       read();
     });
   }

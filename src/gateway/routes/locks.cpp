@@ -31,12 +31,12 @@ class hold final : public activity {
 
  private:
   void on_answer(const wire::response& r) {
-    if (const auto* g = std::get_if<wire::lock_granted>(&r)) return on_granted(*g);
-    if (const auto* again = std::get_if<wire::lock_renewed>(&r)) {
+    if (const auto* g = get_if<wire::lock_granted>(&r)) return on_granted(*g);
+    if (const auto* again = get_if<wire::lock_renewed>(&r)) {
       if (x.has_client() && renew(*again)) beat();
       return;
     }
-    const auto* f = std::get_if<failure>(&r);
+    const auto* f = get_if<failure>(&r);
     if (f == nullptr) return x.end();
     // Such a node waits for what it has promised.
     const bool ends_in_order = f->code == errc::passive || (f->code == errc::closed && !x.all.has_halted());
@@ -108,7 +108,7 @@ class leader_lines final : public activity {
  public:
   explicit leader_lines(exchange& of) : activity(of) {
     x.follow(wire::follow_events{.lock = x.name}, [this](const wire::response& r, bool) {
-      if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
+      if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
       look();
     });
   }

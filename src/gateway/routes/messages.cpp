@@ -7,6 +7,7 @@
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
 #include "render/items.hpp"
+#include "services/messages/protocol.hpp"
 
 namespace coterie::gateway {
 
@@ -19,8 +20,8 @@ class message_lines final : public activity {
     const bool is_remote = x.query.flag("remote");
     const auto ignored = is_remote ? x.client_id() : std::string();
     x.follow(wire::listen{x.name, !is_remote || !ignored.empty()}, [this, ignored](const wire::response& r, bool) {
-      if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
-      const auto* m = std::get_if<wire::message_out>(&r);
+      if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+      const auto* m = get_if<wire::message_out>(&r);
       if (m == nullptr) return beat();
       if (x.is_slow() || !x.has_room_for(m->body.size())) return;
       if (!ignored.empty() && m->client_id == ignored)
@@ -42,11 +43,11 @@ class cache_lines final : public activity {
   explicit cache_lines(exchange& of) : activity(of) {
     constexpr milliseconds most_staleness = 5s;
     x.follow(wire::register_cache{x.name, false, most_staleness}, [this](const wire::response& r, bool) {
-      if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
-      if (const auto* v = std::get_if<wire::cache_verified>(&r)) return x.say({{"type", "verified"}, {"is", v->is}});
+      if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+      if (const auto* v = get_if<wire::cache_verified>(&r)) return x.say({{"type", "verified"}, {"is", v->is}});
       if (is_behind_) return;
       is_behind_ = x.is_slow();
-      const auto* i = std::get_if<wire::invalidation_out>(&r);
+      const auto* i = get_if<wire::invalidation_out>(&r);
       if (is_behind_ || i == nullptr || (!i->key && i->mark.empty())) return reset();
       json line{{"type", "invalidated"}};
       render::put_bytes(line, i->key ? "key" : "mark", i->key.value_or(i->mark));
@@ -82,8 +83,8 @@ void ask(exchange& x) {
   const bool each_instance = x.query.flag("instances");
   x.follow(wire::ask_nodes{x.query.text("node"), x.name, std::move(x.asked.body), each_instance},
            [&x, each_instance, all = std::vector<wire::node_answer>()](const wire::response& r, bool last) mutable {
-             if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
-             if (const auto* one = std::get_if<wire::node_answer>(&r)) all.push_back(*one);
+             if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+             if (const auto* one = get_if<wire::node_answer>(&r)) all.push_back(*one);
              if (!last) return;
              if (each_instance) keep_one_per_instance(all);
              std::ranges::sort(all, {}, [](const auto& a) { return std::tie(a.node, a.instance); });

@@ -8,6 +8,7 @@
 #include "gateway/routes/table.hpp"
 #include "gateway/shapes.hpp"
 #include "render/items.hpp"
+#include "services/queues/protocol.hpp"
 
 namespace coterie::gateway {
 

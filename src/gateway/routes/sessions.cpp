@@ -8,6 +8,8 @@
 #include "gateway/routes/work.hpp"
 #include "gateway/session_headers.hpp"
 #include "render/items.hpp"
+#include "services/clients/protocol.hpp"
+#include "services/journals/protocol.hpp"
 
 namespace coterie::gateway {
 
@@ -188,7 +190,7 @@ void report_run(exchange& x) {
                               .cut_off = is_stopped || r.what == work_result::kind::lost}};
   // A token may run a job whose name it does not cover, but a refusal must not reveal which other jobs exist.
   x.ask_any(std::move(report), [&x, may_know = reaches(x.who, a.text("job"))](const wire::response& answer, bool) {
-    const auto* f = std::get_if<failure>(&answer);
+    const auto* f = get_if<failure>(&answer);
     if (f == nullptr) return x.reply();
     if (!may_know && (f->code == errc::not_found || f->code == errc::not_owner))
       refuse(errc::not_found, "this session has no such run: it may have finished, or been recorded as lost");

@@ -6,8 +6,11 @@
 
 #include "gateway/arguments.hpp"
 #include "gateway/routes.hpp"
-#include "machine/queue_types.hpp"
-#include "wire/lock_requests.hpp"
+#include "services/locks/protocol.hpp"
+
+namespace coterie::machine {
+struct queue_item;
+}
 
 namespace coterie::gateway {
 

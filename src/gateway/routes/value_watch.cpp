@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "render/items.hpp"
+#include "services/kv/protocol.hpp"
 
 namespace coterie::gateway {
 
@@ -45,13 +46,13 @@ class value_watch final : public activity {
     is_paging_ = true;
     x.ask_any(wire::page_kv{key_, view_, {std::move(last), keys_at_once}}, [this](const wire::response& r, bool) {
       is_paging_ = false;
-      const auto* page = std::get_if<wire::kv_list>(&r);
+      const auto* page = get_if<wire::kv_list>(&r);
       const bool is_first = view_ == 0;
       view_ = page != nullptr && page->more ? page->view : 0;
       if (view_ == 0) view_slot_.reset();
       if (!x.has_client()) return x.finish();
       if (page != nullptr) return on_values(*page);
-      const auto& why = std::get<failure>(r);
+      const auto& why = get<failure>(r);
       if (why.code == errc::retention_gap) return list();
       if (is_first && why.code == errc::limit) return retry_.set_in(retry_pause);
       x.fail(why);
@@ -77,13 +78,13 @@ class value_watch final : public activity {
 
   void watch() {
     call_ = x.follow(wire::watch_kv{key_, is_prefix_, after_}, [this](const wire::response& r, bool) {
-      if (const auto* change = std::get_if<wire::kv_out>(&r)) return on_change(*change);
-      if (const auto* begun = std::get_if<wire::kv_list>(&r)) {
+      if (const auto* change = get_if<wire::kv_out>(&r)) return on_change(*change);
+      if (const auto* begun = get_if<wire::kv_list>(&r)) {
         after_ = begun->revision;
         if (!x.is_streaming()) beat();
         return;
       }
-      const auto& why = std::get<failure>(r);
+      const auto& why = get<failure>(r);
       x.release_response();
       is_in_revision_ = false;
       why.code == errc::retention_gap ? when_taken([this] { list(); }) : x.fail(why);

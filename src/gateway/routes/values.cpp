@@ -5,6 +5,8 @@
 #include "gateway/routes/table.hpp"
 #include "gateway/routes/value_watch.hpp"
 #include "render/items.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/transactions/protocol.hpp"
 
 namespace coterie::gateway {
 

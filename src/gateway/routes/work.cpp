@@ -176,7 +176,7 @@ void work::on_line(std::string_view line) {
       x.note("result for " + ticket(number));
       x.ask_any(std::move(*word), [this, tell](const wire::response& r, bool) {
         --results_under_way_;
-        if (const auto* f = std::get_if<failure>(&r)) tell(problem_of(*f));
+        if (const auto* f = get_if<failure>(&r)) tell(problem_of(*f));
         end_if_over();
       });
     }

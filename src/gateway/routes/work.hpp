@@ -8,6 +8,8 @@
 #include <string>
 
 #include "gateway/exchange.hpp"
+#include "services/jobs/types.hpp"
+#include "services/queues/types.hpp"
 
 namespace coterie::gateway {
 

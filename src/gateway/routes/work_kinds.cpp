@@ -7,6 +7,10 @@
 #include "gateway/routes/work.hpp"
 #include "machine/check.hpp"
 #include "render/items.hpp"
+#include "services/jobs/protocol.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/messages/protocol.hpp"
+#include "services/queues/protocol.hpp"
 
 namespace coterie::gateway {
 
@@ -23,15 +27,15 @@ class queue_worker final : public work {
 
  private:
   void on_answer(const wire::response& r) {
-    if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
-    if (const auto* stop = std::get_if<wire::stop_entry>(&r)) return say_stop(stop->fence);
-    if (std::holds_alternative<wire::done>(r)) return no_more_comes();
-    if (const auto* w = std::get_if<wire::working>(&r)) {
+    if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+    if (const auto* stop = get_if<wire::stop_entry>(&r)) return say_stop(stop->fence);
+    if (holds_alternative<wire::done>(r)) return no_more_comes();
+    if (const auto* w = get_if<wire::working>(&r)) {
       worker_ = w->worker;
       if (has_enough()) on_enough();
       return say_ready();
     }
-    const auto* given = std::get_if<wire::entry_given>(&r);
+    const auto* given = get_if<wire::entry_given>(&r);
     if (given == nullptr) return;
     if (!x.has_client()) return x.all.tell(ended(given->entry.fence, machine::work_outcome::handed_back));
     give(given->entry.fence, {}, "entry", render::to_json(x.name, given->entry), given->epoch);
@@ -78,9 +82,9 @@ class job_runner final : public work {
 
  private:
   void on_answer(const wire::response& r, bool last) {
-    if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
-    if (const auto* stop = std::get_if<wire::stop_job>(&r)) return say_stop(stop->fence);
-    const auto* due = std::get_if<wire::run_job>(&r);
+    if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+    if (const auto* stop = get_if<wire::stop_job>(&r)) return say_stop(stop->fence);
+    const auto* due = get_if<wire::run_job>(&r);
     if (due == nullptr) return last ? no_more_comes() : say_ready();
     const auto& run = due->run;
     if (!x.has_client() || has_enough())
@@ -126,8 +130,8 @@ class answerer final : public work {
  public:
   explicit answerer(exchange& of) : work(of, false) {
     x.follow(registration(), [this](const wire::response& r, bool) {
-      if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
-      const auto* q = std::get_if<wire::question_out>(&r);
+      if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+      const auto* q = get_if<wire::question_out>(&r);
       q != nullptr ? on_question(*q) : say_ready();
     });
   }
@@ -177,8 +181,8 @@ class journal_consumer final : public work {
         pause_(x.all, x.guarded([this] { begin(); })) {
     if (consumer_.empty()) refuse(errc::bad_name, "'consumer' is empty: specify a consumer name");
     x.follow(wire::watch_journal{x.name, consumer_, x.client_id()}, [this](const wire::response& r, bool) {
-      if (const auto* f = std::get_if<failure>(&r)) return x.fail(*f);
-      if (std::holds_alternative<wire::done>(r)) return say_ready();
+      if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+      if (holds_alternative<wire::done>(r)) return say_ready();
       has_news_ = true;
       if (!is_busy_) begin();
     });
@@ -189,11 +193,11 @@ class journal_consumer final : public work {
     is_busy_ = std::exchange(has_news_, false) && !is_ended_;
     if (!is_busy_) return;
     x.follow(wire::begin_process{x.name, most_, consumer_}, [this](const wire::response& r, bool last) {
-      const auto* f = std::get_if<failure>(&r);
+      const auto* f = get_if<failure>(&r);
       if (f != nullptr && f->code != errc::retention_gap) return x.fail(*f);
       if (f != nullptr)
         x.say({{"type", "gap"}, {"first", std::min(f->first, f->second)}, {"last", std::max(f->first, f->second) - 1}});
-      const auto* batch = std::get_if<wire::entries>(&r);
+      const auto* batch = get_if<wire::entries>(&r);
       if (batch != nullptr && !batch->list.empty()) return on_batch(*batch);
       has_news_ = has_news_ || batch == nullptr;
       if (last) pause_.set_in(std::exchange(pause_next_, 0ms));

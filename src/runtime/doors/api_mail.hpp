@@ -14,8 +14,12 @@
 #include <vector>
 
 #include "base/memory_budget.hpp"
+#include "services/clients/protocol.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/messages/protocol.hpp"
+#include "wire/cluster_requests.hpp"
 #include "wire/request.hpp"
-#include "wire/response_size.hpp"
 
 namespace coterie::runtime {
 
@@ -38,9 +42,9 @@ class api_mail {
 
   /// Workers are included because a stop request must not be overtaken by a heartbeat that extends the work's validity.
   static bool is_urgent(const wire::request& r) {
-    return std::holds_alternative<wire::acquire_lock>(r) || std::holds_alternative<wire::release_lock>(r) ||
-           std::holds_alternative<wire::work_queue>(r) || std::holds_alternative<wire::add_runner>(r) ||
-           std::holds_alternative<wire::client_renew>(r);
+    return holds_alternative<wire::acquire_lock>(r) || holds_alternative<wire::release_lock>(r) ||
+           holds_alternative<wire::work_queue>(r) || holds_alternative<wire::add_runner>(r) ||
+           holds_alternative<wire::client_renew>(r);
   }
 
   /// Returns true if the reader must be woken. It then calls take_turn() until that returns false.
@@ -95,9 +99,9 @@ class api_mail {
 
   /// Returns true for events that arrive whether or not the client keeps up.
   static bool is_pushed(const wire::response& r) {
-    return std::holds_alternative<wire::kv_out>(r) || std::holds_alternative<wire::message_out>(r) ||
-           std::holds_alternative<wire::question_out>(r) || std::holds_alternative<wire::invalidation_out>(r) ||
-           std::holds_alternative<wire::event_out>(r);
+    return holds_alternative<wire::kv_out>(r) || holds_alternative<wire::message_out>(r) ||
+           holds_alternative<wire::question_out>(r) || holds_alternative<wire::invalidation_out>(r) ||
+           holds_alternative<wire::event_out>(r);
   }
 
   const std::shared_ptr<memory_budget> budget_;

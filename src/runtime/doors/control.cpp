@@ -17,8 +17,10 @@
 #include "net/frame_stream.hpp"
 #include "net/sockets.hpp"
 #include "secure/tls.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/kv/protocol.hpp"
 #include "wire/codec.hpp"
-#include "wire/response_size.hpp"
+#include "wire/request.hpp"
 
 namespace coterie::runtime {
 
@@ -33,10 +35,10 @@ constexpr std::size_t most_surplus = 16;      // of these
 /// Returns the memory to reserve before a read of a list. Calls that may wait indefinitely reserve nothing, and neither
 /// do reads of single values, which clients pipeline by the thousand.
 std::size_t memory_for(const wire::request& r) {
-  const auto* get = std::get_if<wire::get_kv>(&r);
-  const auto* journal = std::get_if<wire::read_journal>(&r);
+  const auto* get = get_if<wire::get_kv>(&r);
+  const auto* journal = get_if<wire::read_journal>(&r);
   if ((get != nullptr && !get->prefix) || (journal != nullptr && journal->wait) ||
-      std::holds_alternative<wire::begin_process>(r))
+      holds_alternative<wire::begin_process>(r))
     return 0;
   const auto size = wire::response_limit(r);
   return size > wire::small_payload ? size * wire::payload_copies : 0;

@@ -11,7 +11,7 @@
 
 #include "base/counters.hpp"
 #include "base/memory_budget.hpp"
-#include "engine/seam.hpp"
+#include "kernel/seam.hpp"
 #include "secure/keyring.hpp"
 #include "wire/request.hpp"
 

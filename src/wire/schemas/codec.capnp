@@ -17,6 +17,9 @@ annotation name(field) :Void;
 # The integer is a C++ enum with this last enumerator: the decoder refuses larger values.
 annotation last(field) :Text;
 
+# The decoder refuses values above this number.
+annotation max(field) :Text;
+
 # The decoder passes the value through this function, which may refuse or adjust it.
 annotation via(field) :Text;
 

@@ -2,9 +2,9 @@
 @0x903d7f7af64fe6c2;
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("coterie::wire::schema");
-using import "common.capnp".Id;
-using import "common.capnp".Address;
-using import "gossip.capnp".Statement;
+using import "/common.capnp".Address;
+using import "/common.capnp".Id;
+using import "/gossip.capnp".Statement;
 
 struct Ballot {
   round @0 :UInt64;

@@ -2,7 +2,7 @@
 @0xbbe68c4af8527571;
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("coterie::wire::schema");
-using import "common.capnp".Pair;
+using import "/common.capnp".Pair;
 
 enum MemberState {
   alive @0;

@@ -2,7 +2,7 @@
 @0xec093f142d13a051;
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("coterie::wire::schema");
-using import "common.capnp".Id;
+using import "/common.capnp".Id;
 
 # Each list strictly rises. Joint while outgoing is not empty.
 struct Configuration {

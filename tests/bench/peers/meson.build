@@ -5,7 +5,7 @@ if is_variable('coterie_command')
   test('bench_bare', files('bare.py'),
     suite: 'integration',
     env: {'COTERIE': coterie_command.full_path(), 'BARE': peer_bare.full_path()},
-    depends: [coterie_command, peer_bare],
+    depends: [coterie_command, coterie_bench, peer_bare],
     timeout: 300,
   )
 endif

@@ -1,4 +1,7 @@
 // What has to work when others are 320 ms away, and while a site is cut off (docs/how-to/multi-region.md).
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/messages/protocol.hpp"
 #include "sim/sites/site_world.hpp"
 
 using namespace coterie;

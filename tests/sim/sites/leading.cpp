@@ -131,7 +131,7 @@ TEST_CASE("the zone that an operator names leads while a voter there is fit") {
   w.give_zones();
   w.settle();
   const auto refused = w.try_to(c, wire::set_lead_zone{"Far"});
-  CHECK_THAT(std::get<failure>(refused).message, ContainsSubstring("the known zones are: between, far, near"));
+  CHECK_THAT(get<failure>(refused).message, ContainsSubstring("the known zones are: between, far, near"));
   w.ask(c, wire::set_lead_zone{"far"});
   REQUIRE(w.time_until([&] { return w.leader() == e; }) <= 3s);
   w.stays_for(2min);

@@ -4,6 +4,11 @@
 
 #include <fmt/format.h>
 
+#include "services/jobs/protocol.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/queues/protocol.hpp"
 #include "sim/sites/site_world.hpp"
 
 using namespace coterie;
@@ -34,7 +39,7 @@ struct measured : site_world {
     const auto begun = now();
     const auto id = call(i, std::move(r));
     time_until([&] { return !answers(id).empty(); });
-    if (const auto* no = std::get_if<failure>(&answers(id).front().what)) FAIL(no->message);
+    if (const auto* no = get_if<failure>(&answers(id).front().what)) FAIL(no->message);
     return answers(id).front().when - begun;
   }
   /// Until the call that lasts gets such an answer.
@@ -43,8 +48,7 @@ struct measured : site_world {
     const auto begun = now();
     call(i, std::move(r));
     const auto it = [&] {
-      return std::ranges::find_if(answers(lasting),
-                                  [](const auto& x) { return std::holds_alternative<Answer>(x.what); });
+      return std::ranges::find_if(answers(lasting), [](const auto& x) { return holds_alternative<Answer>(x.what); });
     };
     time_until([&] { return it() != answers(lasting).end(); });
     return it()->when - begun;

@@ -79,8 +79,8 @@ class site_world : public world {
   template <class Answer = wire::done>
   Answer ask(std::size_t i, wire::request r) {
     const auto what = try_to(i, std::move(r));
-    if (const auto* no = std::get_if<failure>(&what)) FAIL(name(i) << ": " << no->message);
-    return std::get<Answer>(what);
+    if (const auto* no = get_if<failure>(&what)) FAIL(name(i) << ": " << no->message);
+    return get<Answer>(what);
   }
   wire::status_info status(std::size_t i) { return ask<wire::status_info>(i, wire::get_status{}); }
   /// As an operator does it, so that it stays.

@@ -1,4 +1,4 @@
 sources = files(
+  'envelope_test.cpp',
   'traceparent_test.cpp',
-  'wide_variant_test.cpp',
 )

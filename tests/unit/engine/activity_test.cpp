@@ -1,4 +1,6 @@
 // Passive nodes: what they are not given, and in which order work is put down.
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/engine/job_world.hpp"
 
 using namespace coterie;
@@ -19,7 +21,7 @@ struct world : job_world {
   }
   bool granted(engine::call_id id) {
     return std::ranges::any_of(answers(id).list,
-                               [](const auto& a) { return std::holds_alternative<wire::lock_granted>(a); });
+                               [](const auto& a) { return holds_alternative<wire::lock_granted>(a); });
   }
   bool over(engine::call_id id, duration patience = 10s) {
     return run_until([&] { return answers(id).over; }, patience);
@@ -31,7 +33,7 @@ struct world : job_world {
     const auto id = call(i, wire::follow_events{0, false});
     REQUIRE(over(id));
     for (const auto& a : answers(id).list)
-      if (const auto* e = std::get_if<wire::event_out>(&a); e && e->kind == "node.state")
+      if (const auto* e = get_if<wire::event_out>(&a); e && e->kind == "node.state")
         for (const auto& [key, value] : e->fields)
           if (key == "state") r.push_back(value);
     return r;
@@ -157,7 +159,7 @@ TEST_CASE("a node may start passive, and changes wait for one another") {
   nodes plain(1, o);
   REQUIRE(plain.run_until([&] {
     const auto s = plain.ask(0, wire::get_status{});
-    return s && std::get<wire::status_info>(*s).state == passive;
+    return s && get<wire::status_info>(*s).state == passive;
   }));
   const auto up = plain.call(0, wire::activate_node{}), down = plain.call(0, wire::passivate_node{}),
              again = plain.call(0, wire::activate_node{});
@@ -165,7 +167,7 @@ TEST_CASE("a node may start passive, and changes wait for one another") {
   CHECK(is<wire::done>(plain.answers(up).list.back()));
   CHECK(is<wire::done>(plain.answers(down).list.back()));
   CHECK(is<wire::done>(plain.answers(again).list.back()));
-  CHECK(std::get<wire::status_info>(*plain.ask(0, wire::get_status{})).state == active);
+  CHECK(get<wire::status_info>(*plain.ask(0, wire::get_status{})).state == active);
 }
 
 TEST_CASE("without a majority a node becomes passive, and active only when there is one") {
@@ -234,7 +236,7 @@ TEST_CASE("a passivation begins with a while in which the node goes on as before
   CHECK_FALSE(w.ready(0));
   const auto early = w.lock(0, "early");
   REQUIRE(w.run_until([&] { return w.granted(early); }, 90ms));
-  w.call(0, wire::release_lock{"early", std::get<wire::lock_granted>(w.answers(early).list.front()).fence});
+  w.call(0, wire::release_lock{"early", get<wire::lock_granted>(w.answers(early).list.front()).fence});
   w.run(200ms);
   const auto late = w.lock(0, "late");
   REQUIRE(w.over(late));
@@ -358,8 +360,7 @@ TEST_CASE("all members see who is passive, also without a majority") {
   CHECK(seen(w, 1, 2) == wire::member_activity::unknown);
   std::vector<std::string> told;
   for (const auto& a : w.answers(events).list)
-    if (const auto* e = std::get_if<wire::event_out>(&a);
-        e && (e->kind == "member.passive" || e->kind == "member.active"))
+    if (const auto* e = get_if<wire::event_out>(&a); e && (e->kind == "member.passive" || e->kind == "member.active"))
       told.push_back(e->kind + " " + e->fields.at("node"));
   CHECK(told == std::vector<std::string>{"member.passive a"});
 }

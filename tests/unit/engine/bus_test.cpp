@@ -3,6 +3,7 @@
 
 #include "base/big_endian.hpp"
 #include "catch.hpp"
+#include "services/messages/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -26,7 +27,7 @@ struct bus_world : active_nodes {
   std::vector<std::string> told(engine::call_id id) {
     std::vector<std::string> r;
     for (const auto& a : answers(id).list)
-      if (const auto* x = std::get_if<wire::invalidation_out>(&a)) r.push_back(x->origin + ":" + x->key.value_or("*"));
+      if (const auto* x = get_if<wire::invalidation_out>(&a)) r.push_back(x->origin + ":" + x->key.value_or("*"));
     return r;
   }
   wire::cache_info info(std::size_t i) { return expect<wire::cache_list>(ask(i, wire::list_caches{})).caches.front(); }
@@ -36,7 +37,7 @@ struct bus_world : active_nodes {
 using texts = std::vector<std::string>;
 
 const auto invalidations_lost = [](std::size_t, std::size_t, const wire::peer_message& m) {
-  return std::holds_alternative<wire::invalidations>(m);
+  return holds_alternative<wire::invalidations>(m);
 };
 
 }  // namespace
@@ -87,9 +88,7 @@ TEST_CASE("an invalidation reaches every cache of that name but the one that cau
   REQUIRE(w.told(beside) == texts{"a:k", "b:*"});
   REQUIRE(w.told(other).empty());
   REQUIRE(w.told(there) == texts{"a:k", "b:*"});
-  const auto remote = [&](engine::call_id id) {
-    return std::get<wire::invalidation_out>(w.answers(id).list[1]).remote;
-  };
+  const auto remote = [&](engine::call_id id) { return get<wire::invalidation_out>(w.answers(id).list[1]).remote; };
   REQUIRE(!remote(beside));
   REQUIRE(remote(there));
   REQUIRE(w.info(1).invalidations_in == 1);
@@ -112,7 +111,7 @@ TEST_CASE("who waits is answered when every live node has applied it") {
   bus_world w(3);
   w.cache(1);
   w.lose = [](std::size_t from, std::size_t, const wire::peer_message& m) {
-    return from == 1 && std::holds_alternative<wire::invalidation_ack>(m);
+    return from == 1 && holds_alternative<wire::invalidation_ack>(m);
   };
   // Node c has no such cache, and says so at once.
   const auto id = w.call(0, wire::invalidate_cache{"c", "k", true});
@@ -128,7 +127,7 @@ TEST_CASE("who waits in vain is told for whom") {
   bus_world w(3);
   w.cache(1);
   w.lose = [](std::size_t from, std::size_t, const wire::peer_message& m) {
-    return from == 1 && std::holds_alternative<wire::invalidation_ack>(m);
+    return from == 1 && holds_alternative<wire::invalidation_ack>(m);
   };
   const auto id = w.call(0, wire::invalidate_cache{"c", "k", true}, 2'000ms);
   const auto later = w.call(0, wire::invalidate_cache{"c", "l", true}, 3'000ms);
@@ -279,7 +278,7 @@ TEST_CASE("an invalidation of an earlier start is dropped and confirms nothing")
   const auto before = w.told(id);
   bool confirmed = false;
   w.lose = [&](std::size_t, std::size_t, const wire::peer_message& m) {
-    confirmed |= std::holds_alternative<wire::invalidation_ack>(m);
+    confirmed |= holds_alternative<wire::invalidation_ack>(m);
     return false;
   };
   w.say(0, 1, wire::invalidations{boot_epoch(1), {{"c", 7, "old", true}}});
@@ -297,7 +296,7 @@ TEST_CASE("a repeated invalidation does nothing, and is confirmed again") {
   w.drop(0, "1");
   int confirmed = 0;
   w.lose = [&](std::size_t, std::size_t, const wire::peer_message& m) {
-    confirmed += std::holds_alternative<wire::invalidation_ack>(m);
+    confirmed += holds_alternative<wire::invalidation_ack>(m);
     return false;
   };
   w.say(0, 1, wire::invalidations{w.boot(0), {{"c", 1, "1", true}}});
@@ -314,8 +313,8 @@ TEST_CASE("whoever asks for what it missed gets just that, or hears that it is g
   std::vector<wire::invalidation_gone> gone;
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
     if (from != 0) return false;
-    if (const auto* x = std::get_if<wire::invalidations>(&m)) sent.push_back(*x);
-    if (const auto* x = std::get_if<wire::invalidation_gone>(&m)) gone.push_back(*x);
+    if (const auto* x = get_if<wire::invalidations>(&m)) sent.push_back(*x);
+    if (const auto* x = get_if<wire::invalidation_gone>(&m)) gone.push_back(*x);
     return false;
   };
   const auto pull = [&](const std::string& cache, boot_epoch boot, std::uint64_t after) {
@@ -401,7 +400,7 @@ TEST_CASE("a cache of a node that is cut off is unverified after the patience of
   const auto said = [&](engine::call_id id) {
     std::vector<bool> r;
     for (const auto& a : w.answers(id).list)
-      if (const auto* v = std::get_if<wire::cache_verified>(&a)) r.push_back(v->is);
+      if (const auto* v = get_if<wire::cache_verified>(&a)) r.push_back(v->is);
     return r;
   };
   w.run(10s);
@@ -445,8 +444,8 @@ TEST_CASE("a node that stood still doubts its caches, whatever it hears first wh
   w.run(5s);
   const auto& said = w.answers(usual).list;
   REQUIRE(said.size() == 3);
-  REQUIRE_FALSE(std::get<wire::cache_verified>(said[1]).is);
-  REQUIRE(std::get<wire::cache_verified>(said[2]).is);
+  REQUIRE_FALSE(get<wire::cache_verified>(said[1]).is);
+  REQUIRE(get<wire::cache_verified>(said[2]).is);
   REQUIRE(w.answers(patient).list.size() == 1);
 }
 
@@ -457,7 +456,7 @@ TEST_CASE("a cache that lacks an invalidation for longer than its caller allows 
   w.lose = invalidations_lost;
   w.drop(0, "2");
   REQUIRE(w.run_until([&] { return w.answers(id).list.size() == 3; }, 3s));
-  REQUIRE(!std::get<wire::cache_verified>(w.answers(id).list.back()).is);
+  REQUIRE(!get<wire::cache_verified>(w.answers(id).list.back()).is);
 }
 
 TEST_CASE("without a log a node's caches are verified while it hears most members") {
@@ -475,7 +474,7 @@ TEST_CASE("without a log a node's caches are verified while it hears most member
   REQUIRE(w.run_until([&] { return w.answers(id).list.size() == 2; }));
   w.cut(0, false);
   REQUIRE(w.run_until([&] { return w.answers(id).list.size() == 3; }));
-  REQUIRE(std::get<wire::cache_verified>(w.answers(id).list.back()).is);
+  REQUIRE(get<wire::cache_verified>(w.answers(id).list.back()).is);
 }
 
 TEST_CASE("a cache without bounds is a warning; one of its caller alone is not registered") {
@@ -501,7 +500,7 @@ TEST_CASE("settings that differ between nodes are an event, once, and again when
   REQUIRE(w.run_until([&] { return w.logged(1, "cache c has different settings on a") == 1; }, 3s));
   const auto events = w.call(0, wire::follow_events{});
   const auto tells = [](const wire::response& r) {
-    const auto* e = std::get_if<wire::event_out>(&r);
+    const auto* e = get_if<wire::event_out>(&r);
     return e != nullptr && e->kind == "cache.settings_differ" && e->fields.at("cache") == "c" &&
            e->fields.at("node") == "b";
   };
@@ -520,7 +519,7 @@ TEST_CASE("a value goes to the others, and who missed it learns only that the ke
   const auto put = [&](const std::string& key, std::uint64_t time) {
     REQUIRE(is<wire::done>(w.ask(0, wire::invalidate_cache{"c", key, false, 0, wire::cache_copy{time, 3, "v"}})));
   };
-  const auto last = [&] { return std::get<wire::invalidation_out>(w.answers(id).list.back()); };
+  const auto last = [&] { return get<wire::invalidation_out>(w.answers(id).list.back()); };
   put("1", 10);
   REQUIRE(last().node == w.id(0));
   REQUIRE(last().copy->time == 10);
@@ -562,7 +561,7 @@ TEST_CASE("a message for very many listeners is passed on in several turns") {
   };
   REQUIRE(told() < 3'000);
   REQUIRE(w.run_until([&] { return told() == 6'000; }));
-  for (const auto id : all) REQUIRE(std::get<wire::message_out>(w.answers(id).list[1]).body == "1");
+  for (const auto id : all) REQUIRE(get<wire::message_out>(w.answers(id).list[1]).body == "1");
 }
 
 TEST_CASE("a message reaches every listener of other nodes once, in order, and none at home") {
@@ -573,7 +572,7 @@ TEST_CASE("a message reaches every listener of other nodes once, in order, and n
   const auto bodies = [&](engine::call_id id) {
     texts r;
     for (const auto& a : w.answers(id).list)
-      if (const auto* m = std::get_if<wire::message_out>(&a)) r.push_back(m->sender + ":" + m->body);
+      if (const auto* m = get_if<wire::message_out>(&a)) r.push_back(m->sender + ":" + m->body);
     return r;
   };
   REQUIRE(bodies(one) == texts{"a:1", "a:2"});
@@ -593,9 +592,9 @@ TEST_CASE("a message reaches every listener of other nodes once, in order, and n
 TEST_CASE("there may be any number of channels, and the numbers of each rise for ever") {
   bus_world w(2);
   const auto id = w.call(1, wire::listen{"first"});
-  const auto last = [&] { return std::get<wire::message_out>(w.answers(id).list.back()).seq; };
+  const auto last = [&] { return get<wire::message_out>(w.answers(id).list.back()).seq; };
   const auto publish = [&](const std::string& channel) {
-    REQUIRE(std::holds_alternative<wire::done>(w.take_answer(w.call(0, wire::publish{channel, "x"}))));
+    REQUIRE(holds_alternative<wire::done>(w.take_answer(w.call(0, wire::publish{channel, "x"}))));
   };
   for (int i = 0; i < 3; ++i) publish("first");
   REQUIRE(last() == 3);

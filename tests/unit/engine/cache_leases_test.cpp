@@ -1,5 +1,6 @@
 // The leases of client caches, and the invalidations that wait for them.
 #include "catch.hpp"
+#include "services/messages/protocol.hpp"
 #include "unit/engine/expect.hpp"
 
 namespace {
@@ -109,7 +110,7 @@ TEST_CASE("a cache lease does not outlast the verification of its node") {
 TEST_CASE("a node grants no cache lease before all live nodes know that it does") {
   leased_cluster w(2);
   w.lose = [](std::size_t, std::size_t, const wire::peer_message& m) {
-    return std::holds_alternative<wire::invalidations>(m);
+    return holds_alternative<wire::invalidations>(m);
   };
   CHECK(w.poll(0).at.lease == 0);
   w.lose = nullptr;

@@ -1,8 +1,13 @@
 // What a caller is told: which requests a node takes in which state, what the answer to a command says, and what it
 // says when the leader's disk is nearly full.
-#include "engine/requests/answers.hpp"
 
 #include "catch.hpp"
+#include "node/services.hpp"
+#include "services/jobs/protocol.hpp"
+#include "services/journals/journals.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/locks.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -13,55 +18,46 @@ using namespace coterie::engine;
 using test::refusal;
 
 /// Calls f with a default value of every request there is.
-template <std::size_t I = 0, class F>
+template <class F>
 void for_each_request(F f) {
-  if constexpr (I < std::variant_size_v<wire::request::alternatives>) {
-    f(wire::request(std::variant_alternative_t<I, wire::request::alternatives>()));
-    for_each_request<I + 1>(f);
-  }
+  const auto all = []<class... Request>(type_list<Request...>) { return std::vector<wire::request>{Request()...}; };
+  for (const auto& r : all(all_requests())) f(r);
 }
 
 wire::append_journal append(std::string text) { return {"orders", "", {{"created", std::move(text)}}}; }
 
-TEST_CASE("an answer is read by the command it belongs to, not by its numbers") {
+TEST_CASE("an answer is read by the plan of its write, not by its numbers") {
   const machine::machine m;
   const machine::answer a{errc{}, 7, 9, {}};
-  const coterie::engine::options defaults;
-  context ctx;
-  ctx.opt = &defaults;
-  const auto to = [&](const machine::command_body& c) { return response_to(expected_of(c), a, m, ctx); };
-  REQUIRE(std::get<wire::appended>(to(machine::journal_append{"orders", "", {{}, {}, {}}})).ids ==
-          std::vector<std::uint64_t>{7, 8, 9});
-  machine::schedule_job job;
-  job.id = "nightly";
-  const auto added = std::get<wire::job_added>(to(job));
-  REQUIRE(added.id == "nightly");
-  REQUIRE(added.version == 7);
-  REQUIRE(added.changed);
-  // Numbers of other commands are nobody's entries.
-  REQUIRE(std::holds_alternative<wire::done>(to(machine::unschedule_job{"nightly"})));
-  REQUIRE(std::holds_alternative<wire::done>(to(machine::journal_retention{"orders", {}})));
+  const auto ids = [&](std::uint64_t count, std::size_t first) {
+    return get<wire::appended>(respond_with_ids(count).respond({a, first, m})).ids;
+  };
+  REQUIRE(ids(3, 0) == std::vector<std::uint64_t>{7, 8, 9});
+  REQUIRE(ids(1, 1) == std::vector<std::uint64_t>{8});
+  REQUIRE(holds_alternative<wire::done>(respond_done().respond({a, 0, m})));
 }
 
 TEST_CASE("callers get the answers of their own commands") {
   test::nodes w(1);
   REQUIRE(w.run_until_active());
-  const auto first = std::get<wire::appended>(*w.ask(0, append("1"))).ids;
+  const auto first = get<wire::appended>(*w.ask(0, append("1"))).ids;
   REQUIRE(first.size() == 1);
-  REQUIRE(std::get<wire::appended>(*w.ask(0, append("2"))).ids.front() == first.front() + 1);
+  REQUIRE(get<wire::appended>(*w.ask(0, append("2"))).ids.front() == first.front() + 1);
   wire::add_job job;
   job.job.id = "nightly";
   job.job.config.runner = "backup";
   job.job.config.when = calendar::interval_schedule{std::chrono::hours(1), {}};
-  const auto added = std::get<wire::job_added>(*w.ask(0, job));
+  const auto added = get<wire::job_added>(*w.ask(0, job));
+  REQUIRE(added.id == "nightly");
+  REQUIRE(added.version == 1);
   REQUIRE(added.changed);
   REQUIRE(added.next);
-  REQUIRE(std::holds_alternative<wire::done>(*w.ask(0, wire::remove_job{"nightly"})));
-  REQUIRE(std::holds_alternative<wire::done>(*w.ask(0, wire::keep_journal{"orders", std::chrono::hours(1)})));
+  REQUIRE(holds_alternative<wire::done>(*w.ask(0, wire::remove_job{"nightly"})));
+  REQUIRE(holds_alternative<wire::done>(*w.ask(0, wire::keep_journal{"orders", std::chrono::hours(1)})));
 }
 
 TEST_CASE("appends of one turn are one command, and each caller gets its own answer") {
-  engine::options o;
+  coterie::engine::options o;
   o.max_calls = 7;
   test::nodes w(3, o);
   REQUIRE(w.run_until_active());
@@ -69,7 +65,7 @@ TEST_CASE("appends of one turn are one command, and each caller gets its own ans
   REQUIRE(w.ask(other, append("0")));  // commands leave as they come
   std::size_t sent = 0;
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
-    if (const auto* f = std::get_if<wire::forward>(&m); f && from == other) sent += f->commands.size();
+    if (const auto* f = get_if<wire::forward>(&m); f && from == other) sent += f->commands.size();
     return false;
   };
   const auto append_two = wire::append_journal{"orders", "", {{"t", "1"}, {"t", "2"}}};
@@ -82,10 +78,10 @@ TEST_CASE("appends of one turn are one command, and each caller gets its own ans
   CHECK(sent == 4);
   std::map<std::uint64_t, std::string> all;
   const auto peeked = w.ask(other, wire::peek_journal{"orders", 100, {}});
-  for (const auto& e : std::get<wire::entries>(*peeked).list) all[e.id] = e.message;
+  for (const auto& e : get<wire::entries>(*peeked).list) all[e.id] = e.message;
   const auto texts = [&](std::size_t call) {
     std::string out;
-    for (const auto id : std::get<wire::appended>(w.answers(calls[call]).list.front()).ids) out += all[id];
+    for (const auto id : get<wire::appended>(w.answers(calls[call]).list.front()).ids) out += all[id];
     return out;
   };
   CHECK(texts(0) == "12");
@@ -95,7 +91,7 @@ TEST_CASE("appends of one turn are one command, and each caller gets its own ans
   CHECK(texts(6) == "8");
 
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
-    return from == other && std::holds_alternative<wire::forward>(m);
+    return from == other && holds_alternative<wire::forward>(m);
   };
   const auto lost = w.calls(other, {append("10"), append("11"), append("12")});
   w.cancel(other, lost[1]);
@@ -106,11 +102,11 @@ TEST_CASE("appends of one turn are one command, and each caller gets its own ans
 }
 
 TEST_CASE("a node without a log refuses exactly what needs one") {
-  engine::options o;
+  coterie::engine::options o;
   o.gossip_only = true;
   for_each_request([&](const wire::request& r) {
     test::nodes w(1, o);
-    INFO(r.index());
+    INFO(r.type().name());
     const auto code = refusal(w.ask(0, r, 20ms));
     if (traits_of(r).needs != wire::prerequisite::none)
       REQUIRE(code == errc::unavailable);
@@ -121,10 +117,10 @@ TEST_CASE("a node without a log refuses exactly what needs one") {
 
 TEST_CASE("before the cluster is formed what reads the log here is refused at once, the rest waits") {
   for_each_request([&](const wire::request& r) {
-    if (std::holds_alternative<wire::leave_cluster>(r)) return;  // has a reason of its own
+    if (holds_alternative<wire::leave_cluster>(r)) return;  // has a reason of its own
     test::nodes w(3);
     REQUIRE(w[0].look().raft == nullptr);
-    INFO(r.index());
+    INFO(r.type().name());
     REQUIRE((refusal(w.ask(0, r, 20ms)) == errc::unavailable) ==
             (traits_of(r).needs >= wire::prerequisite::formed_cluster));
   });
@@ -135,12 +131,12 @@ TEST_CASE("a node that stops takes only what ends or looks") {
     test::nodes w(1);
     REQUIRE(w.run_until_active());
     w.call(0, wire::acquire_lock{"l", "", {}});
-    REQUIRE(w.run_until([&] { return !w[0].look().machine->locks().empty(); }));
+    REQUIRE(w.run_until([&] { return !locks_in(*w[0].look().machine).all().empty(); }));
     w.run(100ms);
     w.call(0, wire::stop_node{});  // goes on while the lock is held
-    INFO(r.index());
+    INFO(r.type().name());
     const auto code = refusal(w.ask(0, r, 10ms));
-    if (traits_of(r).while_stopping)
+    if (traits_of(r).while_stopping())
       REQUIRE(code != errc::closed);
     else
       REQUIRE(code == errc::closed);
@@ -149,14 +145,14 @@ TEST_CASE("a node that stops takes only what ends or looks") {
 
 TEST_CASE("a call without a time-out of its own waits as long as its node says") {
   for (const duration patience : {300ms, 9'000ms}) {
-    engine::options o;
+    coterie::engine::options o;
     o.call_timeout = patience;
     test::active_nodes w(3, o);
     w.kill(1);
     w.kill(2);
     const auto began = w.now().steady;
     const auto own = w.call(0, append("1"), 2'000ms), usual = w.call(0, append("2"));
-    const auto waited = [&](engine::call_id id) {
+    const auto waited = [&](coterie::engine::call_id id) {
       REQUIRE(w.run_until([&] { return w.answers(id).over; }));
       CHECK(refusal(w.answers(id).list.back()));
       return w.now().steady - began;
@@ -177,11 +173,11 @@ TEST_CASE("a full disk of the leader is told as a limit, wherever the caller is"
   REQUIRE(refusal(w.ask(leader, append("here"), 1s)) == errc::limit);
   REQUIRE(refusal(w.ask(other, append("there"), 1s)) == errc::limit);
   // What is no data goes on, and so does data once there is space.
-  REQUIRE(std::holds_alternative<wire::lock_granted>(*w.ask(other, wire::acquire_lock{"l", "", {}}, 1s)));
+  REQUIRE(holds_alternative<wire::lock_granted>(*w.ask(other, wire::acquire_lock{"l", "", {}}, 1s)));
   w.tell(leader, disk_space{false});
   w.run(10ms);
-  REQUIRE(std::holds_alternative<wire::appended>(*w.ask(other, append("again"), 1s)));
-  REQUIRE(w[other].look().machine->journals().at("orders").total == 1);
+  REQUIRE(holds_alternative<wire::appended>(*w.ask(other, append("again"), 1s)));
+  REQUIRE(journals_in(*w[other].look().machine).all().at("orders").total == 1);
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 // The directories and schedule times that a node reports to clients.
 #include "catch.hpp"
+#include "services/jobs/protocol.hpp"
 #include "unit/engine/expect.hpp"
 
 using namespace coterie;

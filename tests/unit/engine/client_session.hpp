@@ -1,6 +1,7 @@
 // A client session whose requests a test sends to any node.
 #pragma once
 
+#include "services/clients/protocol.hpp"
 #include "unit/engine/expect.hpp"
 
 namespace coterie::test {

@@ -1,5 +1,11 @@
 // Client sessions on whole nodes: cached lock grants, deliveries, renewals and feature levels.
+#include "services/clients/clients.hpp"
 #include "catch.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/locks/locks.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/queues/queues.hpp"
+#include "services/tokens/protocol.hpp"
 #include "unit/engine/client_session.hpp"
 
 using namespace coterie;
@@ -17,7 +23,7 @@ TEST_CASE("clients: a node's grant refuses a client only while the node uses it"
   SECTION("it is only cached") {
     expect<wire::done>(w.ask(1, wire::release_lock{"l", fence}));
     w.run(500ms);
-    REQUIRE(w[2].look().machine->caching_node("l") == w.id(1));
+    REQUIRE(caching_node(*w[2].look().machine, "l") == w.id(1));
     expect<wire::client_lock>(c.write(w, 2, request));
     w.run(1s);
     CHECK(c.renew(w, 0).locks.at(0).fence > fence);
@@ -40,7 +46,7 @@ TEST_CASE("clients: a poll reads entries from the disk, and no node delivers kno
   const std::vector<machine::queue_item> items{{"t", std::string(200'000, 'a')}, {"t", std::string(200'000, 'b')}};
   const auto ids = expect<wire::appended>(w.ask(0, wire::add_entries{"q", items})).ids;
   w.run(5s);
-  REQUIRE(!w[1].look().machine->queues().all().at("q").unsaved_text(ids.front()));
+  REQUIRE(!queues_in(*w[1].look().machine).all().at("q").unsaved_text(ids.front()));
   client_session c(w);
   expect<wire::done>(c.write(w, 1, wire::client_work{{"q", 2}}));
   const auto first = expect<wire::client_state>(w.ask(1, c.own(wire::client_poll{})));
@@ -86,7 +92,7 @@ TEST_CASE("clients: renewals write nothing to the log, and keep a lock across a 
 
   const auto sent = w.now().steady;
   const auto valid = c.renew(w, other).valid;
-  REQUIRE(w.run_until([&] { return w[other].look().machine->locks().empty(); }));
+  REQUIRE(w.run_until([&] { return locks_in(*w[other].look().machine).all().empty(); }));
   CHECK(w.now().steady > sent + valid);
   CHECK(is<wire::client_gone>(w.ask(other, c.own(wire::client_renew{}))));
 }
@@ -98,7 +104,7 @@ TEST_CASE("a token's sessions are revoked when it is narrowed or expires, but no
   auto opening = client_session::opening();
   opening.open.credential.token = machine::credential_of(token);
   const auto epoch = expect<wire::client_opened>(w.ask(1, opening)).session;
-  const auto is_revoked = [&] { return w[2].look().machine->clients().find(epoch)->revoked; };
+  const auto is_revoked = [&] { return clients_in(*w[2].look().machine).find(epoch)->revoked; };
   const auto change_to = [&](std::vector<std::string> prefixes) {
     token.names = std::move(prefixes);
     REQUIRE(is<wire::done>(w.ask(2, wire::add_token{token})));

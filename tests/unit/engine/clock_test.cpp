@@ -3,6 +3,9 @@
 #include <algorithm>
 
 #include "catch.hpp"
+#include "services/jobs/protocol.hpp"
+#include "services/journals/journals.hpp"
+#include "services/journals/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -47,7 +50,7 @@ struct timed : active_nodes {
   std::vector<machine::job_run_record> runs(std::size_t i) {
     std::vector<machine::job_run_record> out;
     for (const auto& a : answers(runners[i]).list)
-      if (const auto* x = std::get_if<wire::run_job>(&a)) out.push_back(x->run);
+      if (const auto* x = get_if<wire::run_job>(&a)) out.push_back(x->run);
     return out;
   }
   std::size_t all_runs() {
@@ -57,7 +60,7 @@ struct timed : active_nodes {
   }
   milliseconds off(std::size_t i = 0) const { return (*this)[i].look().machine->globals().last_stamp - now().wall; }
   const machine::journal_record& log(std::size_t i = 0) const {
-    return (*this)[i].look().machine->journals().at("log");
+    return journals_in(*(*this)[i].look().machine).all().at("log");
   }
   bool warned(std::size_t i, std::string_view part) {
     const auto s = expect<wire::status_info>(ask(i, wire::get_status{}));

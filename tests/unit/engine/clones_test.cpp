@@ -1,5 +1,6 @@
 // Nodes that run on copies of one data directory (decision 5).
 #include "catch.hpp"
+#include "services/journals/protocol.hpp"
 #include "unit/engine/expect.hpp"
 
 namespace {

@@ -1,6 +1,9 @@
 // Who is listened to: frames and hellos of strangers, of copies and of nodes that are out, and how a node asks to be
 // let in and is answered.
 #include "catch.hpp"
+#include "services/journals/journals.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/messages/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -43,7 +46,7 @@ struct cluster_world : active_nodes {
   std::optional<wire::join_answer> answer_of(engine::stream_id s) {
     const auto& all = at(s).heard;
     for (auto i = outsider_heard_before_; i < all.size(); ++i)
-      if (const auto* a = std::get_if<wire::join_answer>(&all[i])) return *a;
+      if (const auto* a = get_if<wire::join_answer>(&all[i])) return *a;
     return std::nullopt;
   }
   std::size_t outsider_heard_before_ = 0;
@@ -92,7 +95,7 @@ TEST_CASE("a frame that does not decode ends its stream") {
 TEST_CASE("a message that only newer versions know is counted, and the stream goes on") {
   cluster_world w(1);
   const auto body_of = [](wire::peer_message m) {
-    const auto frame = wire::encode(wire::envelope{{}, std::move(m)});
+    const auto frame = wire::encode(wire::peer_frame{{}, std::move(m)});
     return bytes(frame.begin() + wire::header_size, frame.end());
   };
   // Two messages without content differ in what says which they are.
@@ -377,9 +380,9 @@ TEST_CASE("a member that lost what it had acknowledged is refused, though the le
   auto old = w.disk(forgets);
   old.kill();
   w.lose = [&](std::size_t, std::size_t to, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     const auto* a = r ? std::get_if<raft::append_request>(&r->body) : nullptr;
-    return to == behind && ((a && !a->entries.empty()) || std::holds_alternative<wire::fetched>(m));
+    return to == behind && ((a && !a->entries.empty()) || holds_alternative<wire::fetched>(m));
   };
   for (int i = 0; i < 3; ++i)
     REQUIRE(is<wire::appended>(w.ask(leader, wire::append_journal{"orders", "", {{"t", "m"}}})));
@@ -397,8 +400,8 @@ TEST_CASE("a member that lost what it had acknowledged is refused, though the le
   REQUIRE(w.run_until([&] { return w.end_of(forgets).has_value(); }, 10s));
   REQUIRE_THAT(w.end_of(forgets)->reason, ContainsSubstring("older copy"));
   w.restart(leader);
-  REQUIRE(w.run_until([&] { return w[behind].look().machine->journals().contains("orders"); }, 10s));
-  REQUIRE(w[behind].look().machine->journals().at("orders").count == 3);
+  REQUIRE(w.run_until([&] { return journals_in(*w[behind].look().machine).all().contains("orders"); }, 10s));
+  REQUIRE(journals_in(*w[behind].look().machine).all().at("orders").count == 3);
 }
 
 TEST_CASE("the only voter gives the other members time to say that its disk is a copy") {
@@ -458,7 +461,7 @@ TEST_CASE("a vote leaves only when it is written, and never once the disk failed
   const auto i = (leader + 1) % 3, candidate = (leader + 2) % 3;
   std::size_t votes = 0;
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     const auto* v = r ? std::get_if<raft::vote_response>(&r->body) : nullptr;
     votes += from == i && v && v->granted;
     return false;
@@ -519,7 +522,7 @@ TEST_CASE("a name belongs to one node: another one with it is refused, whomever 
   const auto before = w.at(s).heard.size();
   w.hear(w.stranger(follower, id, "x", far), {w.cluster(), r});
   REQUIRE(w.at(s).heard.size() == before + 1);
-  REQUIRE(std::get<wire::join_answer>(w.at(s).heard.back()).verdict == wire::join_verdict::refused);
+  REQUIRE(get<wire::join_answer>(w.at(s).heard.back()).verdict == wire::join_verdict::refused);
 
   const auto d = w.add("b");
   REQUIRE(w.run_until([&] { return w.end_of(d).has_value(); }));
@@ -530,7 +533,7 @@ TEST_CASE("a node that is refused ends, a member does not") {
   cluster_world w(3);
   const auto d = w.add("d");
   w.lose = [&](std::size_t, std::size_t to, const wire::peer_message& m) {
-    return to == d && std::holds_alternative<raft::message>(m);
+    return to == d && holds_alternative<raft::message>(m);
   };
   REQUIRE(w.run_until([&] { return w[d].look().raft != nullptr; }));
   w.say(0, d, wire::join_answer{wire::join_verdict::refused, "no room"});

@@ -1,5 +1,8 @@
 // Stopping, leaving and handing over: in which order a node puts things down, and what it says when it can't.
 #include "catch.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/locks.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -112,7 +115,7 @@ TEST_CASE("a node whose leaving is not confirmed in time goes on") {
   const auto other = (*w.leader() + 1) % 3;
   expect<wire::lock_granted>(w.ask(other, wire::acquire_lock{"l", "", {}}));
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
-    return from == other && (std::holds_alternative<wire::forward>(m) || std::holds_alternative<wire::join_request>(m));
+    return from == other && (holds_alternative<wire::forward>(m) || holds_alternative<wire::join_request>(m));
   };
   const auto r = w.ask(other, wire::leave_cluster{});
   REQUIRE(refusal(r) == errc::indeterminate);
@@ -167,7 +170,7 @@ TEST_CASE("a lock whose client does not give it back is kept until its deadline"
   REQUIRE(w.ended(other));
   REQUIRE(w.end_of(other)->how != engine::node_end::failed);
   w.run(100ms);
-  REQUIRE(!w[*w.leader()].look().machine->locks().contains("l"));
+  REQUIRE(!locks_in(*w[*w.leader()].look().machine).all().contains("l"));
 }
 
 TEST_CASE("a node has not begun to leave while a client keeps its lock") {

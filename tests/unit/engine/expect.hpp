@@ -22,9 +22,7 @@ struct active_nodes : nodes {
   }
 };
 
-inline const failure* failure_in(const std::optional<wire::response>& r) {
-  return r ? std::get_if<failure>(&*r) : nullptr;
-}
+inline const failure* failure_in(const std::optional<wire::response>& r) { return r ? get_if<failure>(&*r) : nullptr; }
 
 inline std::optional<errc> refusal(const std::optional<wire::response>& r) {
   const auto* f = failure_in(r);
@@ -37,15 +35,15 @@ inline std::string reason(const std::optional<wire::response>& r) {
 
 template <class Answer>
 bool is(const std::optional<wire::response>& r) {
-  return r && std::holds_alternative<Answer>(*r);
+  return r && holds_alternative<Answer>(*r);
 }
 /// The answer, which has to be of this kind.
 template <class Answer>
 Answer expect(const std::optional<wire::response>& r) {
   REQUIRE(r);
   INFO(reason(r));
-  REQUIRE(std::holds_alternative<Answer>(*r));
-  return std::get<Answer>(*r);
+  REQUIRE(holds_alternative<Answer>(*r));
+  return get<Answer>(*r);
 }
 
 }  // namespace coterie::test

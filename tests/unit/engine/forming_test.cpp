@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "catch.hpp"
+#include "services/messages/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -139,7 +140,7 @@ TEST_CASE("an accepted record whose nodes are gone is told, and erased at the op
   forming_world w(3);
   std::size_t accepts = 0;
   w.lose = [&](std::size_t, std::size_t, const wire::peer_message& m) {
-    const auto* g = std::get_if<swim::genesis_message>(&m);
+    const auto* g = get_if<swim::genesis_message>(&m);
     if (g == nullptr) return false;
     if (std::holds_alternative<swim::genesis_accept>(*g)) return ++accepts != 1;
     return std::holds_alternative<swim::genesis_accepted>(*g);

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "catch.hpp"
+#include "services/jobs/protocol.hpp"
+#include "services/kv/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -187,7 +189,7 @@ TEST_CASE("a node that waits for a place in a cluster that is gone begins anew")
   w.wipe(1);
   // It takes the cluster's id, and no word of its own arrives.
   w.lose = [](std::size_t from, std::size_t, const wire::peer_message& m) {
-    return from == 1 && std::holds_alternative<wire::join_request>(m);
+    return from == 1 && holds_alternative<wire::join_request>(m);
   };
   w.restart(1);
   w.run(3s);

@@ -1,5 +1,7 @@
 // Whether any one machine may go now: asked of any node, judged by the leader; and votes that are handed on.
 #include "catch.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -66,8 +68,8 @@ TEST_CASE("a leader that comes after a long election is asked, though gossip has
   bool anybody_wins = false;
   w.way = [](std::size_t, std::size_t) { return 1h; };
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
-    if (r == nullptr) return std::holds_alternative<swim::push_pull>(m);
+    const auto* r = get_if<raft::message>(&m);
+    if (r == nullptr) return holds_alternative<swim::push_pull>(m);
     return from == silent || (std::holds_alternative<raft::vote_request>(r->body) && (from == asks || !anybody_wins));
   };
   w.run(1s);

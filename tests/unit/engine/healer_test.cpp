@@ -4,7 +4,8 @@
 
 #include "base/big_endian.hpp"
 #include "catch.hpp"
-#include "engine/log/recovery.hpp"
+#include "kernel/log/recovery.hpp"
+#include "services/journals/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 #include "wire/codec.hpp"
@@ -28,8 +29,8 @@ struct heal_world : active_nodes {
     run(1100ms);  // the disks are told the state
     for (std::size_t i = 0; i < n; ++i) disk(i).flush();
     lose = [this](std::size_t from, std::size_t to, const wire::peer_message& m) {
-      spoke |= from == hurt && std::holds_alternative<raft::message>(m) && (*this)[hurt].look().raft == nullptr;
-      if (const auto* c = std::get_if<wire::snapshot_chunk>(&m); c && to == hurt) {
+      spoke |= from == hurt && holds_alternative<raft::message>(m) && (*this)[hurt].look().raft == nullptr;
+      if (const auto* c = get_if<wire::snapshot_chunk>(&m); c && to == hurt) {
         if (c->number == 0) offered.push_back(c->meta.index);
         return no_state;
       }
@@ -157,7 +158,7 @@ TEST_CASE("what was acknowledged, and is not committed with the one that heals, 
   // Entries reach the damaged one alone, and nobody knows yet that they are committed.
   w.cut(third);
   w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     return from == w.hurt && to == w.leader && r && std::holds_alternative<raft::append_response>(r->body);
   };
   const auto committed = w[w.hurt].look().raft->commit();

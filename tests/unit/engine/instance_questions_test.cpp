@@ -1,5 +1,6 @@
 // Request/reply with several client handlers on one node.
 #include "catch.hpp"
+#include "services/messages/protocol.hpp"
 #include "unit/engine/expect.hpp"
 
 namespace {
@@ -25,7 +26,7 @@ struct answering_cluster : active_nodes {
     REQUIRE(answers(id).over);
     instance_results all;
     for (const auto& r : answers(id).list)
-      if (const auto* a = std::get_if<wire::node_answer>(&r)) all.emplace(a->instance, a->what);
+      if (const auto* a = get_if<wire::node_answer>(&r)) all.emplace(a->instance, a->what);
     return all;
   }
 };
@@ -69,7 +70,7 @@ TEST_CASE("a request to all instances accepts the single reply of an earlier ver
   answering_cluster w;
   std::uint64_t number = 0;
   w.lose = [&](std::size_t, std::size_t, const wire::peer_message& m) {
-    const auto* q = std::get_if<wire::user_question>(&m);
+    const auto* q = get_if<wire::user_question>(&m);
     if (q != nullptr) number = q->id;
     return q != nullptr;
   };

@@ -1,6 +1,8 @@
 // Runners as the processes of one node see them: what they are given to run, when they have to stop, and what becomes
 // of runs that nobody ends.
 #include "catch.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/engine/job_world.hpp"
 
 namespace {
@@ -169,7 +171,7 @@ TEST_CASE("a node without its lease stops what it runs, and what it ran is lost"
   f.fence = run.run.fence;
   REQUIRE(refusal(w.ask(owner, wire::finish_job{f})) == errc::lock_lost);
   const auto leader = *w.leader();
-  const auto what = [&] { return w[leader].look().machine->jobs().at("j").last_outcome; };
+  const auto what = [&] { return jobs_in(*w[leader].look().machine).all().at("j").last_outcome; };
   REQUIRE(w.run_until([&] { return what() == machine::outcome::lost; }));
   // Its runners are known again under the next session.
   w.cut(owner, false);
@@ -222,7 +224,7 @@ TEST_CASE("a node that learns of its session from a received state offers its ru
   REQUIRE(w.run_until([&] { return !w.active(i); }));
   const auto installed = w.counted(i, "snapshot.installed");
   w.lose = [&](std::size_t, std::size_t to, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     const auto* a = r ? std::get_if<raft::append_request>(&r->body) : nullptr;
     return to == i && a && !a->entries.empty() && w.counted(i, "snapshot.installed") == installed;
   };

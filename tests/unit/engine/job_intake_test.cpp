@@ -52,7 +52,7 @@ TEST_CASE("a job waits for zones that are not read yet, and not for ever") {
   w.run(1s);
   REQUIRE(w.answers(patient).list.size() == 1);
   CHECK(is<wire::job_added>(w.answers(patient).list.front()));
-  CHECK(w[0].look().machine->jobs().size() == 1);
+  CHECK(jobs_in(*w[0].look().machine).all().size() == 1);
 }
 
 TEST_CASE("while a node does not know of zones there are none") {

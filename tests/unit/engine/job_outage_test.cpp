@@ -1,7 +1,7 @@
 // What becomes of jobs that fall due while nodes are away: they run when it is certain who runs them
 // (docs/services/jobs.md).
 #include "catch.hpp"
-#include "engine/leader/job_watch.hpp"
+#include "kernel/leader/job_watch.hpp"
 #include "unit/engine/job_world.hpp"
 
 namespace {
@@ -28,7 +28,7 @@ struct outage_world : job_world {
   }
   std::size_t owner() const {
     const auto& m = *(*this)[*leader()].look().machine;
-    const auto epoch = m.runs_at(m.jobs().at("j"));
+    const auto epoch = runs_at(m, jobs_in(m).all().at("j"));
     for (std::size_t i = 0; i < 3; ++i)
       if ((*this)[i].look().session == epoch) return i;
     return 3;
@@ -117,14 +117,14 @@ TEST_CASE("a job waits a minute for the hosts that begin, and for nobody later")
   w.run(5s);
   for (std::size_t i = 0; i < 3; ++i) w.restart(i);
   REQUIRE(w.run_until_active());
-  const auto outcome = [&] { return w[*w.leader()].look().machine->jobs().at("j").last_outcome; };
+  const auto outcome = [&] { return jobs_in(*w[*w.leader()].look().machine).all().at("j").last_outcome; };
   w.run(55s);
   REQUIRE(!outcome());
   w.run(10s);
   REQUIRE(outcome() == machine::outcome::unavailable);
   w.schedule("k", 1s, "nobody's");
   w.run(1200ms);
-  REQUIRE(w[*w.leader()].look().machine->jobs().at("k").last_outcome == machine::outcome::unavailable);
+  REQUIRE(jobs_in(*w[*w.leader()].look().machine).all().at("k").last_outcome == machine::outcome::unavailable);
 }
 
 TEST_CASE("a job that falls due while its only host restarts in order waits for it") {

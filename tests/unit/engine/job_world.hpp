@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "services/jobs/jobs.hpp"
+#include "services/jobs/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -23,12 +25,12 @@ struct job_world : active_nodes {
   std::vector<wire::run_job> runs(engine::call_id id) {
     std::vector<wire::run_job> r;
     for (const auto& a : answers(id).list)
-      if (const auto* x = std::get_if<wire::run_job>(&a)) r.push_back(*x);
+      if (const auto* x = get_if<wire::run_job>(&a)) r.push_back(*x);
     return r;
   }
   std::size_t stops(engine::call_id id) {
-    return static_cast<std::size_t>(std::ranges::count_if(
-        answers(id).list, [](const auto& a) { return std::holds_alternative<wire::stop_job>(a); }));
+    return static_cast<std::size_t>(
+        std::ranges::count_if(answers(id).list, [](const auto& a) { return holds_alternative<wire::stop_job>(a); }));
   }
   wire::run_job first_run(engine::call_id id) {
     REQUIRE(run_until([&] { return !runs(id).empty(); }));
@@ -48,9 +50,9 @@ struct job_world : active_nodes {
   /// Somebody would run it now.
   bool is_offered() {
     const auto& m = *(*this)[0].look().machine;
-    return bool(m.runs_at(m.jobs().at("j")));
+    return bool(runs_at(m, jobs_in(m).all().at("j")));
   }
-  const machine::job_record& job() { return (*this)[0].look().machine->jobs().at("j"); }
+  const machine::job_record& job() { return jobs_in(*(*this)[0].look().machine).all().at("j"); }
 };
 
 }  // namespace coterie::test

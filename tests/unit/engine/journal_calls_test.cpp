@@ -4,6 +4,10 @@
 #include "base/limit_kind.hpp"
 #include "catch.hpp"
 #include "machine/types.hpp"
+#include "services/journals/journals.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/locks.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -29,7 +33,7 @@ struct journal_world : active_nodes {
   wire::journal_counts count() { return expect<wire::journal_counts>(ask(0, wire::count_journal{"orders"})); }
   std::size_t ready(engine::call_id id) {
     return static_cast<std::size_t>(std::ranges::count_if(
-        answers(id).list, [](const auto& r) { return std::holds_alternative<wire::journal_ready>(r); }));
+        answers(id).list, [](const auto& r) { return holds_alternative<wire::journal_ready>(r); }));
   }
 };
 
@@ -42,7 +46,7 @@ TEST_CASE("no journal call takes a name that no journal can have") {
         wire::request(wire::reset_journal{"Bad"}), wire::request(wire::begin_process{"Bad"}),
         wire::request(wire::watch_journal{"Bad"}), wire::request(wire::append_journal{"Bad", "", {{"t", "m"}}}),
         wire::request(wire::keep_journal{"Bad", 1h})}) {
-    INFO(r.index());
+    INFO(r.type().name());
     REQUIRE(refusal(w.ask(0, r)) == errc::bad_name);
   }
 }
@@ -97,7 +101,7 @@ TEST_CASE("entries that were removed are not read, also where they are stored wi
   w.append();
   w.run(500ms);
   const auto second = w.append();
-  const auto one_left = [&] { return w[0].look().machine->journals().at("orders").count == 1; };
+  const auto one_left = [&] { return journals_in(*w[0].look().machine).all().at("orders").count == 1; };
   REQUIRE(w.run_until(one_left));
   const auto r = expect<wire::entries>(w.ask(0, wire::peek_journal{"orders"}));
   REQUIRE(r.list.size() == 1);
@@ -237,7 +241,7 @@ TEST_CASE("what was removed by age before it was processed is told once, as a ga
   REQUIRE(is<wire::done>(w.finish(batch.token, seen)));
   for (int i = 0; i < 3; ++i) w.append();
   REQUIRE(is<wire::done>(w.ask(0, wire::keep_journal{"orders", 2s})));
-  const auto removed = [&] { return w[0].look().machine->journals().at("orders").count == 0; };
+  const auto removed = [&] { return journals_in(*w[0].look().machine).all().at("orders").count == 0; };
   SECTION("with what is left of it") {
     REQUIRE(w.run_until(removed));
     const auto last = w.append();
@@ -265,7 +269,7 @@ TEST_CASE("what was removed by age before it was processed is told once, as a ga
 TEST_CASE("a node that never processed a journal begins at its oldest entry, and knows of no gap") {
   journal_world w(2);
   REQUIRE(is<wire::done>(w.ask(0, wire::keep_journal{"orders", 2s})));
-  REQUIRE(w.run_until([&] { return w[0].look().machine->journals().at("orders").count == 0; }));
+  REQUIRE(w.run_until([&] { return journals_in(*w[0].look().machine).all().at("orders").count == 0; }));
   const auto id = w.append();
   REQUIRE(w.process().list.front().id == id);
 }
@@ -280,7 +284,7 @@ TEST_CASE("a position in a journal that was removed to make room is told once, a
   w.append();
   REQUIRE(is_limit(*failure_in(w.ask(0, wire::keep_journal{"other", 1s})), limit_kind::stored_data));
   REQUIRE(is<wire::done>(w.ask(0, wire::keep_journal{"orders", 1s})));
-  REQUIRE(w.run_until([&] { return w[0].look().machine->journals().at("orders").count == 0; }));
+  REQUIRE(w.run_until([&] { return journals_in(*w[0].look().machine).all().at("orders").count == 0; }));
   REQUIRE(is<wire::done>(w.ask(0, wire::keep_journal{"other", 1s})));
 
   const bool is_recreated = GENERATE(false, true);
@@ -335,7 +339,7 @@ TEST_CASE("a watcher is told whenever there is something to process, and of no o
 TEST_CASE("a stopping node lets a batch be ended and begins no other") {
   journal_world w(1);
   w.call(0, wire::acquire_lock{"l", "", {}});
-  REQUIRE(w.run_until([&] { return !w[0].look().machine->locks().empty(); }));
+  REQUIRE(w.run_until([&] { return !locks_in(*w[0].look().machine).all().empty(); }));
   const auto batch = w.process();
   w.call(0, wire::stop_node{});
   REQUIRE(refusal(w.ask(0, wire::begin_process{"orders"})) == errc::closed);

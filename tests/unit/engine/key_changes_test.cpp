@@ -46,7 +46,7 @@ struct keyed : nodes {
   std::string all(std::size_t i, key_change what, const std::string& name, bool force = false) {
     const bool installs = what == key_change::install;
     const auto r = ask(i, wire::change_keys{{what, secret_text(installs ? name : ""), installs ? "" : name}, force});
-    if (const auto* f = std::get_if<failure>(&r.value())) return "nothing: " + f->message;
+    if (const auto* f = get_if<failure>(&r.value())) return "nothing: " + f->message;
     std::string out;
     for (const auto& n : expect<wire::keys_changed>(r).nodes)
       out += (out.empty() ? "" : ", ") + (n.outcome == wire::key_outcome::done      ? "done"
@@ -77,7 +77,7 @@ TEST_CASE("an order is carried out once, though its answers are lost") {
   keyed w;
   int lost = 0;
   w.lose = [&](std::size_t, std::size_t, const wire::peer_message& m) {
-    return std::holds_alternative<wire::key_report>(m) && ++lost < 5;
+    return holds_alternative<wire::key_report>(m) && ++lost < 5;
   };
   CHECK(w.all(0, key_change::install, "new") == "done, done, done");
   CHECK(lost >= 5);

@@ -1,5 +1,5 @@
 // Ranges of keys, beside a plain set.
-#include "engine/log/key_ranges.hpp"
+#include "kernel/log/key_ranges.hpp"
 
 #include <set>
 

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "catch.hpp"
+#include "services/kv/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -31,7 +32,7 @@ struct register_world : active_nodes {
     std::vector<std::string> r;
     std::uint64_t last = 0;
     for (const auto& a : answers(id).list) {
-      const auto* v = std::get_if<wire::kv_out>(&a);
+      const auto* v = get_if<wire::kv_out>(&a);
       if (v == nullptr) continue;
       REQUIRE(v->revision > last);
       last = v->revision;
@@ -109,7 +110,7 @@ TEST_CASE("watches that can't be told in time are told that, and memory stays bo
   }
   w.run(50ms);
   const auto missed = std::ranges::count_if(all, [&](engine::call_id id) {
-    const auto* f = std::get_if<failure>(&w.answers(id).list.back());
+    const auto* f = get_if<failure>(&w.answers(id).list.back());
     return w.answers(id).over && f != nullptr && f->code == errc::retention_gap;
   });
   CHECK(missed > 0);

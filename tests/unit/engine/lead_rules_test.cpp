@@ -3,8 +3,8 @@
 
 #include "catch.hpp"
 
-#include "engine/distances.hpp"
-#include "engine/leader/lead_rules.hpp"
+#include "kernel/distances.hpp"
+#include "kernel/leader/lead_rules.hpp"
 
 using namespace coterie;
 using namespace coterie::engine;

@@ -2,6 +2,10 @@
 #include <algorithm>
 
 #include "catch.hpp"
+#include "services/jobs/types.hpp"
+#include "services/journals/journals.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -23,8 +27,8 @@ struct led_world : active_nodes {
     lose = [this](std::size_t from, std::size_t, const wire::peer_message& m) { return spy(from, m); };
   }
   bool spy(std::size_t, const wire::peer_message& m) {
-    if (const auto* r = std::get_if<wire::forward_refused>(&m)) refused.push_back(*r);
-    if (const auto* a = std::get_if<wire::keepalive_acks>(&m)) acks.insert(acks.end(), a->list.begin(), a->list.end());
+    if (const auto* r = get_if<wire::forward_refused>(&m)) refused.push_back(*r);
+    if (const auto* a = get_if<wire::keepalive_acks>(&m)) acks.insert(acks.end(), a->list.begin(), a->list.end());
     return false;
   }
   session_epoch session(std::size_t i) const { return (*this)[i].look().session; }
@@ -37,7 +41,9 @@ struct led_world : active_nodes {
     return f;
   }
   static machine::journal_append entry(std::string to = "orders") { return {std::move(to), "", {{"t", "m"}}}; }
-  bool has(std::string_view journal) const { return (*this)[leader].look().machine->journals().contains(journal); }
+  bool has(std::string_view journal) const {
+    return journals_in(*(*this)[leader].look().machine).all().contains(journal);
+  }
 };
 
 }  // namespace
@@ -71,7 +77,7 @@ TEST_CASE("who does not lead passes commands on, and says that nothing was done 
   REQUIRE(w.refused.empty());
   REQUIRE(w.run_until([&] { return w.has("orders"); }, 1s));
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     return w.spy(from, m) || (r && std::holds_alternative<raft::vote_request>(r->body));
   };
   w.cut(w.leader);
@@ -81,7 +87,7 @@ TEST_CASE("who does not lead passes commands on, and says that nothing was done 
   REQUIRE(w.refused.front().code == errc::unavailable);
   REQUIRE(w.refused.front().requests.front() == std::pair(w.session(w.other), request_seq(7)));
   w.run(100ms);
-  REQUIRE(!w[w.third].look().machine->journals().contains("late"));
+  REQUIRE(!journals_in(*w[w.third].look().machine).all().contains("late"));
 }
 
 TEST_CASE("a leader whose disk is nearly full refuses what fills it, and does the rest") {
@@ -122,7 +128,7 @@ TEST_CASE("a leader that has too much on its way asks to be asked again") {
   led_world w(o);
   w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
     w.spy(from, m);
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     return to == w.leader && r && std::holds_alternative<raft::append_response>(r->body);
   };
   auto big = w.entry();
@@ -140,7 +146,7 @@ TEST_CASE("appends that come together share entries of the log, and whatever cou
   led_world w;
   const auto s = w.session(w.other);
   const auto last = [&] { return w[w.leader].look().raft->last_index().value; };
-  const auto journal = [&] { return w[w.leader].look().machine->journals().find("orders")->second; };
+  const auto journal = [&] { return journals_in(*w[w.leader].look().machine).all().find("orders")->second; };
   auto big = w.entry();
   big.items.assign(20, {"t", std::string(1'500, 'x')});
 
@@ -165,7 +171,7 @@ TEST_CASE("a refusal of what one never asked, or asked in another session, chang
   led_world w;
   const auto s = w.session(w.other);
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
-    return from == w.other && std::holds_alternative<wire::forward>(m);
+    return from == w.other && holds_alternative<wire::forward>(m);
   };
   const auto id = w.call(w.other, wire::append_journal{"orders", "", {{"t", "m"}}});
   w.say(w.leader, w.other, wire::forward_refused{{{s, request_seq(999)}}, errc::limit});
@@ -217,7 +223,7 @@ TEST_CASE("a leader that hears no quorum after a renewal came does not confirm i
   bool deaf = true;
   w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
     w.spy(from, m);
-    return deaf && to == w.leader && std::holds_alternative<raft::message>(m);
+    return deaf && to == w.leader && holds_alternative<raft::message>(m);
   };
   const auto confirmed = [&] { return std::ranges::count(w.acks, 1'000u, &wire::keepalive_ack::id) > 0; };
   w.say(w.other, w.leader, wire::keepalives{{{w.session(w.other), 1'000}}});
@@ -234,7 +240,7 @@ TEST_CASE("a new leader confirms no renewal before it has applied an entry of it
   const auto next = w.third;
   bool elected = false;
   w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     // Its disk stands still from here on: the others commit its entry, it can't apply it yet.
     if (r && std::holds_alternative<raft::vote_response>(r->body) && to == next && !std::exchange(elected, true))
       w.hold_disk(next);
@@ -260,7 +266,7 @@ TEST_CASE("a leader that has begun to expire a session does not confirm it any m
   bool alone = false;
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
     w.spy(from, m);
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     const auto* a = r ? std::get_if<raft::append_request>(&r->body) : nullptr;
     // The silent node says nothing of its session; later no entry reaches anybody, though heartbeats do.
     return from == w.other ? !r : alone && a && !a->entries.empty();
@@ -281,7 +287,7 @@ TEST_CASE("a leader that has begun to expire a session does not confirm it any m
 TEST_CASE("a session that is due while the log takes nothing expires when it does again") {
   led_world w;
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     // Every hand-over fails: the one who should lead is not told to.
     return w.spy(from, m) || from == w.other || (r && std::holds_alternative<raft::timeout_now>(r->body));
   };

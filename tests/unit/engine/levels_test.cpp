@@ -1,6 +1,7 @@
 // Feature levels: when a cluster takes the next one, and what happens to a version that does not know it.
-#include "engine/members/levels.hpp"
+#include "kernel/members/levels.hpp"
 
+#include "services/queues/protocol.hpp"
 #include "unit/engine/expect.hpp"
 
 using namespace coterie;
@@ -32,8 +33,8 @@ machine::member_record member(std::uint64_t n, feature_level l) {
 TEST_CASE("levels: what changed of members comes first, and the lowest that all support is taken") {
   const auto old = member(1, 1), two = member(2, 2), three = member(3, 3);
   const auto raised = [](const std::vector<machine::command_body>& all) -> std::optional<feature_level> {
-    if (all.size() != 1 || !std::holds_alternative<machine::raise_level>(all[0])) return std::nullopt;
-    return std::get<machine::raise_level>(all[0]).level;
+    if (all.size() != 1 || !holds_alternative<machine::raise_level>(all[0])) return std::nullopt;
+    return get<machine::raise_level>(all[0]).level;
   };
   CHECK(engine::next_level(1, {}).empty());
   CHECK(engine::next_level(1, {{&old, 1}, {&two, 2}}).empty());
@@ -43,10 +44,10 @@ TEST_CASE("levels: what changed of members comes first, and the lowest that all 
   CHECK(engine::next_level(2, {{&two, 2}, {&three, 3}}).empty());
   const auto changed = engine::next_level(1, {{&old, 2}, {&two, 2}});
   REQUIRE(changed.size() == 1);
-  CHECK(std::get<machine::add_member>(changed[0]).id == old.id);
-  CHECK(std::get<machine::add_member>(changed[0]).level == 2);
+  CHECK(get<machine::add_member>(changed[0]).id == old.id);
+  CHECK(get<machine::add_member>(changed[0]).level == 2);
   // Back to an earlier version before it was taken.
-  CHECK(std::get<machine::add_member>(engine::next_level(1, {{&two, 1}}).at(0)).level == 1);
+  CHECK(get<machine::add_member>(engine::next_level(1, {{&two, 1}}).at(0)).level == 1);
 }
 
 TEST_CASE("levels: a cluster of one version takes its level by itself") {
@@ -150,7 +151,7 @@ TEST_CASE("levels: a queue with a hyphen in its name works once the last node is
   CHECK(expect<wire::appended>(w.ask(0, add)).ids.size() == 1);
   CHECK(w.run_until([&] {
     for (const auto& response : w.answers(worker).list)
-      if (std::holds_alternative<wire::entry_given>(response)) return true;
+      if (holds_alternative<wire::entry_given>(response)) return true;
     return false;
   }));
 }

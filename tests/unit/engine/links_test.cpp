@@ -1,6 +1,7 @@
 // Which of the streams to a peer a node sends on, and what waits for one.
-#include "engine/links.hpp"
+#include "kernel/links.hpp"
 #include "catch.hpp"
+#include "services/messages/protocol.hpp"
 #include "wire/codec.hpp"
 
 namespace {
@@ -62,7 +63,7 @@ struct no_stream {
     std::vector<std::uint64_t> sent;
     for (auto i = before; i < out.size(); ++i) {
       const auto body = byte_view(std::get<send_frame>(out[i]).frame).subspan(wire::header_size);
-      sent.push_back(std::get<wire::user_message>(wire::decode_peer(body)->body).seq);
+      sent.push_back(get<wire::user_message>(wire::decode_peer(body)->body).seq);
     }
     return sent;
   }

@@ -3,6 +3,9 @@
 #include <algorithm>
 
 #include "catch.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/locks.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -28,11 +31,11 @@ struct lock_world : active_nodes {
   }
   bool granted(engine::call_id id) {
     return std::ranges::any_of(answers(id).list,
-                               [](const auto& a) { return std::holds_alternative<wire::lock_granted>(a); });
+                               [](const auto& a) { return holds_alternative<wire::lock_granted>(a); });
   }
   std::uint64_t fence(engine::call_id id) {
     REQUIRE(granted(id));
-    return std::get<wire::lock_granted>(answers(id).list.front()).fence;
+    return get<wire::lock_granted>(answers(id).list.front()).fence;
   }
   std::optional<wire::response> release(std::size_t i, std::uint64_t fence) {
     auto r = ask(i, wire::release_lock{"l", fence});
@@ -102,15 +105,14 @@ TEST_CASE("a holder is told at each renewal until when it may believe, and no mo
   const auto& list = w.answers(id).list;
   REQUIRE(list.size() > 2);
   for (std::size_t i = 2; i < list.size(); ++i)
-    REQUIRE(std::get<wire::lock_renewed>(list[i]).deadline_raw_ns >
-            std::get<wire::lock_renewed>(list[i - 1]).deadline_raw_ns);
+    REQUIRE(get<wire::lock_renewed>(list[i]).deadline_raw_ns > get<wire::lock_renewed>(list[i - 1]).deadline_raw_ns);
   w.cancel(0, id);
   const auto before = list.size();
   w.run(2s);
   REQUIRE(w.answers(id).list.size() == before);
   // It is given back when the last deadline it was told is over.
-  REQUIRE(w[0].look().machine->locks().contains("l"));
-  REQUIRE(w.run_until([&] { return !w[0].look().machine->locks().contains("l"); }, 6s));
+  REQUIRE(locks_in(*w[0].look().machine).all().contains("l"));
+  REQUIRE(w.run_until([&] { return !locks_in(*w[0].look().machine).all().contains("l"); }, 6s));
 }
 
 TEST_CASE("who shares a lock is told of a renewal in the same turn as who owns one") {
@@ -135,7 +137,7 @@ TEST_CASE("one that went away before its grant came leaves nothing held") {
   w.release_disk(0);
   w.run(1s);
   REQUIRE(w.answers(id).list.empty());
-  REQUIRE(!w[0].look().machine->locks().contains("l"));
+  REQUIRE(!locks_in(*w[0].look().machine).all().contains("l"));
 }
 
 TEST_CASE("a node that loses its majority loses its locks, and its waiters are told when they have waited enough") {
@@ -173,12 +175,12 @@ TEST_CASE("a grant is handed out only with half of the validity left, else after
   const auto waiter = w.call(i, wire::acquire_lock{"l", "", {}}, 60'000ms);
   bool lost = true;
   w.lose = [&](std::size_t, std::size_t to, const wire::peer_message& m) {
-    return lost && to == i && std::holds_alternative<wire::keepalive_acks>(m);
+    return lost && to == i && holds_alternative<wire::keepalive_acks>(m);
   };
   REQUIRE(w.run_until([&] { return w[i].look().validity.steady - w.now().steady < 2'400ms; }));
   const auto session = w[i].look().session;
   REQUIRE(is<wire::done>(w.release(leader, w.fence(hold))));
-  REQUIRE(w[i].look().machine->locks().at("l").holder->session == session);
+  REQUIRE(locks_in(*w[i].look().machine).all().at("l").holder->session == session);
   REQUIRE(!w.granted(waiter));
   bool renewed = false;
   SECTION("the session is renewed") { renewed = true; }
@@ -188,7 +190,7 @@ TEST_CASE("a grant is handed out only with half of the validity left, else after
   }
   lost = false;
   REQUIRE(w.run_until([&] { return w.granted(waiter); }));
-  const auto& g = std::get<wire::lock_granted>(w.answers(waiter).list.front());
+  const auto& g = get<wire::lock_granted>(w.answers(waiter).list.front());
   REQUIRE((g.epoch == session) == renewed);
   REQUIRE(g.deadline_raw_ns - w.now().steady.time_since_epoch().count() > duration(2'400ms).count());
 }
@@ -207,7 +209,7 @@ TEST_CASE("a stopping node tells its waiters, and those that hold") {
   REQUIRE(w.run_until([&] { return w.end_of(1).has_value(); }, 2s));
   REQUIRE(w.granted(hold));
   w.run(100ms);
-  REQUIRE(w[0].look().machine->locks().at("l").waiters.empty());
+  REQUIRE(locks_in(*w[0].look().machine).all().at("l").waiters.empty());
 }
 
 TEST_CASE("what a node missed while its state was replaced is granted all the same") {
@@ -250,7 +252,7 @@ TEST_CASE("the end of a wait of an earlier session is nothing to the next one") 
   for (int n = 0; n < 8; ++n) {
     const auto again = w.wait(i, {}, "n");
     REQUIRE(is<wire::done>(w.ask(i, wire::release_lock{"n", w.fence(again)})));
-    REQUIRE(w.run_until([&] { return !w[leader].look().machine->locks().contains("n"); }, 3s));
+    REQUIRE(w.run_until([&] { return !locks_in(*w[leader].look().machine).all().contains("n"); }, 3s));
   }
   REQUIRE(is<wire::done>(w.release(leader, w.fence(hold))));
 }
@@ -262,13 +264,13 @@ TEST_CASE("a wait that was withdrawn before the leader heard of it is over for i
   const auto leader = *w.leader(), i = (leader + 1) % 3;
   bool lost = false;
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
-    return from == i && std::holds_alternative<wire::forward>(m) && !std::exchange(lost, true);
+    return from == i && holds_alternative<wire::forward>(m) && !std::exchange(lost, true);
   };
   const auto waiter = w.call(i, wire::acquire_lock{"l", "", {}}, 60'000ms);
   w.cancel(i, waiter);
   REQUIRE(lost);
   w.run(2s);
-  REQUIRE(!w[leader].look().machine->locks().contains("l"));
+  REQUIRE(!locks_in(*w[leader].look().machine).all().contains("l"));
   // The window has room for others.
   REQUIRE(is<wire::appended>(w.ask(i, wire::append_journal{"orders", "", {{"t", "m"}}}, 3s)));
 }
@@ -287,7 +289,7 @@ TEST_CASE("a lock is given back however many requests wait") {
   REQUIRE(refusal(w.ask(i, wire::append_journal{"orders", "", {{"t", "m"}}})) == errc::limit);
   REQUIRE(is<wire::done>(w.release(i, w.fence(hold))));
   w.cut(i, false);
-  REQUIRE(w.run_until([&] { return !w[leader].look().machine->locks().contains("l"); }, 10s));
+  REQUIRE(w.run_until([&] { return !locks_in(*w[leader].look().machine).all().contains("l"); }, 10s));
 }
 
 TEST_CASE("a crash that is known at once frees no lock before its holder's session is over") {

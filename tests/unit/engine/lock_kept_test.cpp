@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "catch.hpp"
+#include "services/locks/locks.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -27,12 +29,12 @@ struct kept_world : active_nodes {
   template <class T>
   std::size_t told(engine::call_id id) {
     return static_cast<std::size_t>(
-        std::ranges::count_if(answers(id).list, [](const auto& a) { return std::holds_alternative<T>(a); }));
+        std::ranges::count_if(answers(id).list, [](const auto& a) { return holds_alternative<T>(a); }));
   }
   bool granted(engine::call_id id) { return told<wire::lock_granted>(id) == 1; }
   std::uint64_t fence(engine::call_id id) {
     REQUIRE(granted(id));
-    return std::get<wire::lock_granted>(answers(id).list.front()).fence;
+    return get<wire::lock_granted>(answers(id).list.front()).fence;
   }
   void give_back(std::size_t i, std::uint64_t fence, const std::string& name = "l") {
     expect<wire::done>(ask(i, wire::release_lock{name, fence}));
@@ -46,7 +48,7 @@ struct kept_world : active_nodes {
   }
   std::uint64_t written(std::size_t i = 0) { return (*this)[i].look().raft->applied().value; }
   bool kept(const std::string& name = "l", std::size_t i = 0) {
-    return (*this)[i].look().machine->locks().contains(name);
+    return locks_in(*(*this)[i].look().machine).all().contains(name);
   }
   std::vector<wire::lock_info> list(std::size_t i = 0, const std::string& name = {}) {
     return expect<wire::lock_list>(ask(i, wire::list_locks{name})).locks;
@@ -91,7 +93,7 @@ TEST_CASE("who tries while its holder can't be asked is refused") {
   const auto leader = *w.leader(), holder = (leader + 1) % 3;
   w.use(holder);
   w.lose = [&](std::size_t, std::size_t to, const wire::peer_message& m) {
-    return to == holder && std::holds_alternative<wire::lock_question>(m);
+    return to == holder && holds_alternative<wire::lock_question>(m);
   };
   REQUIRE(!w.tries(leader));
   w.lose = nullptr;
@@ -135,7 +137,7 @@ TEST_CASE("a place in the queue goes with the callers that it was for") {
   kept_world w(3);
   const auto first = w.wait(1), other = w.wait(2);
   const auto late = w.wait(1), last = w.wait(0);
-  const auto& waiters = w[0].look().machine->locks().at("l").waiters;
+  const auto& waiters = locks_in(*w[0].look().machine).all().at("l").waiters;
   REQUIRE(waiters.size() == 3);
   w.cancel(1, late);
   w.run(50ms);
@@ -150,7 +152,7 @@ TEST_CASE("a lock that goes round among many costs no more places than callers, 
   const auto first = w.wait(0);
   std::vector<std::pair<std::size_t, engine::call_id>> ids;
   for (std::size_t n = 0; n < 300; ++n) ids.emplace_back(n % 2, w.wait(n % 2));
-  REQUIRE(w[0].look().machine->locks().at("l").waiters.size() == 128);
+  REQUIRE(locks_in(*w[0].look().machine).all().at("l").waiters.size() == 128);
   w.give_back(0, w.fence(first));
   // All are served, and in their order as long as there are places.
   for (std::size_t n = 0; n < ids.size(); ++n) {
@@ -165,7 +167,7 @@ TEST_CASE("a lock that goes round among many costs no more places than callers, 
 TEST_CASE("a client may keep a grant and count up its fences, until somebody else waits") {
   kept_world w(3);
   const auto id = w.wait(1, "l", true);
-  REQUIRE(std::get<wire::lock_granted>(w.answers(id).list.front()).keep);
+  REQUIRE(get<wire::lock_granted>(w.answers(id).list.front()).keep);
   const auto other = w.call(2, wire::acquire_lock{"l", "", {}});
   w.run(50ms);
   REQUIRE(w.told<wire::lock_wanted>(id) == 1);

@@ -1,6 +1,6 @@
 // The time that leaders stamp by (docs/internals/consensus.md 1.11). How they learn the voters' clocks is in raft's
 // clocks_test.
-#include "engine/log/log_time.hpp"
+#include "kernel/log/log_time.hpp"
 
 #include "catch.hpp"
 

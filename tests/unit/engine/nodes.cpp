@@ -214,7 +214,7 @@ engine::stream_id nodes::connect(std::size_t i, address from, std::vector<std::s
   return id;
 }
 
-void nodes::hear(engine::stream_id id, wire::envelope e) {
+void nodes::hear(engine::stream_id id, wire::peer_frame e) {
   tell(outside_[id].at, frame(id, e));
   settle();
 }
@@ -253,7 +253,7 @@ std::optional<std::size_t> nodes::at(const address& a) const {
   return std::nullopt;
 }
 
-engine::frame_in nodes::frame(engine::stream_id there, const wire::envelope& e) {
+engine::frame_in nodes::frame(engine::stream_id there, const wire::peer_frame& e) {
   const auto whole = wire::encode(e);
   return {there, {whole.begin() + wire::header_size, whole.end()}};
 }

@@ -18,8 +18,8 @@
 
 #include "base/big_endian.hpp"
 #include "base/overloaded.hpp"
-#include "engine/engine.hpp"
-#include "engine/log/recovery.hpp"
+#include "kernel/log/recovery.hpp"
+#include "node/engine.hpp"
 #include "support/memory_disk.hpp"
 #include "support/toy_notary.hpp"
 #include "wire/codec.hpp"
@@ -142,12 +142,12 @@ class nodes {
   const outsider& at(engine::stream_id id) { return outside_[id]; }
   /// Signed by both ends where nodes sign: each has a notary of its own when the common options have one.
   bytes channel(engine::stream_id accepted) const { return common_.swim.notary ? big_endian(accepted.value) : bytes(); }
-  void hear(engine::stream_id id, wire::envelope e);
+  void hear(engine::stream_id id, wire::peer_frame e);
   /// The first of this kind that was said to an outsider.
   template <class Message>
   std::optional<Message> heard(engine::stream_id id) {
     for (const auto& m : outside_[id].heard)
-      if (const auto* x = std::get_if<Message>(&m)) return *x;
+      if (const auto* x = get_if<Message>(&m)) return *x;
     return std::nullopt;
   }
 
@@ -177,7 +177,7 @@ class nodes {
   void start(std::size_t i, bool rejoin = false, std::string gives_up = {});
 
   std::optional<std::size_t> at(const address& a) const;
-  static engine::frame_in frame(engine::stream_id there, const wire::envelope& e);
+  static engine::frame_in frame(engine::stream_id there, const wire::peer_frame& e);
   void turn(std::size_t i, std::span<engine::event> events);
   void forward(std::size_t i, const engine::send_frame& x);
   void disk_done(std::size_t i, engine::event e);

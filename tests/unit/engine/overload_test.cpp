@@ -4,6 +4,11 @@
 #include <vector>
 
 #include "catch.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/locks/locks.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/queues/protocol.hpp"
+#include "services/queues/queues.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -28,7 +33,7 @@ wire::add_entries keyed_batch(std::size_t number, std::size_t size = batch_size)
 }
 
 std::uint64_t entries_at(const nodes& w, std::size_t i) {
-  const auto* q = w[i].look().machine->queues().find("bulk");
+  const auto* q = queues_in(*w[i].look().machine).find("bulk");
   return q == nullptr ? 0 : q->record().entries;
 }
 
@@ -79,7 +84,7 @@ TEST_CASE("locks and other queues overtake waiting batches, which keep their ord
   requests.emplace_back(wire::acquire_lock{"bystander", "", {}});
   std::uint64_t before_lock = 0;
   w.took = [&](std::size_t, duration) {
-    if (w[at].look().machine->locks().empty()) before_lock = entries_at(w, at);
+    if (locks_in(*w[at].look().machine).all().empty()) before_lock = entries_at(w, at);
   };
   const auto calls = w.calls(at, std::move(requests));
   REQUIRE(w.run_until([&] { return entries_at(w, at) == 20 * batch_size; }));

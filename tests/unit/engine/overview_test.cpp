@@ -1,4 +1,5 @@
 // What the services of the whole cluster do, as any node tells it.
+#include "node/protocol.hpp"
 #include "unit/engine/job_world.hpp"
 
 using namespace coterie;

@@ -1,6 +1,7 @@
 // What election time-outs go by: synced writes as they were lately, and round trips to a quorum of the voters.
-#include "engine/log/pace.hpp"
+#include "kernel/log/pace.hpp"
 #include "catch.hpp"
+#include "services/journals/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 

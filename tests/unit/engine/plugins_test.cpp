@@ -1,5 +1,5 @@
 // What nodes should have in common: who differs is named, and where it is wanted does not become active.
-#include "engine/members/plugins.hpp"
+#include "kernel/members/plugins.hpp"
 
 #include <algorithm>
 #include <set>
@@ -37,7 +37,7 @@ struct world : nodes {
   std::vector<wire::event_out> events(std::size_t i, std::string_view kind) {
     std::vector<wire::event_out> r;
     for (const auto& a : answers(call(i, wire::follow_events{0, false})).list)
-      if (const auto* e = std::get_if<wire::event_out>(&a); e && e->kind.starts_with(kind)) r.push_back(*e);
+      if (const auto* e = get_if<wire::event_out>(&a); e && e->kind.starts_with(kind)) r.push_back(*e);
     return r;
   }
   bool sees_alive(std::size_t i, std::size_t other) {
@@ -132,7 +132,7 @@ TEST_CASE("a difference is told even when nobody says which it is") {
   world w(2, with(old_ones));
   REQUIRE(w.run_until_active());
   w.lose = [](std::size_t, std::size_t, const wire::peer_message& m) {
-    return std::holds_alternative<wire::plugins_report>(m);
+    return holds_alternative<wire::plugins_report>(m);
   };
   w.equip(1, new_ones);
   REQUIRE(w.run_until([&] { return w.events(0, "components.differ").size() == 1; }, 5s));
@@ -215,7 +215,7 @@ TEST_CASE("a refusal to activate waits for the names of the plugins, but not for
   world w(3, with(old_ones, true));
   REQUIRE(w.run_until([&] { return w.active_by_log(0).size() == 3; }));
   w.lose = [](std::size_t, std::size_t to, const wire::peer_message& m) {
-    return to == 2 && std::holds_alternative<wire::plugins_report>(m);
+    return to == 2 && holds_alternative<wire::plugins_report>(m);
   };
   w.equip(2, new_ones);
   REQUIRE(w.run_until([&] { return w.warnings(2).find("names not received yet") != std::string::npos; }));

@@ -4,6 +4,8 @@
 #include <vector>
 
 #include "catch.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/queues/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -27,7 +29,7 @@ struct work_world : active_nodes {
   std::vector<Answer> told(engine::call_id worker) {
     std::vector<Answer> all;
     for (const auto& a : answers(worker).list)
-      if (const auto* x = std::get_if<Answer>(&a)) all.push_back(*x);
+      if (const auto* x = get_if<Answer>(&a)) all.push_back(*x);
     return all;
   }
   std::vector<wire::entry_given> given(engine::call_id worker) { return told<wire::entry_given>(worker); }

@@ -1,5 +1,8 @@
 // Callers that require a quorum, in each state in which a node knows too little.
 #include "catch.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/messages/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -63,7 +66,7 @@ TEST_CASE("a node that hears its leader but gets no entries does not count as cu
   const auto leader = *w.leader(), node = (leader + 1) % 3;
   const auto& responses = admitted(w, node);
   w.lose = [node](std::size_t, std::size_t to, const wire::peer_message& m) {
-    const auto* raft = std::get_if<raft::message>(&m);
+    const auto* raft = get_if<raft::message>(&m);
     const auto* append = raft != nullptr ? std::get_if<raft::append_request>(&raft->body) : nullptr;
     return to == node && append != nullptr && !append->entries.empty();
   };

@@ -3,7 +3,11 @@
 #include <algorithm>
 
 #include "catch.hpp"
-#include "engine/requests/freshness.hpp"
+#include "kernel/requests/freshness.hpp"
+#include "services/jobs/protocol.hpp"
+#include "services/journals/journals.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -90,7 +94,7 @@ TEST_CASE("a history is told newest first, with where each run was, and no more 
   REQUIRE(w.run_until([&] { return is<wire::run_job>(w.answers(runner).list.back()); }));
   machine::finish_run f;
   f.id = "j";
-  f.fence = std::get<wire::run_job>(w.answers(runner).list.back()).run.fence;
+  f.fence = get<wire::run_job>(w.answers(runner).list.back()).run.fence;
   REQUIRE(is<wire::done>(w.ask(0, wire::finish_job{f})));
   const auto all = expect<wire::run_list>(w.ask(0, wire::job_history{"j", 100})).runs;
   REQUIRE(all.size() > 3);
@@ -245,7 +249,7 @@ TEST_CASE("a read that is not confirmed although there is a majority runs into i
   REQUIRE(w.run_until_active());
   const auto other = (*w.leader() + 1) % 3;
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     return from == other && r && std::holds_alternative<raft::read_request>(r->body);
   };
   const auto r = w.ask(other, wire::wait_visible{});
@@ -296,7 +300,7 @@ TEST_CASE("a request that no majority hears is refused, or unsure once it was se
   w.cut(other, false);
   REQUIRE(w.run_until_active());
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
-    return from == other && std::holds_alternative<wire::forward>(m);
+    return from == other && holds_alternative<wire::forward>(m);
   };
   REQUIRE(refusal(w.ask(other, entry)) == errc::indeterminate);
 }
@@ -324,7 +328,7 @@ TEST_CASE("only so many requests wait, and one that is withdrawn makes room") {
   REQUIRE(is<wire::appended>(w.answers(three).list.front()));
   REQUIRE(w.answers(one).list.empty());
   w.run(1s);
-  REQUIRE(w[0].look().machine->journals().at("orders").total == 2);
+  REQUIRE(journals_in(*w[0].look().machine).all().at("orders").total == 2);
 }
 
 TEST_CASE("one that was sent already is carried on although nobody waits for it") {
@@ -332,12 +336,12 @@ TEST_CASE("one that was sent already is carried on although nobody waits for it"
   REQUIRE(w.run_until_active());
   const auto other = (*w.leader() + 1) % 3;
   w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
-    return from == other && std::holds_alternative<wire::forward>(m);
+    return from == other && holds_alternative<wire::forward>(m);
   };
   const auto id = w.call(other, wire::append_journal{"orders", "", {{"t", "m"}}});
   w.cancel(other, id);
   w.lose = nullptr;
-  REQUIRE(w.run_until([&] { return w[other].look().machine->journals().contains("orders"); }));
+  REQUIRE(w.run_until([&] { return journals_in(*w[other].look().machine).all().contains("orders"); }));
   REQUIRE(w.answers(id).list.empty());
 }
 

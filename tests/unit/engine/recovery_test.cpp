@@ -3,8 +3,10 @@
 
 #include "base/big_endian.hpp"
 #include "catch.hpp"
-#include "engine/log/recovery.hpp"
+#include "kernel/log/recovery.hpp"
 #include "machine/types.hpp"
+#include "services/journals/journals.hpp"
+#include "services/journals/protocol.hpp"
 #include "unit/engine/nodes.hpp"
 #include "wire/codec.hpp"
 
@@ -21,9 +23,8 @@ disk::image used() {
   test::nodes w(1);
   REQUIRE(w.run_until_active());
   for (const auto* text : {"1", "2", "3"}) REQUIRE(w.ask(0, wire::append_journal{"orders", "", {{"t", text}}}));
-  const auto batch = std::get<wire::entries>(*w.ask(0, wire::begin_process{"orders", 10}));
-  REQUIRE(
-      std::holds_alternative<wire::done>(*w.ask(0, wire::end_process{"orders", batch.token, batch.list.front().id})));
+  const auto batch = get<wire::entries>(*w.ask(0, wire::begin_process{"orders", 10}));
+  REQUIRE(holds_alternative<wire::done>(*w.ask(0, wire::end_process{"orders", batch.token, batch.list.front().id})));
   return w.image(0);
 }
 
@@ -239,8 +240,9 @@ TEST_CASE("the applied index and what it did are one batch: no crash parts them 
     REQUIRE(found.digest() == replayed.digest());
     // Payloads lie on the disk alone.
     const auto in_memory = record_count(r->state);
-    const auto journal = found.journals().find("orders");
-    REQUIRE(d.size(disk::space::state) - in_memory == (journal == found.journals().end() ? 0 : journal->second.total));
+    const auto journal = journals_in(found).all().find("orders");
+    REQUIRE(d.size(disk::space::state) - in_memory ==
+            (journal == journals_in(found).all().end() ? 0 : journal->second.total));
   }
 }
 
@@ -256,7 +258,7 @@ TEST_CASE("what is known to be committed is applied again at a start, before any
   w.restart(some);
   CHECK(w[some].look().machine->digest() == digest);
   CHECK(w[some].look().machine->sessions().size() == 3);
-  CHECK(std::get<wire::entries>(*w.ask(some, wire::peek_journal{"orders"})).list.size() == 5);
+  CHECK(get<wire::entries>(*w.ask(some, wire::peek_journal{"orders"})).list.size() == 5);
 }
 
 TEST_CASE("a record or a cursor that does not decode is refused") {

@@ -5,6 +5,7 @@
 
 #include "catch.hpp"
 
+#include "services/journals/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -90,7 +91,7 @@ TEST_CASE("observers have the log, and the leader sends them nothing of it") {
   std::set<std::size_t> fed;
   const auto leader = *w.leader();
   w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     if (r && from == leader && std::holds_alternative<raft::append_request>(r->body)) fed.insert(to);
     return false;
   };
@@ -194,7 +195,7 @@ TEST_CASE("an idle tree has one pulse: the deeper, the slower, and no level hear
   w.run(15s);  // the tree takes its shape
   std::map<std::size_t, int> answers;
   w.lose = [&](std::size_t, std::size_t to, const wire::peer_message& m) {
-    const auto* answer = std::get_if<wire::fetched>(&m);
+    const auto* answer = get_if<wire::fetched>(&m);
     answers[to] += answer != nullptr && answer->verdict == wire::fetch_verdict::entries;
     return false;
   };
@@ -237,7 +238,7 @@ TEST_CASE("a session of an observer is renewed through its parents") {
   std::size_t direct = 0, at_leader = 0;
   std::set<std::size_t> senders;
   w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
-    const auto* k = std::get_if<wire::keepalives>(&m);
+    const auto* k = get_if<wire::keepalives>(&m);
     if (!k || to != leader) return false;
     at_leader += k->list.size();
     senders.insert(from);
@@ -253,7 +254,7 @@ TEST_CASE("a session of an observer is renewed through its parents") {
   CHECK(at_leader > 8);
   SECTION("and directly when that way is lost") {
     w.lose = [&](std::size_t, std::size_t, const wire::peer_message& m) {
-      const auto* k = std::get_if<wire::keepalives>(&m);
+      const auto* k = get_if<wire::keepalives>(&m);
       return k != nullptr && !k->for_leader;
     };
     w.run(20s);
@@ -268,9 +269,9 @@ struct asked {
   std::size_t reads = 0, forwards = 0;
   std::set<std::size_t> senders;
   bool spy(const relay_world& w, std::size_t leader, std::size_t from, std::size_t to, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     const bool read = r && std::holds_alternative<raft::read_request>(r->body);
-    if (to != leader || (!read && !std::holds_alternative<wire::forward>(m)) || w.end_of(from)) return false;
+    if (to != leader || (!read && !holds_alternative<wire::forward>(m)) || w.end_of(from)) return false;
     ++(read ? reads : forwards);
     senders.insert(from);
     return false;
@@ -332,9 +333,9 @@ TEST_CASE("an observer whose parent does not answer asks the leader itself") {
   asked seen;
   w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
     seen.spy(w, leader, from, to, m);
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     const bool read = r && std::holds_alternative<raft::read_request>(r->body);
-    return deaf && from == child && to == parent && (read || std::holds_alternative<wire::forward>(m));
+    return deaf && from == child && to == parent && (read || holds_alternative<wire::forward>(m));
   };
   const bool read = GENERATE(true, false);
   const auto goes = [&] {
@@ -361,7 +362,7 @@ TEST_CASE("a read is merged only into a question that starts after it (etcd#2041
   std::set<std::uint64_t> questions;
   bool lost = true;
   w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     if (r == nullptr) return false;
     if (const auto* q = std::get_if<raft::read_request>(&r->body); q && from == child && to == parent)
       REQUIRE(questions.insert(q->id).second);
@@ -404,7 +405,7 @@ TEST_CASE("a child whose parent is gone turns to another one, and misses nothing
   SECTION("its network") { w.cut(parent); }
   SECTION("its answers") {
     w.lose = [&](std::size_t from, std::size_t, const wire::peer_message& m) {
-      return from == parent && std::holds_alternative<wire::fetched>(m);
+      return from == parent && holds_alternative<wire::fetched>(m);
     };
   }
   SECTION("its disk") { w.hold_disk(parent); }
@@ -434,14 +435,14 @@ TEST_CASE("one that was away too long gets the state from its parent") {
   w.append(leader, 60);
   std::set<std::size_t> senders;
   w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
-    if (to == deep && std::holds_alternative<wire::snapshot_chunk>(m)) senders.insert(from);
+    if (to == deep && holds_alternative<wire::snapshot_chunk>(m)) senders.insert(from);
     return false;
   };
   SECTION("whoever that is") {}
   SECTION("also when the first one breaks off") {
     std::size_t chunks = 0;
     w.lose = [&, chunks](std::size_t from, std::size_t to, const wire::peer_message& m) mutable {
-      if (to != deep || !std::holds_alternative<wire::snapshot_chunk>(m)) return false;
+      if (to != deep || !holds_alternative<wire::snapshot_chunk>(m)) return false;
       senders.insert(from);
       return ++chunks == 2;
     };
@@ -449,7 +450,7 @@ TEST_CASE("one that was away too long gets the state from its parent") {
   SECTION("soon when the first one knows that it has broken off") {
     std::optional<wire::snapshot_ack> refusal;
     w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
-      const auto* chunk = std::get_if<wire::snapshot_chunk>(&m);
+      const auto* chunk = get_if<wire::snapshot_chunk>(&m);
       if (to != deep || chunk == nullptr || chunk->number != 1 || refusal) return false;
       senders.insert(from);
       refusal = wire::snapshot_ack{chunk->transfer, chunk->number, false, false};
@@ -479,8 +480,8 @@ TEST_CASE("what a parent answers") {
   std::size_t asker = observer;
   // Its own questions are lost, so that the leader hears only the forged ones.
   w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
-    if (from == asker && std::holds_alternative<wire::fetch>(m)) return lost;
-    if (const auto* f = std::get_if<wire::fetched>(&m); f && from == leader && to == asker) heard.push_back(*f);
+    if (from == asker && holds_alternative<wire::fetch>(m)) return lost;
+    if (const auto* f = get_if<wire::fetched>(&m); f && from == leader && to == asker) heard.push_back(*f);
     return false;
   };
   w.run(4s);  // its place is free again
@@ -557,7 +558,7 @@ TEST_CASE("a node whose log is not the cluster's stops, an accused one that is r
   std::vector<std::pair<std::size_t, wire::fetched>> lies;
   std::set<std::size_t> liars;
   w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
-    const auto* f = std::get_if<wire::fetched>(&m);
+    const auto* f = get_if<wire::fetched>(&m);
     if (!f || to != observer || !liars.contains(from) || f->verdict == wire::fetch_verdict::fork) return false;
     auto lie = *f;
     lie.verdict = wire::fetch_verdict::fork;

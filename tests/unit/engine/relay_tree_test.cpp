@@ -5,7 +5,7 @@
 
 #include "catch.hpp"
 
-#include "engine/tree/relay_tree.hpp"
+#include "kernel/tree/relay_tree.hpp"
 
 using namespace coterie;
 using namespace coterie::engine;

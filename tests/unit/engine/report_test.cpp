@@ -3,6 +3,10 @@
 #include <set>
 
 #include "catch.hpp"
+#include "services/jobs/protocol.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/messages/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -27,7 +31,7 @@ struct report_world : nodes {
   std::vector<wire::event_out> events(engine::call_id id, std::string_view kind) {
     std::vector<wire::event_out> r;
     for (const auto& a : answers(id).list)
-      if (const auto* e = std::get_if<wire::event_out>(&a); e && e->kind == kind) r.push_back(*e);
+      if (const auto* e = get_if<wire::event_out>(&a); e && e->kind == kind) r.push_back(*e);
     return r;
   }
   wire::event_out last(engine::call_id id, std::string_view kind) {
@@ -84,7 +88,7 @@ TEST_CASE("a node that no leader lets in is joining") {
   report_world w(3);
   REQUIRE(w.run_until_active());
   w.lose = [](std::size_t from, std::size_t, const wire::peer_message& m) {
-    return from == 3 && std::holds_alternative<wire::join_request>(m);
+    return from == 3 && holds_alternative<wire::join_request>(m);
   };
   const auto d = w.add("d");
   REQUIRE(w.run_until([&] { return w[d].look().raft != nullptr; }));
@@ -271,7 +275,7 @@ TEST_CASE("a member that is gone for good is removed by whoever is asked, one th
   CHECK(e.transitions.back().what == "removed");
   // It comes back, and while nobody can tell it yet, it is alive and no member.
   w.lose = [&](std::size_t, std::size_t to, const wire::peer_message& m) {
-    return to == gone && !std::holds_alternative<swim::hello>(m);
+    return to == gone && !holds_alternative<swim::hello>(m);
   };
   w.restart(gone);
   REQUIRE(w.run_until([&] { return w[other].look().members->alive_count() == 4; }));
@@ -364,7 +368,7 @@ TEST_CASE("what happens to jobs is told to who follows") {
   REQUIRE(w.run_until([&] { return !w.events(news, "job.started").empty(); }));
   REQUIRE(w.last(news, "job.started").fields.at("node") == "a");
   REQUIRE(w.last(news, "job.started").fields.at("attempt") == "1");
-  const auto begun = [&] { return std::holds_alternative<wire::run_job>(w.answers(runner).list.back()); };
+  const auto begun = [&] { return holds_alternative<wire::run_job>(w.answers(runner).list.back()); };
   REQUIRE(w.run_until(begun, 1s));  // its claim is told ahead
   const auto run = expect<wire::run_job>(w.answers(runner).list.back()).run;
   machine::finish_run f;
@@ -403,7 +407,7 @@ TEST_CASE("a watcher of one lock gets no past events and no events of other lock
   acquire("indexer");
   std::vector<std::string> seen;
   for (const auto& answer : w.answers(watch).list) {
-    const auto& event = std::get<wire::event_out>(answer);
+    const auto& event = get<wire::event_out>(answer);
     seen.push_back(event.kind + " " + event.fields.at("lock"));
   }
   CHECK(seen == std::vector<std::string>{"lock.watched indexer", "lock.granted indexer"});
@@ -418,7 +422,7 @@ TEST_CASE("events are kept up to their number, told from where one asks, and no 
   const auto all = w.call(0, wire::follow_events{0, false});
   REQUIRE(w.answers(all).over);
   REQUIRE(w.answers(all).list.size() == 4);  // three, and the end
-  const auto last = std::get<wire::event_out>(w.answers(all).list[2]).index;
+  const auto last = get<wire::event_out>(w.answers(all).list[2]).index;
   const auto some = w.call(0, wire::follow_events{last - 1, false});
   REQUIRE(w.answers(some).list.size() == 2);
   const auto later = w.call(0, wire::follow_events{last + 1, true});
@@ -439,7 +443,7 @@ TEST_CASE("events with large keys are kept up to 4 MiB, and the newest always") 
   REQUIRE(w.answers(all).over);
   std::size_t bytes = 0;
   for (const auto& a : w.answers(all).list)
-    if (const auto* e = std::get_if<wire::event_out>(&a)) bytes += e->fields.at("key").size();
+    if (const auto* e = get_if<wire::event_out>(&a)) bytes += e->fields.at("key").size();
   CHECK(bytes > 3u << 20);
   CHECK(bytes <= 4u << 20);
 }

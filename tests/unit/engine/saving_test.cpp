@@ -3,6 +3,9 @@
 #include <vector>
 
 #include "catch.hpp"
+#include "services/jobs/protocol.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/kv/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 

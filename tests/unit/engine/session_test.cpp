@@ -3,7 +3,10 @@
 #include <algorithm>
 
 #include "catch.hpp"
-#include "engine/members/session.hpp"
+#include "kernel/members/session.hpp"
+#include "services/journals/journals.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -22,8 +25,8 @@ struct session_world : active_nodes {
     leader = *nodes::leader();
     other = (leader + 1) % 3;
     lose = [this](std::size_t from, std::size_t to, const wire::peer_message& m) {
-      if (const auto* f = std::get_if<wire::forward>(&m); f && from == other) forwards.push_back(*f);
-      const auto* a = std::get_if<wire::keepalive_acks>(&m);
+      if (const auto* f = get_if<wire::forward>(&m); f && from == other) forwards.push_back(*f);
+      const auto* a = get_if<wire::keepalive_acks>(&m);
       if (!a || to != other) return false;
       acks.insert(acks.end(), a->list.begin(), a->list.end());
       return acks_lost;
@@ -151,7 +154,7 @@ TEST_CASE("what waited for a majority goes out in messages of bounded size, and 
   w.cut(w.other, false);
   REQUIRE(w.run_until([&] { return std::ranges::all_of(all, [&](auto id) { return w.answers(id).over; }); }));
   for (const auto id : all) REQUIRE(is<wire::appended>(w.answers(id).list.front()));
-  REQUIRE(w[w.leader].look().machine->journals().at("orders").total == total * items.size());
+  REQUIRE(journals_in(*w[w.leader].look().machine).all().at("orders").total == total * items.size());
   std::size_t largest = 0;
   for (const auto& f : w.forwards) largest = std::max(largest, f.commands.size());
   REQUIRE(largest <= most);

@@ -1,6 +1,12 @@
 // The state read page by page, the first home of a new cluster made of it, and one that finds no room on a disk.
 #include "catch.hpp"
-#include "engine/log/new_cluster.hpp"
+#include "node/new_cluster.hpp"
+#include "services/journals/journals.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/locks/locks.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/snapshots/protocol.hpp"
 #include "unit/engine/client_session.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
@@ -21,7 +27,7 @@ struct snapshot_world : active_nodes {
     for (;;) {
       const auto r = ask(i, next);
       REQUIRE(r);
-      const auto* page = std::get_if<wire::snapshot_page>(&*r);
+      const auto* page = get_if<wire::snapshot_page>(&*r);
       REQUIRE(page);
       if (next.view == 0) head = *page;
       REQUIRE(page->index == head.index);
@@ -88,7 +94,7 @@ TEST_CASE("a snapshot is one state, whatever is written while it is read") {
   const auto at = (*w.leader() + 1) % 3;
   w.append(at, 20);
   auto r = w.ask(at, wire::read_snapshot{});
-  const auto first = std::get<wire::snapshot_page>(*r);
+  const auto first = get<wire::snapshot_page>(*r);
   REQUIRE(first.more);
   w.append(at, 5);
   std::size_t entries = 0;
@@ -96,20 +102,20 @@ TEST_CASE("a snapshot is one state, whatever is written while it is read") {
   const auto count = [&] {
     for (const auto& [key, value] : page.items)
       if (const auto record = wire::decode_record(key, value))
-        if (const auto* b = std::get_if<machine::journal_block>(&*record)) entries += b->entries.size();
+        if (const auto* b = get_if<machine::journal_block>(&*record)) entries += b->entries.size();
   };
   count();
   while (page.more) {
     auto from = page.items.back().first;
     from.push_back(std::byte{0});
-    page = std::get<wire::snapshot_page>(*w.ask(at, wire::read_snapshot{first.view, from}));
+    page = get<wire::snapshot_page>(*w.ask(at, wire::read_snapshot{first.view, from}));
     REQUIRE(page.index == first.index);
     count();
   }
   REQUIRE(entries == 20);
   // It is closed now, and one that nobody reads on is closed after a while.
   REQUIRE(refusal(w.ask(at, wire::read_snapshot{first.view, {}})) == errc::not_found);
-  const auto left = std::get<wire::snapshot_page>(*w.ask(at, wire::read_snapshot{}));
+  const auto left = get<wire::snapshot_page>(*w.ask(at, wire::read_snapshot{}));
   w.run(31s);
   REQUIRE(refusal(w.ask(at, wire::read_snapshot{left.view, {}})) == errc::not_found);
 }
@@ -117,7 +123,7 @@ TEST_CASE("a snapshot is one state, whatever is written while it is read") {
 TEST_CASE("only a few snapshots are read at a time") {
   snapshot_world w(1, small_pages());
   w.append(0, 20);
-  for (int i = 0; i < 4; ++i) REQUIRE(std::get<wire::snapshot_page>(*w.ask(0, wire::read_snapshot{})).more);
+  for (int i = 0; i < 4; ++i) REQUIRE(get<wire::snapshot_page>(*w.ask(0, wire::read_snapshot{})).more);
   REQUIRE(refusal(w.ask(0, wire::read_snapshot{})) == errc::limit);
 }
 
@@ -175,9 +181,9 @@ TEST_CASE("a new cluster begins with the state of the old one, and nobody of it"
   }
   const auto v = e.look();
   REQUIRE(v.raft->leader_ready());
-  REQUIRE(v.machine->journals().at("orders").count == 3);
+  REQUIRE(journals_in(*v.machine).all().at("orders").count == 3);
   // The holder of the old cluster expired, and a new fence will be larger.
-  REQUIRE(!v.machine->locks().contains("index"));
+  REQUIRE(!locks_in(*v.machine).all().contains("index"));
   REQUIRE(v.raft->commit() > head.index);
   std::size_t living = 0;
   for (const auto& [id, member] : v.machine->members()) living += !member.removed;
@@ -235,7 +241,7 @@ TEST_CASE("a node whose disk is nearly full takes no other state, and gets it on
   SECTION("from the first chunk on") { w.tell(i, engine::disk_space{true}); }
   SECTION("in the middle") {
     w.lose = [&](std::size_t, std::size_t to, const wire::peer_message& m) {
-      const auto* c = std::get_if<wire::snapshot_chunk>(&m);
+      const auto* c = get_if<wire::snapshot_chunk>(&m);
       if (to == i && c != nullptr && c->number == 2) w.tell(i, engine::disk_space{true});
       return false;
     };

@@ -5,6 +5,10 @@
 
 #include "catch.hpp"
 #include "machine/types.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/snapshots/protocol.hpp"
+#include "services/tokens/protocol.hpp"
 #include "unit/engine/expect.hpp"
 #include "unit/engine/nodes.hpp"
 
@@ -35,11 +39,11 @@ struct transfer_world : active_nodes {
     cut(behind);
     append(60);
     lose = [this](std::size_t, std::size_t to, const wire::peer_message& m) {
-      if (const auto* c = std::get_if<wire::snapshot_chunk>(&m); c && to == behind) {
+      if (const auto* c = get_if<wire::snapshot_chunk>(&m); c && to == behind) {
         chunks.push_back(*c);
         return lose_chunk && lose_chunk(*c);
       }
-      if (const auto* a = std::get_if<wire::snapshot_ack>(&m)) {
+      if (const auto* a = get_if<wire::snapshot_ack>(&m)) {
         acks.push_back(*a);
         return lose_ack && lose_ack(*a);
       }
@@ -362,7 +366,7 @@ TEST_CASE("entries that become durable while a state is installed write nothing 
   REQUIRE(raft.applied() < heard);
   const auto chunks = w.lose;
   w.lose = [&](std::size_t from, std::size_t to, const wire::peer_message& m) {
-    const auto* r = std::get_if<raft::message>(&m);
+    const auto* r = get_if<raft::message>(&m);
     const auto* a = r ? std::get_if<raft::append_request>(&r->body) : nullptr;
     return chunks(from, to, m) || (to == w.behind && a && !a->entries.empty());
   };
@@ -412,7 +416,7 @@ TEST_CASE("a log that the received state continues is kept behind it") {
   // Entries come, and the word that they are committed does not.
   const auto& raft = *w[w.behind].look().raft;
   w.lose = [&](std::size_t, std::size_t to, const wire::peer_message& m) {
-    return to == w.behind && std::holds_alternative<raft::message>(m) && raft.last_index() > raft.commit();
+    return to == w.behind && holds_alternative<raft::message>(m) && raft.last_index() > raft.commit();
   };
   w.append(1);
   REQUIRE(raft.last_index() > raft.commit());
@@ -480,7 +484,7 @@ TEST_CASE("tokens come with a state, outlast a restart, and who follows them is 
   transfer_world w;
   const auto ids = [](const wire::response& r) {
     std::string all;
-    for (const auto& t : std::get<wire::token_list>(r).tokens) all += t.id;
+    for (const auto& t : get<wire::token_list>(r).tokens) all += t.id;
     return all;
   };
   const auto add = [&](const char* id, char digit) {

@@ -1,7 +1,7 @@
 // Which members a view calls failed or back, and when it is proposed.
 #include "catch.hpp"
 
-#include "engine/leader/views.hpp"
+#include "kernel/leader/views.hpp"
 
 using namespace coterie;
 using namespace coterie::engine;

@@ -1,7 +1,8 @@
 // Whole nodes hand their votes on when they stop together, or when they are non-voters
 // (docs/internals/consensus.md 1.4).
 #include "catch.hpp"
-#include "engine/members/non_voters.hpp"
+#include "kernel/members/non_voters.hpp"
+#include "services/journals/protocol.hpp"
 #include "unit/engine/expect.hpp"
 
 namespace {

@@ -6,7 +6,7 @@
 #include "catch.hpp"
 
 #include "base/random.hpp"
-#include "engine/leader/voters.hpp"
+#include "kernel/leader/voters.hpp"
 
 using namespace coterie;
 using namespace coterie::engine;

@@ -3,6 +3,10 @@
 
 #include "catch.hpp"
 #include "secure/tokens.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/messages/protocol.hpp"
+#include "services/queues/protocol.hpp"
+#include "services/tokens/protocol.hpp"
 #include "unit/gateway/stage.hpp"
 
 using namespace coterie;

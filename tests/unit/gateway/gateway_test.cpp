@@ -5,6 +5,12 @@
 #include "catch.hpp"
 #include "gateway/routes.hpp"
 #include "secure/tokens.hpp"
+#include "services/jobs/protocol.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/messages/protocol.hpp"
+#include "services/queues/protocol.hpp"
+#include "services/tokens/protocol.hpp"
 #include "unit/gateway/stage.hpp"
 
 using namespace coterie;

@@ -6,6 +6,10 @@
 #include "base/limit_kind.hpp"
 #include "catch.hpp"
 #include "secure/tokens.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/tokens/protocol.hpp"
 #include "unit/gateway/stage.hpp"
 
 using namespace coterie;

@@ -2,6 +2,8 @@
 #include <fmt/format.h>
 
 #include "catch.hpp"
+#include "services/clients/protocol.hpp"
+#include "services/kv/protocol.hpp"
 #include "unit/gateway/stage.hpp"
 
 using namespace coterie;

@@ -56,12 +56,12 @@ struct stage final : gateway::surroundings {
   template <class Request>
   std::uint64_t last() const {
     for (auto it = calls.rbegin(); it != calls.rend(); ++it)
-      if (std::holds_alternative<Request>(it->second)) return it->first;
+      if (holds_alternative<Request>(it->second)) return it->first;
     return 0;
   }
   template <class Request>
   const Request& asked() const {
-    return std::get<Request>(calls.at(last<Request>()));
+    return get<Request>(calls.at(last<Request>()));
   }
   template <class Request>
   void answer(const wire::response& r, bool is_last = false) {

@@ -1,5 +1,10 @@
 // Client sessions in the state machine: exactly-once writes, the end of a session, instances and limits.
+#include "services/clients/clients.hpp"
 #include "catch.hpp"
+#include "services/kv/kv.hpp"
+#include "services/queues/queues.hpp"
+#include "services/tokens/types.hpp"
+#include "services/transactions/types.hpp"
 #include "unit/machine/world.hpp"
 
 using namespace coterie;
@@ -41,7 +46,7 @@ struct client_world : world {
   }
   void close(const client_header& header, const close_client& c = {}) { REQUIRE(send(header, 0, 0, c).ok()); }
   bool is_active(const client_header& header) const { return m.client_sessions().at(header.session).active; }
-  std::string counter() const { return m.kv().all().at("n").value; }
+  std::string counter() const { return kv_in(m).all().at("n").value; }
   void restart() {
     const auto before = m.digest();
     m.restore(disk.in_memory_part());
@@ -64,7 +69,7 @@ TEST_CASE("clients: a retried open returns the same session, which only its cred
   w.close(c);
   CHECK(w.connect(request).session != c.session);
   CHECK(w.send(c, 1, 0, increment()).code == errc::closed);
-  CHECK(w.m.kv().all().empty());
+  CHECK(kv_in(w.m).all().empty());
 }
 
 TEST_CASE("clients: a write takes effect once, through any node and after a restart") {
@@ -126,7 +131,7 @@ TEST_CASE("clients: only the automatic keys of confirmed adds are forgotten earl
   SECTION("the session expires") { w.duty(expire_session{c.session, w.term}); }
   w.restart();
   REQUIRE(w.ask(w.proxy, add).ok());
-  CHECK(w.m.queues().all().at("q").record().entries == add.items.size() * (is_confirmed && c.automatic_key ? 2 : 1));
+  CHECK(queues_in(w.m).all().at("q").record().entries == add.items.size() * (is_confirmed && c.automatic_key ? 2 : 1));
 }
 
 TEST_CASE("clients: a close frees everything, and only started deliveries count as lost") {
@@ -141,7 +146,7 @@ TEST_CASE("clients: a close frees everything, and only started deliveries count 
   REQUIRE(taken.size() == 2);
   w.close(c, {{taken[0].card.fence}, exited});
   CHECK(w.lock("l") == nullptr);
-  CHECK(w.m.kv().all().empty());
+  CHECK(kv_in(w.m).all().empty());
   CHECK(w.disk.all<client_record>().empty());
   w.ask(w.proxy, queue_work{"q", 2});
   std::map<std::uint64_t, std::uint32_t> losses;
@@ -158,7 +163,7 @@ TEST_CASE("clients: a revoked session stops waiting and writing, and holds its l
   w.next(c, acquire("held"));
   w.next(other, acquire("wanted"));
   w.next(c, acquire("wanted"));
-  REQUIRE(w.m.lock_requests_of(c.session).size() == 2);
+  REQUIRE(locks_in(w.m).requests_of(c.session).size() == 2);
   SECTION("by an operator") { REQUIRE(w.ask(w.proxy, revoke_client{c.session}).ok()); }
   SECTION("by the removal of its token") { REQUIRE(w.ask(w.proxy, token_remove{token.id}).ok()); }
   w.restart();
@@ -221,7 +226,7 @@ TEST_CASE("clients: a cursor has one holder, outlives it, and expires only while
   w.pass(max.cursor_keep + 1s);
   CHECK(w.next(other, take).ok());
   w.restart();
-  CHECK(!w.m.clients().position({"shop", "web"}, "j", ""));
+  CHECK(!clients_in(w.m).position({"shop", "web"}, "j", ""));
 }
 
 TEST_CASE("clients: a new cursor starts at the oldest retained entry") {

@@ -33,7 +33,7 @@ TEST_CASE("schedule: identical config is a no-op, from several nodes at once, an
   CHECK(w.happened.empty());
   CHECK(w.job("j").version == 1);
   CHECK(w.job("j").next == next);
-  CHECK(w.m.jobs().size() == 1);
+  CHECK(jobs_in(w.m).all().size() == 1);
 }
 
 TEST_CASE("schedule: replace raises the version and computes the next time anew") {
@@ -70,7 +70,7 @@ TEST_CASE("schedule: bad arguments are refused before anything changes") {
   auto big = every(1s);
   big.params["p"] = job_param(std::string(65'536, 'x'));
   CHECK(w.duty(add("j", big)).code == errc::limit);
-  CHECK(w.m.jobs().empty());
+  CHECK(jobs_in(w.m).all().empty());
 }
 
 TEST_CASE("schedule: jobs are limited") {
@@ -125,7 +125,7 @@ TEST_CASE("owner: the rendezvous-first active session that has the runner") {
   for (int i = 0; i < 50; ++i) w.duty(add(fmt::format("j{}", i), every(1h)));
   w.do_duties(7);
   int on_a = 0;
-  for (const auto& [id, job] : w.m.jobs()) {
+  for (const auto& [id, job] : jobs_in(w.m).all()) {
     const bool a_first = rendezvous_weight(id, node(1)) > rendezvous_weight(id, node(2));
     CHECK(job.owner == (a_first ? a.epoch : b.epoch));
     on_a += job.owner == a.epoch;
@@ -182,7 +182,7 @@ TEST_CASE("claim: each tuple is claimed at most once, whatever is proposed twice
   CHECK(w.job("j").running.size() == 1);
   CHECK(w.history().size() == 1);
   CHECK(w.job("j").next == w.now + 10s);
-  auto fire = std::get<fire_job>(due[1]);
+  auto fire = get<fire_job>(due[1]);
   fire.scheduled += 5s;  // in the future
   CHECK_FALSE(w.duty(fire).ok());
   w.pass(20s);
@@ -285,7 +285,7 @@ TEST_CASE("an outage: nothing is claimed for a session before it renews") {
   CHECK(w.duties(o, 10).empty());
   heard[a.epoch] = o.steady + 1s;
   REQUIRE(w.duties(o, 10).size() == 1);
-  CHECK(std::get<fire_job>(w.duties(o, 10)[0]).owner == a.epoch);
+  CHECK(get<fire_job>(w.duties(o, 10)[0]).owner == a.epoch);
 
   // Another node gets the job when the silent one is over.
   heard.clear();
@@ -295,8 +295,8 @@ TEST_CASE("an outage: nothing is claimed for a session before it renews") {
   w.expire(a);
   const auto due = w.duties(o, 10);
   REQUIRE(due.size() == 2);
-  CHECK(std::get<assign_job>(due[0]).owner == b.epoch);
-  CHECK(std::get<fire_job>(due[1]).owner == b.epoch);
+  CHECK(get<assign_job>(due[0]).owner == b.epoch);
+  CHECK(get<fire_job>(due[1]).owner == b.epoch);
 }
 
 TEST_CASE("an outage: a due time waits for a host that is about to register its runners") {
@@ -308,11 +308,11 @@ TEST_CASE("an outage: a due time waits for a host that is about to register its 
   CHECK(w.duties(o, 10).empty());
   o.given_up = w.now - 5s;
   REQUIRE(w.duties(o, 10).size() == 1);
-  CHECK(std::get<fire_job>(w.duties(o, 10)[0]).what == outcome::unavailable);
+  CHECK(get<fire_job>(w.duties(o, 10)[0]).what == outcome::unavailable);
   const auto a = w.open_with_runner(1);
   const auto due = w.duties(o, 10);
   REQUIRE(due.size() == 2);
-  CHECK(std::get<fire_job>(due[1]).owner == a.epoch);
+  CHECK(get<fire_job>(due[1]).owner == a.epoch);
   // Who has it is silent: that may be over, or run it.
   const std::map<session_epoch, instant> nobody;
   o.heard = &nobody;
@@ -404,7 +404,7 @@ TEST_CASE("duties of many owners come oldest first, and in parts") {
   for (;;) {
     const auto part = w.duties(w.now, 4);
     for (const auto& d : part) {
-      const auto& f = std::get<fire_job>(d);
+      const auto& f = get<fire_job>(d);
       CHECK(f.scheduled >= last);
       last = f.scheduled;
       w.duty(d);
@@ -556,7 +556,8 @@ TEST_CASE("the jobs of a node that is gone move in parts") {
   w.do_duties();
   auto b = w.open_with_runner(2);
   const auto of = [&](session_epoch e) {
-    return std::count_if(w.m.jobs().begin(), w.m.jobs().end(), [&](const auto& j) { return j.second.owner == e; });
+    return std::count_if(jobs_in(w.m).all().begin(), jobs_in(w.m).all().end(),
+                         [&](const auto& j) { return j.second.owner == e; });
   };
   w.expire(a);
   CHECK(w.seen<job_assigned>().empty());
@@ -574,7 +575,7 @@ TEST_CASE("the jobs of a node that is gone move in parts") {
   CHECK(of(b.epoch) == 50);
   w.ask(b, unregister_runner{"r"});
   CHECK(of(b.epoch) == 50);
-  CHECK(std::get<assign_job>(w.duties(w.now, 1).at(0)).owner == session_epoch{});
+  CHECK(get<assign_job>(w.duties(w.now, 1).at(0)).owner == session_epoch{});
   w.ask(b, register_runner{"r"});
   CHECK(w.duties(w.now, 1).empty());
   w.ask(b, unregister_runner{"r"});
@@ -596,12 +597,12 @@ TEST_CASE("a node gets as many runs as it can have, the others wait for it") {
   o.settled = w.now - 1ms;
   CHECK(w.m.duties(o, 100).commands.empty());
   CHECK_FALSE(w.m.duties(o, 100).all);
-  const auto run =
-      std::find_if(w.m.jobs().begin(), w.m.jobs().end(), [](const auto& j) { return !j.second.running.empty(); });
+  const auto run = std::find_if(jobs_in(w.m).all().begin(), jobs_in(w.m).all().end(),
+                                [](const auto& j) { return !j.second.running.empty(); });
   w.ask(a, success(run->second.running[0]));
   const auto next = w.m.duties(o, 100).commands;
   REQUIRE(next.size() == 1);
-  CHECK_FALSE(std::get<fire_job>(next[0]).what);  // late, not missed
+  CHECK_FALSE(get<fire_job>(next[0]).what);  // late, not missed
 }
 
 TEST_CASE("a list that is full says that more is due") {
@@ -850,7 +851,7 @@ TEST_CASE("the soonest jobs of all owners come first, in one order") {
   world w;
   const auto ids = [&](std::size_t max) {
     std::string r;
-    for (const auto* j : w.m.soonest_jobs(max)) r += j->id;
+    for (const auto* j : jobs_in(w.m).soonest(max)) r += j->id;
     return r;
   };
   CHECK(ids(5).empty());

@@ -61,7 +61,7 @@ TEST_CASE("journal: an empty journal costs nothing") {
   world w;
   CHECK(w.duty(journal_append{"j", "", {}}).code == errc::bad_argument);
   CHECK(w.duty(journal_append{"J", "", {{"t", "m"}}}).code == errc::bad_name);
-  CHECK(w.m.journals().empty());
+  CHECK(journals_in(w.m).all().empty());
 }
 
 TEST_CASE("journal: names are 1 to 255 of [a-z0-9_.]") {

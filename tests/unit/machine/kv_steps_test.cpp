@@ -3,6 +3,8 @@
 
 #include "base/random.hpp"
 #include "catch.hpp"
+#include "services/kv/kv.hpp"
+#include "services/transactions/types.hpp"
 #include "unit/machine/world.hpp"
 
 using namespace coterie;
@@ -36,9 +38,9 @@ struct step_world : world {
   }
   /// As a reader finds it now.
   std::string value(const std::string& key) const {
-    const auto* v = m.kv().find(key, now - m.globals().leapt);
+    const auto* v = kv_in(m).find(key, now - m.globals().leapt);
     if (v == nullptr) return "nothing";
-    return v->apart == 0 ? v->value : std::get<kv_text>(disk.records.at(to_text(kv_text_key(key)))).value;
+    return v->apart == 0 ? v->value : get<kv_text>(disk.records.at(to_text(kv_text_key(key)))).value;
   }
   texts told() const {
     texts all;
@@ -76,7 +78,7 @@ TEST_CASE("steps: one that fails changes nothing, and says why") {
   l.kv_keys_by_prefix = 2;
   step_world w(l);
   w.step({putting("a1", "1"), putting("a2", "text"), putting("a3", "1")});
-  const auto before = w.m.kv().bytes();
+  const auto before = kv_in(w.m).bytes();
   const auto failed = w.step({putting("b", "x")}, {{"a1", 1}, {"a2", 7}});
   CHECK(failed == answer{errc{}, 1, 0, {}, {1}});
   CHECK(w.step({putting("b", "x"), adding("a2", 1)}).code == errc::bad_argument);
@@ -90,7 +92,7 @@ TEST_CASE("steps: one that fails changes nothing, and says why") {
   CHECK(w.step(std::vector(1'001, putting("b", "x"))).code == errc::limit);
   CHECK(w.step(std::vector(9, putting("b", std::string(1u << 20, 'x')))).code == errc::limit);
   CHECK(w.m.globals().revision == 1);
-  CHECK(w.m.kv().bytes() == before);
+  CHECK(kv_in(w.m).bytes() == before);
   CHECK(w.step({{kv_action::remove, "a2"}, putting("b", std::string(97, 'x')), putting("c", "x")}).ok());
   w.step({{kv_action::remove, "b"}, putting("a2", "x", 1ms)});
   w.pass(2ms);
@@ -131,7 +133,7 @@ TEST_CASE("ends: a value is there until its time, and gone for all from then on"
   CHECK(w.told() == texts{"3 d ended", "4 d=again"});
   w.do_duties();
   CHECK(w.told() == texts{"5 a ended"});
-  CHECK(w.m.kv().all().at("b").revision == 1);
+  CHECK(kv_in(w.m).all().at("b").revision == 1);
   w.pass(5s);
   w.do_duties();
   CHECK(w.told() == texts{"6 b ended"});
@@ -149,7 +151,7 @@ TEST_CASE("ends: a clock that leaps by a year ends nothing") {
   CHECK(w.value("a") == "1");
   w.pass(1ms);
   w.do_duties();
-  CHECK(w.m.kv().all().empty());
+  CHECK(kv_in(w.m).all().empty());
 }
 
 TEST_CASE("ends: thousands at once go in parts") {
@@ -164,7 +166,7 @@ TEST_CASE("ends: thousands at once go in parts") {
   w.duty(end_kv{});
   CHECK(w.told().size() == 500);
   w.do_duties();
-  CHECK(w.m.kv().all().empty());
+  CHECK(kv_in(w.m).all().empty());
   CHECK(w.m.globals().revision == 5'005);
 }
 
@@ -173,7 +175,7 @@ TEST_CASE("long values are on the disk alone, and leave nothing there") {
   const std::string large(1u << 20, 'x');
   w.ask(w.c, change_kv{"a", large});
   w.step({putting("b", std::string(33, 'b'), 1s), putting("c", std::string(32, 'c'))});
-  CHECK(w.m.kv().all().at("a").value.capacity() < 100);
+  CHECK(kv_in(w.m).all().at("a").value.capacity() < 100);
   CHECK(w.value("a") == large);
   CHECK(w.disk.all<kv_text>().size() == 2);
   w.gives(touching("b", 5s));
@@ -181,8 +183,8 @@ TEST_CASE("long values are on the disk alone, and leave nothing there") {
   decltype(w.m) again;
   again.restore(w.disk.in_memory_part());
   CHECK(again.digest() == w.m.digest());
-  CHECK(again.kv().bytes() == large.size() + 65);
-  CHECK(again.kv().end_after(wall_time()) == w.now + 5'001ms);
+  CHECK(kv_in(again).bytes() == large.size() + 65);
+  CHECK(kv_in(again).expiry_after(wall_time()) == w.now + 5'001ms);
   w.ask(w.c, change_kv{"a", "short"});
   w.pass(6s);
   w.do_duties();
@@ -209,11 +211,11 @@ TEST_CASE("whatever became of keys between two saves, the disk gets the last of 
     }
     w.disk.carry_out(w.m.take_writes());
     REQUIRE(w.m.unsaved() == 0);
-    REQUIRE(w.m.kv().all().size() == wanted.size());
+    REQUIRE(kv_in(w.m).all().size() == wanted.size());
     for (const auto& [key, value] : wanted) REQUIRE(w.value(key) == value);
     for (const auto& text : w.disk.all<kv_text>()) {
       REQUIRE(text.value == wanted.at(text.key));
-      REQUIRE(text.revision == w.m.kv().all().at(text.key).revision);
+      REQUIRE(text.revision == kv_in(w.m).all().at(text.key).revision);
     }
     decltype(w.m) again;
     again.restore(w.disk.in_memory_part());
@@ -250,5 +252,5 @@ TEST_CASE("values of level 3 stay as they were stored, until they are written") 
   CHECK(w.value("a") == text);
   w.ask(w.c, change_kv{"a", text});
   CHECK(w.disk.all<kv_text>().size() == 1);
-  CHECK(w.m.kv().bytes() == text.size());
+  CHECK(kv_in(w.m).bytes() == text.size());
 }

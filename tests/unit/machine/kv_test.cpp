@@ -1,4 +1,5 @@
 // The register: revisions, conditions, what ends with a session, bounds, and what is left after a restart.
+#include "services/kv/kv.hpp"
 #include "catch.hpp"
 #include "unit/machine/world.hpp"
 
@@ -17,8 +18,8 @@ struct register_world : world {
     c = open(1);
   }
   std::string at(const std::string& key) const {
-    const auto it = m.kv().all().find(key);
-    return it == m.kv().all().end() ? "nothing" : it->second.value;
+    const auto it = kv_in(m).all().find(key);
+    return it == kv_in(m).all().end() ? "nothing" : it->second.value;
   }
   std::uint64_t revision() const { return m.globals().revision; }
 };
@@ -78,13 +79,13 @@ TEST_CASE("values: what ends with a session goes with it, in parts", "[values]")
     w.expire(w.c);
   else
     w.duty(close_session{w.c.epoch});
-  CHECK(w.m.kv().all().size() == 1'202 - 500 - 1);
+  CHECK(kv_in(w.m).all().size() == 1'202 - 500 - 1);
   for (const auto& x : w.seen<kv_changed>()) CHECK(x.ended);
   decltype(w.m) again;  // what is left to do is known after a restart, too
   again.restore(w.disk.in_memory_part());
   CHECK(again.duties(w.look(w.now), 9).commands.size() == w.m.duties(w.look(w.now), 9).commands.size());
   w.do_duties();
-  CHECK(w.m.kv().all().size() == 2);
+  CHECK(kv_in(w.m).all().size() == 2);
   CHECK(w.at("mine 7") == "somebody else's now");
   CHECK(w.revision() == before + 1'199);
   CHECK(w.m.duties(w.look(w.now), 9).commands.empty());
@@ -109,7 +110,7 @@ TEST_CASE("values: together they are bounded", "[values]") {
   CHECK(w.ask(w.c, set_to("a", std::string(800, 'x'))).ok());  // in the place of the old one
   CHECK(w.ask(w.c, set_to("b", "")).code == errc::limit);
   CHECK(w.ask(w.c, removal("a")).ok());
-  CHECK(w.m.kv().bytes() == 0);
+  CHECK(kv_in(w.m).bytes() == 0);
   CHECK(w.ask(w.c, set_to("b", "")).ok());
   CHECK(w.revision() == 4);
 }
@@ -129,7 +130,7 @@ TEST_CASE("values: below level 3 there is no register", "[values]") {
   w.duty(raise_level{2});
   auto c = w.open(1);
   CHECK(w.ask(c, set_to("a", "1")).code == errc::unavailable);
-  CHECK(w.m.kv().all().empty());
+  CHECK(kv_in(w.m).all().empty());
 }
 
 TEST_CASE("values: a lock guards them", "[values]") {
@@ -159,6 +160,6 @@ TEST_CASE("values: a restart finds them as they were", "[values]") {
   decltype(w.m) again;
   again.restore(w.disk.in_memory_part());
   CHECK(again.digest() == w.m.digest());
-  CHECK(again.kv().bytes() == w.m.kv().bytes());
-  CHECK(again.kv().all().size() == w.m.kv().all().size());
+  CHECK(kv_in(again).bytes() == kv_in(w.m).bytes());
+  CHECK(kv_in(again).all().size() == kv_in(w.m).all().size());
 }

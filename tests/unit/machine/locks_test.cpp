@@ -89,7 +89,7 @@ TEST_CASE("lock: names vanish when free and without waiters") {
     w.ask(a, acquire(name));
     w.ask(a, lock_release{name, grant_id(w.index.value)});
   }
-  CHECK(w.m.locks().empty());
+  CHECK(locks_in(w.m).all().empty());
   CHECK(w.disk.all<lock_record>().empty());
 }
 
@@ -166,7 +166,7 @@ TEST_CASE("lock: waiters of several ended sessions are all skipped (etcd#11457)"
   w.expire(a);
   CHECK(w.lock("l")->holder->session == c.epoch);
   w.expire(c);
-  CHECK(w.m.locks().empty());
+  CHECK(locks_in(w.m).all().empty());
 }
 
 TEST_CASE("lock: no lock is granted on a passive or stopping node") {
@@ -240,8 +240,8 @@ TEST_CASE("lock: before level 3 nobody shares, and nothing is delayed or guarded
   CHECK(w.ask(a, delayed("l", 1s)).code == errc::unavailable);
   CHECK(w.ask(a, lock_end{"l", 1, true}).code == errc::unavailable);
   CHECK(w.ask(a, journal_append{"j", {}, {{"t", "m"}}, lock_guard{"l", 1}}).code == errc::unavailable);
-  CHECK(w.m.locks().empty());
-  CHECK(w.m.journals().empty());
+  CHECK(locks_in(w.m).all().empty());
+  CHECK(journals_in(w.m).all().empty());
 }
 
 TEST_CASE("shared lock: readers are together, a writer is alone, and later readers wait behind him") {
@@ -274,7 +274,7 @@ TEST_CASE("shared lock: readers are together, a writer is alone, and later reade
   w.expire(a);
   CHECK(w.sharing("l") == 1);
   w.expire(b);
-  CHECK(w.m.locks().empty());
+  CHECK(locks_in(w.m).all().empty());
 }
 
 TEST_CASE("shared lock: a writer who gives up lets those behind him in") {
@@ -339,7 +339,7 @@ TEST_CASE("lock delay: after the lease of its owner a lock stays taken for so lo
   w.ask(b, lock_release{"l", w.lock("l")->holder->grant});
   w.ask(b, delayed("l", 10s));
   w.ask(b, lock_release{"l", w.lock("l")->holder->grant});
-  CHECK(w.m.locks().empty());
+  CHECK(locks_in(w.m).all().empty());
   auto c = w.open(3);
   CHECK(w.ask(c, delayed("l", 60'001ms)).code == errc::bad_argument);
 }
@@ -353,10 +353,10 @@ TEST_CASE("lock delay: from level 5 on, closing a session starts the delay") {
   w.duty(close_session{a.epoch});
   w.pass(9'999ms);
   w.do_duties();
-  CHECK(w.m.locks().contains("l") == strict);
+  CHECK(locks_in(w.m).all().contains("l") == strict);
   w.pass(1ms);
   w.do_duties();
-  CHECK(w.m.locks().empty());
+  CHECK(locks_in(w.m).all().empty());
 }
 
 TEST_CASE("lock delay: it ends though a later owner of the grant has guarded an effect") {
@@ -369,7 +369,7 @@ TEST_CASE("lock delay: it ends though a later owner of the grant has guarded an 
   w.expire(a);
   w.pass(10s);
   w.do_duties();
-  CHECK(w.m.locks().empty());
+  CHECK(locks_in(w.m).all().empty());
 }
 
 TEST_CASE("lock delay: permits come back after it, each by itself, whatever the clocks do") {

@@ -19,3 +19,4 @@ sources = files(
   'kv_steps_test.cpp',
   'zones_test.cpp',
 )
+uses = [node_dep]

@@ -1,6 +1,6 @@
 // Missed fires and the policies for them (docs/services/jobs.md, "Missed times").
 #include "catch.hpp"
-#include "machine/due.hpp"
+#include "services/jobs/due.hpp"
 #include "world.hpp"
 
 using namespace coterie;

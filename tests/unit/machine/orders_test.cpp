@@ -206,7 +206,7 @@ TEST_CASE("pause: times pass, are recorded as one, and the grid goes on") {
   CHECK(w.duties(w.now, 10).empty());
   w.fire();
   CHECK(w.j().running.size() == 1);
-  CHECK(w.m.troubled_jobs(5).first == 0);
+  CHECK(troubled_jobs(w.m, 5).first == 0);
 }
 
 TEST_CASE("pause: a claim that comes after it is void, and a short pause leaves no trace") {
@@ -234,7 +234,7 @@ TEST_CASE("pause: one that ends and begins again while a resume is under way cou
   w.pass(35s);
   command late{{}, {}, {}, {}, order_job{"j", job_order::resume}};
   w.m.prepare(late, w.look(w.now));  // it sees three times
-  REQUIRE(std::get<order_job>(late.body).paused.size() == 1);
+  REQUIRE(get<order_job>(late.body).paused.size() == 1);
   w.order(job_order::resume);
   w.order(job_order::pause);
   w.pass(10s);
@@ -310,7 +310,7 @@ TEST_CASE("retries: with growing pauses, as often as wanted, until the next time
     w.finish(outcome::failed);
     CHECK(w.j().owed.empty());
     CHECK(w.history().size() == 3);
-    const auto [count, first] = w.m.troubled_jobs(5);
+    const auto [count, first] = troubled_jobs(w.m, 5);
     REQUIRE(count == 1);
     CHECK(first[0]->id == "j");
   }
@@ -322,7 +322,7 @@ TEST_CASE("retries: with growing pauses, as often as wanted, until the next time
     CHECK(w.j().running[0].scheduled == w.now);
     w.finish();
     CHECK(w.j().owed.empty());
-    CHECK(w.m.troubled_jobs(5).first == 0);
+    CHECK(troubled_jobs(w.m, 5).first == 0);
   }
 }
 

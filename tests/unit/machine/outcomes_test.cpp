@@ -35,7 +35,7 @@ struct outcome_world : world {
   /// "job outcome attempt" of each report there is.
   std::vector<std::string> reports() const {
     std::vector<std::string> all;
-    for (const auto& [id, j] : m.jobs()) {
+    for (const auto& [id, j] : jobs_in(m).all()) {
       if (j.config.runner != "alarm") continue;
       const auto param = [&p = j.config.params](const char* name) { return std::get<job_param>(p.at(name)); };
       all.push_back(fmt::format("{} {} {}", std::get<std::string>(param("job")),
@@ -75,7 +75,7 @@ TEST_CASE("a job runs after each success of another, and after nothing else") {
   CHECK(w.job("upload").history_count == 2);
   w.duty(unschedule_job{"dump"});
   w.go_to(w.now + 30 * 24h);
-  CHECK(w.m.jobs().size() == 2);  // they are not done
+  CHECK(jobs_in(w.m).all().size() == 2);  // they are not done
 }
 
 TEST_CASE("a follower without a node waits with one run, for as long as its catch_up") {
@@ -109,7 +109,7 @@ TEST_CASE("reports wait for their runner, and one job has only so many") {
   w.finish("j.failure.1", outcome::success);
   w.run("j", outcome::failed);
   CHECK(w.reports().size() == 100);
-  CHECK(w.m.jobs().contains("j.failure.106"));
+  CHECK(jobs_in(w.m).all().contains("j.failure.106"));
 }
 
 TEST_CASE("a success of an earlier level is not forgotten by the next failure") {
@@ -155,7 +155,7 @@ TEST_CASE("a failure is reported once, when it is not tried again") {
     w.finish(claimed.run.job, outcome::success);
     w.duty(unschedule_job{"j"});
     w.go_to(w.now + 1h);
-    CHECK(w.m.jobs().empty());
+    CHECK(jobs_in(w.m).all().empty());
   }
   SECTION("when the next time takes the place of its retry") {
     c.retry_pause = 1h;

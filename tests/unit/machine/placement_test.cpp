@@ -25,7 +25,7 @@ struct placed_world : world {
   }
   std::size_t runs_of(const client& c) const {
     std::size_t n = 0;
-    for (const auto& [id, j] : m.jobs())
+    for (const auto& [id, j] : jobs_in(m).all())
       for (const auto& r : j.running) n += r.session == c.epoch;
     return n;
   }
@@ -53,7 +53,7 @@ TEST_CASE("placement: a run goes to the node with the most free places, and nobo
   for (int i = 0; i < 9; ++i) w.add_once(fmt::format("k{}", i));
   w.begin_due();
   CHECK(w.runs_of(c) == 9);
-  for (const auto& [id, j] : w.m.jobs()) CHECK_FALSE(j.owner);
+  for (const auto& [id, j] : jobs_in(w.m).all()) CHECK_FALSE(j.owner);
   CHECK(w.duty(assign_job{"j0", 1, a.epoch}).code == errc::not_owner);
 }
 
@@ -68,16 +68,16 @@ TEST_CASE("placement: without a free place a time waits for the first one, and h
   CHECK(w.runs_of(a) == 1);
   CHECK(w.runs_of(b) == 2);
   std::vector<std::string> waiting;
-  for (const auto& [id, j] : w.m.jobs())
+  for (const auto& [id, j] : jobs_in(w.m).all())
     if (j.next) waiting.push_back(id);
   REQUIRE(waiting.size() == 2);
-  CHECK(w.m.waits(w.job(waiting[0]), w.now + 2s));
+  CHECK(waits_for_slot(w.m, w.job(waiting[0]), w.now + 2s));
   CHECK(w.m.duties(w.look(w.now), 10).waiting.size() == 1);
   for (int i = 0; i < 3; ++i) w.add_once(fmt::format("k{}", i), [](job_config& c) { c.runner = "other"; });
   w.begin_due();
   CHECK(w.runs_of(b) == 5);  // these take no places
 
-  for (const auto& [id, j] : w.m.jobs())
+  for (const auto& [id, j] : jobs_in(w.m).all())
     if (!j.running.empty() && j.running[0].session == a.epoch) {
       w.end(a, id);
       break;
@@ -299,18 +299,18 @@ TEST_CASE("done: a job that never runs again goes after a while, or when another
   w.end(a, "two");
   SECTION("after a while") {
     w.begin_due(9min);
-    CHECK(w.m.jobs().size() == 3);
+    CHECK(jobs_in(w.m).all().size() == 3);
     CHECK(w.m.next_duty(w.now) <= w.now + 1min + 1s);
     w.begin_due(1min);
-    CHECK_FALSE(w.m.jobs().contains("one"));
-    CHECK(w.m.jobs().size() == 2);
+    CHECK_FALSE(jobs_in(w.m).all().contains("one"));
+    CHECK(jobs_in(w.m).all().size() == 2);
     for (const auto& run : w.history()) CHECK(run.job == "two");
   }
   SECTION("for another") {
     CHECK(w.add_once("three").ok());
     CHECK(w.add_once("four").ok());
-    CHECK(w.m.jobs().size() == 3);
-    CHECK(w.m.jobs().contains("always"));
+    CHECK(jobs_in(w.m).all().size() == 3);
+    CHECK(jobs_in(w.m).all().contains("always"));
     CHECK(w.add_once("five").code == errc::limit);
   }
 }

@@ -1,5 +1,7 @@
 // Queues in an incident: failing entries and workers, limits, timeouts, bulk changes, results and transactions.
 #include "catch.hpp"
+#include "services/kv/kv.hpp"
+#include "services/transactions/types.hpp"
 #include "unit/machine/queue_world.hpp"
 
 using namespace coterie;
@@ -262,8 +264,8 @@ TEST_CASE("transactions: keys, queues, journals and the delivery change together
   ids kinds;
   for (const auto& s : broken) kinds.push_back(w.send(s).value2);
   CHECK(kinds == ids{0, 0, 1, 3, 3, 2, 0});
-  CHECK(w.m.kv().all().empty());
-  CHECK(w.m.queues().all().size() == 1);
+  CHECK(kv_in(w.m).all().empty());
+  CHECK(queues_in(w.m).all().size() == 1);
   CHECK(w.send(whole).ids == ids{5, 2, 4, 3, 2, 1});
   CHECK(w.send(whole).code == errc::lock_lost);
   w.restart();
@@ -341,7 +343,7 @@ TEST_CASE("queues: an outage postpones a delay, but neither not_before nor past 
   load_scheduled();
   CHECK(w.given_ids() == ids{2});
   CHECK(w.given.front().due_stamp == begin + 1h);
-  CHECK(w.m.queues().scheduled().at("q") == begin + 3h);
+  CHECK(queues_in(w.m).scheduled().at("q") == begin + 3h);
   CHECK(w.q().record().later.count == 1);
   const auto finished = *w.filed(1);
   CHECK((finished.due_stamp == begin && finished.details.started_stamp == begin));

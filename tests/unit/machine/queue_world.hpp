@@ -2,6 +2,7 @@
 #pragma once
 
 #include "catch.hpp"
+#include "services/queues/queues.hpp"
 #include "unit/machine/world.hpp"
 
 namespace coterie::machine::queue_tests {
@@ -53,14 +54,14 @@ struct queue_world : world {
     for (const auto& card : given) out.push_back(card.id);
     return out;
   }
-  const queue& q() const { return *m.queues().find("q"); }
+  const queue& q() const { return *queues_in(m).find("q"); }
 
   /// What the leader would propose for that lane now.
   queue_load read(const wanted_load& wanted) const {
     queue_load load{"q", wanted.lane, q().record().clock, {}, ~0ull};
     const auto last = disk.records.lower_bound(to_text(lane_key("q", wanted.lane, ~0ull)));
     for (auto it = disk.records.lower_bound(to_text(lane_key("q", wanted.lane, wanted.from))); it != last; ++it) {
-      const auto& card = std::get<filed_card>(it->second).card;
+      const auto& card = get<filed_card>(it->second).card;
       load.next = card.order;
       if (load.cards.size() == wanted.most || (card.place == entry_place::later && card.due > now)) return load;
       load.cards.push_back(card);
@@ -72,8 +73,8 @@ struct queue_world : world {
   void load() {
     for (bool more = true; more;) {
       const auto wanted = q().lanes().wanted_loads(max, 10);
-      const auto timed = m.queues().timed().find("q");
-      const bool is_due = timed != m.queues().timed().end() && timed->second <= now;
+      const auto timed = queues_in(m).timed().find("q");
+      const bool is_due = timed != queues_in(m).timed().end() && timed->second <= now;
       if (const auto tick = q().next_tick(max); is_due && tick && *tick <= now) {
         noted(duty(queue_tick{"q"}));
         continue;
@@ -101,7 +102,7 @@ struct queue_world : world {
   }
   std::optional<entry_card> filed(std::uint64_t id) const {
     const auto it = disk.records.find(to_text(card_key("q", id)));
-    return it == disk.records.end() ? std::nullopt : std::optional(std::get<filed_card>(it->second).card);
+    return it == disk.records.end() ? std::nullopt : std::optional(get<filed_card>(it->second).card);
   }
   queue_order order_for(std::uint64_t id, entry_order what) const {
     return {"q", id, what, q().record().clock, filed(id)};

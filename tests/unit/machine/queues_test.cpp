@@ -147,7 +147,7 @@ TEST_CASE("queues: an entry that is done before the state is written costs no ro
   const auto apply = [&](command_body b) {
     return w.m.apply(++w.index, w.term, {w.c.epoch, ++w.c.seq, {}, w.now, std::move(b)}).happened;
   };
-  const auto taken = std::get<entry_taken>(apply(queue_add{"q", {in_group("a")}}).at(0));
+  const auto taken = get<entry_taken>(apply(queue_add{"q", {in_group("a")}}).at(0));
   CHECK(taken.text->message == "m");
   apply(queue_end{"q", {{1, taken.card.fence}}});
   std::string classes;
@@ -266,7 +266,7 @@ TEST_CASE("queues: keys go with their queue, however many there are", "[queues]"
   CHECK(w.disk.all<queue_key>().size() == 1);
   CHECK(w.add({with_key("a")}) == done(10'003, 10'003));
   w.do_duties();
-  CHECK(w.m.queues().next_forget() > w.now);
+  CHECK(queues_in(w.m).next_forget() > w.now);
   w.restart();
   CHECK(w.add({with_key("a"), with_key("0")}).ids == ids{10'003, 10'004});
 }
@@ -276,15 +276,15 @@ TEST_CASE("queues: a hyphen in a name needs its feature level", "[queues]") {
   CHECK(old.ask(old.c, queue_set{"q-r"}).code == errc::unavailable);
   CHECK(old.ask(old.c, queue_add{"q-r", {plain()}}).code == errc::unavailable);
   CHECK(old.ask(old.c, queue_work{"q-r", 1}).code == errc::unavailable);
-  CHECK(old.m.queues().find("q-r") == nullptr);
+  CHECK(queues_in(old.m).find("q-r") == nullptr);
 
   queue_world w({}, level_with::queue_hyphens);
   w.add({plain()});
   CHECK(w.ask(w.c, queue_add{"q-r", {plain()}}).ok());
   CHECK(w.ask(w.c, queue_drop{"q"}) == done(1));
   w.restart();
-  REQUIRE(w.m.queues().find("q-r") != nullptr);
-  CHECK(w.m.queues().find("q-r")->record().entries == 1);
+  REQUIRE(queues_in(w.m).find("q-r") != nullptr);
+  CHECK(queues_in(w.m).find("q-r")->record().entries == 1);
 }
 
 TEST_CASE("queues: a queue at its key quota leaves room for others", "[queues]") {
@@ -397,7 +397,7 @@ TEST_CASE("queues: wrong arguments change nothing", "[queues]") {
   CHECK(w.ask(w.c, queue_add{"Mail", {plain()}}).code == errc::bad_name);
   CHECK(w.ask(w.c, queue_set{"q", {.attempts = 0}}).code == errc::bad_argument);
   CHECK(w.ask(w.c, queue_work{"q", 1'001}).code == errc::limit);
-  CHECK(w.m.queues().all().empty());
+  CHECK(queues_in(w.m).all().empty());
   world before;
   auto old = before.open(1);
   CHECK(before.ask(old, queue_add{"q", {plain()}}).code == errc::unavailable);

@@ -8,6 +8,8 @@
 
 #include "base/random.hpp"
 #include "catch.hpp"
+#include "node/services.hpp"
+#include "services/kv/types.hpp"
 #include "world.hpp"
 
 using namespace coterie;
@@ -38,12 +40,12 @@ limits tiny() {
 
 std::string text(const command_body& b) {
   const auto time = [](std::optional<wall_time> t) { return t ? t->time_since_epoch().count() : -1; };
-  if (const auto* c = std::get_if<assign_job>(&b)) return fmt::format("assign {} {} {}", c->id, c->version, c->owner);
-  if (const auto* c = std::get_if<journal_trim>(&b)) return fmt::format("trim {} {}", c->journal, c->upto);
-  if (const auto* c = std::get_if<fire_job>(&b))
+  if (const auto* c = get_if<assign_job>(&b)) return fmt::format("assign {} {} {}", c->id, c->version, c->owner);
+  if (const auto* c = get_if<journal_trim>(&b)) return fmt::format("trim {} {}", c->journal, c->upto);
+  if (const auto* c = get_if<fire_job>(&b))
     return fmt::format("fire {} {} {} {} {} {} {} {}", c->id, c->version, time(c->scheduled), c->attempt, c->coalesced,
                        c->owner, c->what ? to_string(*c->what) : "run", time(c->next));
-  return fmt::format("other {}", b.index());
+  return fmt::format("other {}", b.type().index);
 }
 
 struct running_client {
@@ -177,7 +179,7 @@ class story {
   }
 
   lock_release release(const running_client& c) {
-    for (const auto& [name, l] : a_.locks())
+    for (const auto& [name, l] : locks_in(a_).all())
       if (l.holder && l.holder->session == c.epoch && random_.chance(0.7)) return {name, l.holder->grant};
     return {name("l"), grant_id(below(index_.value))};
   }
@@ -192,7 +194,7 @@ class story {
   }
 
   command_body give_back(const running_client& c) {
-    for (const auto& [name, l] : a_.locks())
+    for (const auto& [name, l] : locks_in(a_).all())
       for (const auto& h : l.sharers) {
         if (random_.chance(0.02)) return lock_end{name, fence_of(h), true};
         if (h.session == c.epoch && random_.chance(0.7)) return lock_cancel{name, h.request};
@@ -216,7 +218,7 @@ class story {
     close_session out{c.epoch};
     if (!second() || random_.chance(0.3)) return out;
     out.begun.emplace();
-    for (const auto& [id, job] : a_.jobs())
+    for (const auto& [id, job] : jobs_in(a_).all())
       for (const auto& run : job.running)
         if (run.session == c.epoch && random_.chance(0.5)) out.begun->push_back(run.fence);
     return out;
@@ -226,7 +228,7 @@ class story {
     const auto what = second() && random_.chance(0.2) ? outcome::unavailable
                       : random_.chance(0.2)           ? outcome::failed
                                                       : outcome::success;
-    for (const auto& [id, job] : a_.jobs())
+    for (const auto& [id, job] : jobs_in(a_).all())
       for (const auto& run : job.running)
         if (run.session == c.epoch && random_.chance(0.8)) return {id, run.fence, what, "", now_, 1ms};
     return {name("j"), below(100), outcome::failed, "", now_, 1ms};
@@ -274,7 +276,7 @@ class story {
     REQUIRE(out.happened.size() == twin.happened.size());
     REQUIRE(a_.digest() == b_.digest());
     check_request(c, out);
-    for (const auto& h : out.happened) std::visit([&](const auto& x) { note(x); }, h);
+    for (const auto& h : out.happened) visit_in(engine::all_happenings(), h, [&](const auto& x) { note(x); });
     follow_locks(c, out);
     check_state();
     if (random_.chance(0.3)) save();
@@ -297,7 +299,7 @@ class story {
       REQUIRE(out.happened.empty());
       return;
     }
-    if (std::holds_alternative<close_session>(c.body)) return;
+    if (holds_alternative<close_session>(c.body)) return;
     REQUIRE(answers_.emplace(key, out.result).second);
   }
 
@@ -310,7 +312,7 @@ class story {
     std::erase_if(clients_,
                   [&](const running_client& k) { return a_.session(k.epoch) == nullptr && random_.chance(0.3); });
     for (const auto& h : out.happened)
-      if (const auto* s = std::get_if<session_opened>(&h))
+      if (const auto* s = get_if<session_opened>(&h))
         clients_.push_back({s->session.node, s->session.epoch, {}, {}, {}});
   }
 
@@ -343,7 +345,7 @@ class story {
     REQUIRE(a_.session(r.run.session)->active);
     if (r.run.by_hand)
       ++reached_["by hand"];
-    else if (const auto& job = a_.jobs().at(r.run.job); job.version == r.run.version)
+    else if (const auto& job = jobs_in(a_).all().at(r.run.job); job.version == r.run.version)
       REQUIRE(r.run.scheduled + delay_of(job) <= a_.globals().last_stamp);
   }
   void note(const journal_grew& j) {
@@ -354,13 +356,13 @@ class story {
   // A second, naive account of the queues: the first of each list holds the lock.
   void follow_locks(const command& c, const applied& out) {
     const owner who{c.session, c.seq};
-    const auto* asked = std::get_if<lock_acquire>(&c.body);
+    const auto* asked = get_if<lock_acquire>(&c.body);
     if (const auto* x = asked; x != nullptr && x->name.starts_with('l') && !out.duplicate && out.result.ok())
       queues_[x->name].push_back(who);
-    if (const auto* x = std::get_if<lock_release>(&c.body);
+    if (const auto* x = get_if<lock_release>(&c.body);
         x != nullptr && x->name.starts_with('l') && !out.duplicate && out.result.ok())
       queues_[x->name].pop_front();
-    if (const auto* x = std::get_if<lock_cancel>(&c.body);
+    if (const auto* x = get_if<lock_cancel>(&c.body);
         x != nullptr && x->name.starts_with('l') && !out.duplicate && out.result.ok())
       std::erase(queues_[x->name], owner{c.session, x->request});
     for (auto& [name, queue] : queues_) {
@@ -368,7 +370,7 @@ class story {
       std::erase_if(queue, gone);
       for (std::size_t i = 1; i < queue.size();) {
         const auto* s = a_.session(queue[i].first);
-        const bool held_now = std::holds_alternative<set_activity>(c.body) && (!s->active || s->stopping);
+        const bool held_now = holds_alternative<set_activity>(c.body) && (!s->active || s->stopping);
         if (held_now)
           queue.erase(queue.begin() + static_cast<std::ptrdiff_t>(i));
         else
@@ -376,8 +378,8 @@ class story {
       }
     }
     for (const auto& [name, queue] : queues_) {
-      const auto it = a_.locks().find(name);
-      REQUIRE((it == a_.locks().end()) == queue.empty());
+      const auto it = locks_in(a_).all().find(name);
+      REQUIRE((it == locks_in(a_).all().end()) == queue.empty());
       if (queue.empty()) continue;
       const auto& l = it->second;
       REQUIRE(owner{l.holder->session, l.holder->request} == queue.front());
@@ -389,7 +391,7 @@ class story {
 
   // Readers and writers apart, no permit too many, nobody waits for what is free, and no dead owner but for its delay.
   void check_sharers() {
-    for (const auto& [name, l] : a_.locks()) {
+    for (const auto& [name, l] : locks_in(a_).all()) {
       REQUIRE(l.holder.has_value() == l.sharers.empty());
       const auto most = l.permits != 0 ? l.permits : tiny().sharers_per_lock;
       REQUIRE(l.sharers.size() <= most);
@@ -408,11 +410,11 @@ class story {
     check_sharers();
     const auto l = tiny();
     REQUIRE(a_.sessions().size() <= l.sessions);
-    REQUIRE(a_.locks().size() <= l.locks);
-    REQUIRE(a_.jobs().size() <= l.jobs);
-    REQUIRE(a_.journals().size() <= l.journals);
+    REQUIRE(locks_in(a_).all().size() <= l.locks);
+    REQUIRE(jobs_in(a_).all().size() <= l.jobs);
+    REQUIRE(journals_in(a_).all().size() <= l.journals);
     for (const auto& [epoch, s] : a_.sessions()) REQUIRE(s.used.size() <= l.used_per_session);
-    for (const auto& [id, job] : a_.jobs()) {
+    for (const auto& [id, job] : jobs_in(a_).all()) {
       REQUIRE(job.running.size() <= l.running_per_job);
       REQUIRE(job.owed.size() <= l.running_per_job);
       REQUIRE(job.history_count <= l.history_per_job);
@@ -448,9 +450,9 @@ class story {
     auto entries = entries_of(disk_a_, a_);
     std::map<std::string, std::vector<std::uint64_t>> lines;
     for (const auto& b : disk_a_.all<journal_block>())
-      REQUIRE(b.entries.back().id > a_.journals().at(b.journal).trimmed);
+      REQUIRE(b.entries.back().id > journals_in(a_).all().at(b.journal).trimmed);
     for (const auto& r : disk_a_.all<job_run_record>()) lines[r.job].push_back(r.number);
-    for (const auto& [name, j] : a_.journals()) {
+    for (const auto& [name, j] : journals_in(a_).all()) {
       const auto& list = entries[name];
       REQUIRE(list.size() == j.count);
       REQUIRE((list.empty() ? 0 : list.front().id) == j.first);
@@ -460,12 +462,12 @@ class story {
         if (i > 0) REQUIRE(list[i].created >= list[i - 1].created);
       }
     }
-    for (const auto& [id, job] : a_.jobs()) {
+    for (const auto& [id, job] : jobs_in(a_).all()) {
       std::vector<std::uint64_t> expected;
       for (std::uint64_t n = 0; n < job.history_count; ++n) expected.push_back(job.history_first + n);
       REQUIRE(lines[id] == expected);
     }
-    for (const auto& [id, list] : lines) REQUIRE((list.empty() || a_.jobs().contains(id)));
+    for (const auto& [id, list] : lines) REQUIRE((list.empty() || jobs_in(a_).all().contains(id)));
   }
 
   rng random_;

@@ -1,5 +1,6 @@
 // Writes that a client resends in a later session, and the removal of empty journals.
 #include "catch.hpp"
+#include "services/transactions/types.hpp"
 #include "unit/machine/queue_world.hpp"
 
 using namespace coterie;
@@ -33,7 +34,7 @@ TEST_CASE("resends: an append is refused if its key may have been forgotten") {
   SECTION("its journal is removed") {
     expire_entries(w);
     for (const auto* name : {"a", "b"}) REQUIRE(w.send(keyed_append(name, "")).ok());
-    REQUIRE(!w.m.journals().contains("j"));
+    REQUIRE(!journals_in(w.m).all().contains("j"));
     if (GENERATE(false, true)) {
       expire_entries(w);
       REQUIRE(w.send(keyed_append("j", "")).ok());
@@ -84,7 +85,7 @@ TEST_CASE("resends: a write that never arrived is applied although older keys ar
   w.add({with_key("new")});
   w.pass(2min);
   w.do_duties();
-  REQUIRE(w.m.queues().key_count("q") == 1);
+  REQUIRE(queues_in(w.m).key_count("q") == 1);
   CHECK(w.send(keyed_append("j", "k", before)).ok());
   CHECK(w.send(queue_add{"q", {with_key("k")}, before}).ok());
   CHECK(w.send(keyed_append("j", "", before)).code == errc::bad_argument);
@@ -118,7 +119,7 @@ TEST_CASE("journal: an empty journal makes room for a new one, unless its option
   const bool frees = level == level_with::freed_journals;
   REQUIRE(w.send(step_kv{.appends = {{"new", "t", "m"}}}).ok() == frees);
   w.restart();
-  CHECK(w.m.journals().size() == 3);
+  CHECK(journals_in(w.m).all().size() == 3);
   if (!frees) return;
   // A position from a removed journal is at or below `trimmed`, and the position 0 has missed nothing.
   CHECK(w.journal("new").trimmed_for(old) == old);
@@ -134,5 +135,5 @@ TEST_CASE("journal: a transaction does not free a journal that it appends to") {
   expire_entries(w);
   REQUIRE(w.send(step_kv{.appends = {{"new", "t", "m"}, {"first", "t", "m"}}}).ok());
   CHECK(w.journal("first").origin == 0);
-  CHECK(!w.m.journals().contains("second"));
+  CHECK(!journals_in(w.m).all().contains("second"));
 }

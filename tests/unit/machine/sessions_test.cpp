@@ -131,7 +131,7 @@ TEST_CASE("a request of a dead session is not executed: indeterminate (dragonboa
   const auto a = w.ask(c, journal_append{"j", "", {{"t", "m"}}});
   CHECK(a.code == errc::indeterminate);
   CHECK(a.text.find("the node's session has ended") != std::string::npos);
-  CHECK(w.m.journals().empty());
+  CHECK(journals_in(w.m).all().empty());
 }
 
 TEST_CASE("close: a repeated close of the own session is done") {
@@ -173,7 +173,7 @@ TEST_CASE("what needs a session is refused without one") {
   CHECK(w.duty(set_activity{}).code == errc::bad_argument);
   CHECK(w.duty(acquire("l")).code == errc::passive);
   CHECK(w.duty(lock_cancel{"l", request_seq(1)}).code == errc::bad_argument);
-  CHECK(w.m.locks().empty());
+  CHECK(locks_in(w.m).all().empty());
 }
 
 TEST_CASE("the stamp of the state never falls") {

@@ -152,10 +152,10 @@ TEST_CASE("time: entries get no older by leaps that come with the level", "[time
   const bool told = GENERATE(true, false);
   w.duty(raise_level{2, told ? 72 * hour : milliseconds(0)});
   w.do_duties();
-  CHECK(w.m.journals().at("j").count == (told ? 1 : 0));
+  CHECK(journals_in(w.m).all().at("j").count == (told ? 1 : 0));
   w.pass(25 * hour);
   w.do_duties();
-  CHECK(w.m.journals().at("j").count == 0);
+  CHECK(journals_in(w.m).all().at("j").count == 0);
 }
 
 TEST_CASE("time: of what was claimed before the level was there each job's last time is known", "[time]") {
@@ -187,13 +187,13 @@ TEST_CASE("time: jobs are corrected some at a time, and only those that waited f
   w.set(right);
   const auto first = w.m.duties(w.now, 64);
   REQUIRE(first.commands.size() == 1);
-  const auto& c = std::get<correct_jobs>(first.commands.front());
+  const auto& c = get<correct_jobs>(first.commands.front());
   CHECK(c.jobs.size() >= 499);
   CHECK_FALSE(c.next_id.empty());
   w.do_duties();
   CHECK(w.m.globals().correct_from.empty());
   CHECK(w.m.duties(w.now, 64).commands.empty());
-  for (const auto& [id, job] : w.m.jobs()) {
+  for (const auto& [id, job] : jobs_in(w.m).all()) {
     if (id == "now") continue;
     INFO(id);
     REQUIRE(job.next);
@@ -213,7 +213,7 @@ TEST_CASE("time: a job that was made since owes nothing to a leader whose clock 
   const auto next = w.job("new").next;
   for (const auto behind : {0ms, 1ms, 500ms})
     for (const auto& c : w.m.duties(w.now - behind, 100).commands)
-      if (const auto* x = std::get_if<correct_jobs>(&c)) {
+      if (const auto* x = get_if<correct_jobs>(&c)) {
         REQUIRE(x->jobs.size() == 1);
         CHECK(x->jobs[0].id == "old");
       }

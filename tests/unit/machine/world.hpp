@@ -9,6 +9,9 @@
 #include <fmt/format.h>
 
 #include "machine/machine.hpp"
+#include "services/jobs/jobs.hpp"
+#include "services/journals/journals.hpp"
+#include "services/locks/locks.hpp"
 
 namespace coterie::machine {
 
@@ -41,7 +44,7 @@ struct disk_image {
   std::vector<R> all() const {
     std::vector<R> out;
     for (const auto& [key, value] : records)
-      if (const auto* r = std::get_if<R>(&value)) out.push_back(*r);
+      if (const auto* r = get_if<R>(&value)) out.push_back(*r);
     return out;
   }
 };
@@ -51,7 +54,7 @@ inline std::map<std::string, std::vector<journal_entry>> entries_of(const disk_i
   std::map<std::string, std::vector<journal_entry>> out;
   for (const auto& b : disk.all<journal_block>())
     for (const auto& e : b.entries)
-      if (e.id > m.journals().at(b.journal).trimmed) out[b.journal].push_back(e);
+      if (e.id > journals_in(m).all().at(b.journal).trimmed) out[b.journal].push_back(e);
   return out;
 }
 
@@ -127,15 +130,15 @@ struct world {
   std::vector<H> seen() const {
     std::vector<H> out;
     for (const auto& h : happened)
-      if (const auto* x = std::get_if<H>(&h)) out.push_back(*x);
+      if (const auto* x = get_if<H>(&h)) out.push_back(*x);
     return out;
   }
   const lock_record* lock(const std::string& name) const {
-    const auto it = m.locks().find(name);
-    return it == m.locks().end() ? nullptr : &it->second;
+    const auto it = locks_in(m).all().find(name);
+    return it == locks_in(m).all().end() ? nullptr : &it->second;
   }
-  const job_record& job(const std::string& id) const { return m.jobs().at(id); }
-  const journal_record& journal(const std::string& name) const { return m.journals().at(name); }
+  const job_record& job(const std::string& id) const { return jobs_in(m).all().at(id); }
+  const journal_record& journal(const std::string& name) const { return journals_in(m).all().at(name); }
   std::vector<journal_entry> entries(const std::string& journal) const {
     const auto all = entries_of(disk, m);
     return all.contains(journal) ? all.at(journal) : std::vector<journal_entry>();

@@ -41,7 +41,7 @@ struct zoned : world {
   void run_until(const std::string& text, minutes step = minutes(10)) {
     for (const auto end = calendar::utc(text); now < end; pass(step)) {
       do_duties();
-      for (const auto& [id, job] : m.jobs())
+      for (const auto& [id, job] : jobs_in(m).all())
         for (const auto& run : std::vector(job.running))
           ask(c, finish_run{id, run.fence, outcome::success, "", now, {}});
     }
@@ -118,11 +118,11 @@ TEST_CASE("zones: thousands of jobs get their new times, and none runs by the ol
   w.zones = &w.plus_1;
   const auto due = w.m.duties(w.look(w.now), 64);
   REQUIRE(due.commands.size() == 1);
-  CHECK(std::get<retime_jobs>(due.commands[0]).jobs.size() == 500);
+  CHECK(get<retime_jobs>(due.commands[0]).jobs.size() == 500);
   CHECK_FALSE(due.all);
   w.do_duties();
   CHECK(w.history().empty());
-  for (const auto& [id, job] : w.m.jobs()) {
+  for (const auto& [id, job] : jobs_in(w.m).all()) {
     REQUIRE(job.next == calendar::utc("2026-12-20 11:00:00"));
     REQUIRE(job.offset == hours(1));
   }
@@ -138,7 +138,7 @@ TEST_CASE("zones: a leader without the rules starts nothing, and the next one ma
   w.run_until("2026-12-20 10:30:00");
   CHECK(w.runs("noon").empty());
   CHECK(w.runs("utc").size() == 1);
-  CHECK(w.m.job_zones() == std::vector<std::string_view>{"Test/Zone"});
+  CHECK(w.m.time_zones() == std::vector<std::string_view>{"Test/Zone"});
   const auto refused = w.duty(add("other", "0 0 12 * * ?"));
   CHECK(refused.code == errc::bad_argument);
   CHECK(refused.text == "the leader has no rules for time zone Test/Zone: install or update tzdata on all nodes");
@@ -183,13 +183,13 @@ TEST_CASE("zones: other rules come between a replacement and its entry", "[zones
   w.duty(add("noon", "0 0 12 * * ?"));
   w.pass(minutes(90));
   command replaces{{}, {}, {}, {}, add("noon", "0 0 13 * * ?")};
-  std::get<schedule_job>(replaces.body).replace = true;
+  get<schedule_job>(replaces.body).replace = true;
   w.m.prepare(replaces, w.look(w.now));
-  REQUIRE(std::get<schedule_job>(replaces.body).due.size() == 1);
+  REQUIRE(get<schedule_job>(replaces.body).due.size() == 1);
   auto look = w.look(w.now);
   look.zones = &w.plus_1;
   const auto other = w.m.duties(look, 1).commands.at(0);
-  REQUIRE(std::holds_alternative<retime_jobs>(other));
+  REQUIRE(holds_alternative<retime_jobs>(other));
   w.duty(other);
   REQUIRE(w.job("noon").next == calendar::utc("2026-12-20 11:00:00"));
   CHECK(w.m.apply(++w.index, w.term, replaces).result.code == errc::unavailable);

@@ -10,6 +10,7 @@
 #include <asio/ip/tcp.hpp>
 
 #include "net/transport.hpp"
+#include "services/messages/protocol.hpp"
 #include "support/catch.hpp"
 #include "unit/net/loop.hpp"
 #include "wire/codec.hpp"
@@ -82,12 +83,12 @@ bool turn_until(asio::io_context& io, Condition holds, std::chrono::milliseconds
 }
 
 inline bytes frame(const std::string& text) {
-  return wire::encode(wire::envelope{{}, wire::user_message{"c", text, boot_epoch(1), 1}});
+  return wire::encode(wire::peer_frame{{}, wire::user_message{"c", text, boot_epoch(1), 1}});
 }
 inline std::string text_of(const bytes& body) {
   const auto e = wire::decode_peer(body);
   REQUIRE(e);
-  return std::get<wire::user_message>(e->body).body;
+  return get<wire::user_message>(e->body).body;
 }
 
 /// Whether frames and datagrams get through both ways. Who dials speaks first, as nodes do.

@@ -4,4 +4,4 @@ sources = files(
   'keys_test.cpp',
   'transport_test.cpp',
 )
-uses = [openssl_dep]
+uses = [node_dep, openssl_dep]

@@ -5,6 +5,7 @@
 #include <sstream>
 
 #include "catch.hpp"
+#include "node/protocol.hpp"
 #include "render/cluster.hpp"
 #include "render/metrics.hpp"
 

@@ -16,6 +16,8 @@
 
 #include "net/control_place.hpp"
 #include "runtime/doors/control_names.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/messages/protocol.hpp"
 #include "support/catch.hpp"
 #include "unit/net/loop.hpp"
 #include "unit/runtime/places.hpp"
@@ -249,7 +251,7 @@ TEST_CASE("requests become calls, and answers go back under the client's numbers
   say(b, wire::encode(7, wire::get_members{}));
   REQUIRE(n.until([&] { return n.calls.size() == 2; }));
   for (auto& [id, c] : n.calls) {
-    const bool of_a = std::holds_alternative<wire::list_caches>(c.first);
+    const bool of_a = holds_alternative<wire::list_caches>(c.first);
     c.second(failure{errc::not_found, of_a ? "a" : "b"}, false);
     c.second(wire::done{}, true);
   }
@@ -258,7 +260,7 @@ TEST_CASE("requests become calls, and answers go back under the client's numbers
     const auto first = hear(*s);
     REQUIRE(first.call == 7);
     REQUIRE_FALSE(first.last);
-    REQUIRE(std::get<failure>(first.what).message == (s == &a ? "a" : "b"));
+    REQUIRE(get<failure>(first.what).message == (s == &a ? "a" : "b"));
     REQUIRE(hear(*s).last);
   }
   REQUIRE(n.cancelled.empty());
@@ -288,7 +290,7 @@ TEST_CASE("too many calls are refused one by one; garbage and a number used twic
   const auto refused = hear(s);
   REQUIRE(refused.call == 3);
   REQUIRE(refused.last);
-  REQUIRE(std::get<failure>(refused.what).code == errc::limit);
+  REQUIRE(get<failure>(refused.what).code == errc::limit);
   REQUIRE(n.calls.size() == 2);
   SECTION("garbage") { say(s, to_bytes("what is this, sixteen bytes?")); }
   SECTION("a number twice") {
@@ -309,7 +311,7 @@ TEST_CASE("a client too many is told so when it asks, and served when another ha
   n.server->flush();
   const auto refused = hear(second);
   REQUIRE(refused.call == 7);
-  REQUIRE(std::get<failure>(refused.what).code == errc::limit);
+  REQUIRE(get<failure>(refused.what).code == errc::limit);
   REQUIRE(n.calls.empty());
   first.close();
   REQUIRE(n.until([&] { return n.server->clients() == 1; }));

@@ -19,6 +19,8 @@
 
 #include "coterie/backup.hpp"
 #include "runtime/start.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
 #include "store/store.hpp"
 #include "support/catch.hpp"
 #include "unit/runtime/places.hpp"
@@ -63,12 +65,12 @@ std::unique_ptr<driver> started(driver_options o) {
 /// The answer of this type; anything else fails the test.
 template <class T>
 T expect(const wire::response& r) {
-  if (const auto* f = std::get_if<failure>(&r)) FAIL(f->message);
-  REQUIRE(std::holds_alternative<T>(r));
-  return std::get<T>(r);
+  if (const auto* f = get_if<failure>(&r)) FAIL(f->message);
+  REQUIRE(holds_alternative<T>(r));
+  return get<T>(r);
 }
 errc code_of(const wire::response& r) {
-  const auto* f = std::get_if<failure>(&r);
+  const auto* f = get_if<failure>(&r);
   REQUIRE(f != nullptr);
   return f->code;
 }

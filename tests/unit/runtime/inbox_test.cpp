@@ -3,6 +3,8 @@
 #include "runtime/inbox.hpp"
 
 #include "catch.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/queues/protocol.hpp"
 
 namespace {
 
@@ -27,11 +29,11 @@ struct box : inbox {
     more = take(work, items);
     for (const auto& [i, bytes, number] : items) {
       if (const auto* c = std::get_if<engine::call>(&i)) {
-        if (const auto* p = std::get_if<wire::publish>(&c->what)) r += p->body.substr(0, 1);
-        if (std::holds_alternative<wire::stop_node>(c->what)) r += "#";
-        if (std::holds_alternative<wire::get_status>(c->what)) r += "?";
-        if (std::holds_alternative<wire::release_lock>(c->what)) r += "r";
-        if (const auto* x = std::get_if<wire::invalidate_cache>(&c->what)) r += x->key.value_or("*");
+        if (const auto* p = get_if<wire::publish>(&c->what)) r += p->body.substr(0, 1);
+        if (holds_alternative<wire::stop_node>(c->what)) r += "#";
+        if (holds_alternative<wire::get_status>(c->what)) r += "?";
+        if (holds_alternative<wire::release_lock>(c->what)) r += "r";
+        if (const auto* x = get_if<wire::invalidate_cache>(&c->what)) r += x->key.value_or("*");
       } else if (std::holds_alternative<engine::cancel_call>(i)) {
         r += "-";
       }

@@ -7,7 +7,7 @@
 #include <fstream>
 #include <mutex>
 
-#include "engine/log/recovery.hpp"
+#include "kernel/log/recovery.hpp"
 #include "support/catch.hpp"
 #include "unit/runtime/places.hpp"
 #include "unit/runtime/wal_damage.hpp"
@@ -35,7 +35,7 @@ class said {
     more_.wait_for(lock, 10s, [&] {
       r.clear();
       for (const auto& e : events_)
-        if (const auto* x = std::get_if<Event>(&e)) r.push_back(*x);
+        if (const auto* x = get_if<Event>(&e)) r.push_back(*x);
       return r.size() >= count;
     });
     REQUIRE(r.size() >= count);

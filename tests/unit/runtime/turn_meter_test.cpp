@@ -2,6 +2,7 @@
 #include "runtime/turn_meter.hpp"
 
 #include "catch.hpp"
+#include "services/jobs/protocol.hpp"
 
 namespace {
 

@@ -17,6 +17,7 @@
 #include "base/random.hpp"
 #include "base/time.hpp"
 #include "machine/types.hpp"
+#include "node/services.hpp"
 #include "raft/types.hpp"
 #include "swim/types.hpp"
 #include "wire/codec.hpp"
@@ -156,15 +157,19 @@ inline std::string random_text(rng& r) {
   return s;
 }
 
-/// Of a variant, wide or not.
+/// The types that a variant or an envelope can hold.
 template <class... T>
-std::variant<T...> plain_variant(const std::variant<T...>&);
+type_list<T...> types_in(const std::variant<T...>&);
+engine::all_requests types_in(const wire::request&);
+engine::all_responses types_in(const wire::response&);
+engine::all_peer_messages types_in(const wire::peer_message&);
+engine::all_commands types_in(const machine::command_body&);
 template <class T>
-using alternatives_of = decltype(plain_variant(std::declval<T>()));
-template <class T>
-concept any_variant = requires {
-  typename alternatives_of<T>;
+concept any_variant = is_a<T, std::variant> || requires(const T& v) {
+  v.type().list;
 };
+template <any_variant T>
+using alternatives_of = decltype(types_in(std::declval<T>()));
 
 template <class T>
 T filled(rng& r) {
@@ -172,14 +177,15 @@ T filled(rng& r) {
   fill(v, r);
   return v;
 }
-template <class T, std::size_t... I>
-void fill_alternative(T& v, std::size_t which, rng& r, std::index_sequence<I...>) {
-  ((I == which ? void(v = T(filled<std::variant_alternative_t<I, alternatives_of<T>>>(r))) : void()), ...);
+template <class T, class... Alternative>
+void fill_alternative(T& v, std::size_t which, rng& r, type_list<Alternative...>) {
+  std::size_t i = 0;
+  ((i++ == which ? void(v = T(filled<Alternative>(r))) : void()), ...);
 }
 /// Makes `v` hold its alternative `which`, filled.
 template <class T>
 void fill_alternative(T& v, std::size_t which, rng& r) {
-  fill_alternative(v, which, r, std::make_index_sequence<std::variant_size_v<alternatives_of<T>>>());
+  fill_alternative(v, which, r, alternatives_of<T>());
 }
 
 inline void fill_ids(std::vector<node_id>& ids, rng& r) {
@@ -254,7 +260,7 @@ void fill(T& v, rng& r) {
   } else if constexpr (is_a<T, std::optional>) {
     if (r.chance(0.6)) fill(v.emplace(), r);
   } else if constexpr (any_variant<T>) {
-    fill_alternative(v, r.below(std::variant_size_v<alternatives_of<T>>), r);
+    fill_alternative(v, r.below(alternatives_of<T>::size), r);
   } else if constexpr (is_a<T, std::pair>) {
     fill(v.first, r), fill(v.second, r);
   } else if constexpr (!std::is_empty_v<T> && !is_a<T, std::shared_ptr>) {
@@ -273,8 +279,9 @@ bool same(const T& a, const T& b) {
   } else if constexpr (is_a<T, std::optional>) {
     return a.has_value() == b.has_value() && (!a || same(*a, *b));
   } else if constexpr (any_variant<T>) {
-    return a.index() == b.index() &&
-           std::visit([&](const auto& x) { return same(x, *std::get_if<std::decay_t<decltype(x)>>(&b)); }, a);
+    return [&]<class... U>(type_list<U...>) {
+      return ((holds_alternative<U>(a) && holds_alternative<U>(b) && same(get<U>(a), get<U>(b))) || ...);
+    }(alternatives_of<T>());
   } else if constexpr (is_a<T, std::pair>) {
     return same(a.first, b.first) && same(a.second, b.second);
   } else if constexpr (is_proof<T>) {

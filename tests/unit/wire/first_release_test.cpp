@@ -1,8 +1,8 @@
 // What the first release sends is read: the elements of its lists may be smaller than ours, by what structs grew since.
 // The numbers are those of its schemas: words of data, and pointers.
 #include "catch.hpp"
-#include "wire/schemas/client.capnp.h"
-#include "wire/schemas/peer.capnp.h"
+#include "client.capnp.h"
+#include "peer.capnp.h"
 #include "wire/structs.hpp"
 
 using namespace coterie::wire;

@@ -1,5 +1,6 @@
 // Headers, lengths, checksums, and the sizes that gossip counts on.
 #include "catch.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/wire/samples.hpp"
 
 using namespace coterie;
@@ -37,7 +38,7 @@ TEST_CASE("a frame's header says what follows") {
     CHECK(h->body_size() == frame.size() - header_size);
     CHECK(verify(*h, header_of(frame), rest_of(frame)));
   };
-  check(encode(envelope{}), frame_kind::peer);
+  check(encode(peer_frame{{}, swim::hello{}}), frame_kind::peer);
   check(sample_frame(), frame_kind::request);
   check(encode(1, response(done{}), true), frame_kind::response);
   check(encode_cancel(9), frame_kind::cancel);
@@ -117,7 +118,7 @@ TEST_CASE("every flipped bit and every cut of a datagram is noticed") {
 
 TEST_CASE("a datagram is not a frame, and a frame is not a datagram") {
   CHECK_FALSE(parse_header(header_of(encode(swim::datagram{}))));
-  CHECK_FALSE(decode_datagram(encode(envelope{})));
+  CHECK_FALSE(decode_datagram(encode(peer_frame{{}, swim::hello{}})));
 }
 
 TEST_CASE("sizes of statements and user data are exact") {
@@ -172,7 +173,7 @@ TEST_CASE("that two views are equal costs 16 bytes of an ack, and over a stream 
   for (const bool answer : {false, true}) {
     auto p = bare;
     p.answer = answer;
-    stream += encode(envelope{d.of.id, p}).size();
+    stream += encode(peer_frame{d.of.id, p}).size();
   }
   CHECK(stream == 400);
 }

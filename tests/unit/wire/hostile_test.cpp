@@ -2,6 +2,8 @@
 #include <new>
 
 #include "catch.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
 #include "unit/wire/allocations.hpp"
 #include "unit/wire/samples.hpp"
 
@@ -67,7 +69,7 @@ TEST_CASE("random damage to any message is harmless") {
 TEST_CASE("parts that are pointed at twice are refused") {
   forward f;
   for (int i = 0; i < 256; ++i) f.commands.push_back(bytes(1024, std::byte{7}));
-  bytes body = samples::body_of(encode(envelope{{}, f}));
+  bytes body = samples::body_of(encode(peer_frame{{}, f}));
   // the list's 256 pointers are followed by its elements: let all point to the first one, and cut the others off
   const std::uint64_t first_pointer = 1 | std::uint64_t{255} << 2 | (std::uint64_t{2} | 1024 << 3) << 32;
   const auto at = find_word(body, first_pointer, ~std::uint64_t{0});
@@ -113,7 +115,7 @@ TEST_CASE("names are at most 255 bytes") {
   CHECK_FALSE(decode_datagram(encode(d)));
   join_request j;
   j.at.host = std::string(256, 'x');
-  CHECK_FALSE(decode_peer(samples::body_of(encode(envelope{{}, j}))));
+  CHECK_FALSE(decode_peer(samples::body_of(encode(peer_frame{{}, j}))));
 }
 
 TEST_CASE("a map's keys and a configuration's ids must rise") {

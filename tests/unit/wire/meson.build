@@ -6,4 +6,4 @@ sources = files(
   'round_trip_test.cpp',
 )
 apart = files('allocations.cpp')
-uses = [samples_dep]
+uses = [samples_dep, schemas_dep]

@@ -2,6 +2,7 @@
 #include <string>
 
 #include "catch.hpp"
+#include "services/clients/protocol.hpp"
 #include "unit/wire/samples.hpp"
 
 TEST_CASE("everything survives a round trip") {
@@ -36,7 +37,7 @@ TEST_CASE("what is empty and what is absent differ") {
     const auto frame = encode(1, invalidate_cache{"c", key, true});
     const auto back = decode_request(byte_view(frame).subspan(header_size));
     REQUIRE(back);
-    CHECK(std::get<invalidate_cache>(back->what).key == key);
+    CHECK(get<invalidate_cache>(back->what).key == key);
   }
 }
 
@@ -44,12 +45,12 @@ TEST_CASE("a large message is still one segment") {
   using namespace coterie;
   using namespace coterie::wire;
   response many = run_list{std::vector<run_out>(20'000)};  // its size is not guessed right before it is written
-  for (auto& run : std::get<run_list>(many).runs) run.run.message = "a message of some length";
+  for (auto& run : get<run_list>(many).runs) run.run.message = "a message of some length";
   const auto frame = encode(5, many, true);
   CHECK(frame.size() > 3'000'000);
   const auto back = decode_response(byte_view(frame).subspan(header_size));
   REQUIRE(back);
-  CHECK(fields::same(std::get<run_list>(back->what), std::get<run_list>(many)));
+  CHECK(fields::same(get<run_list>(back->what), get<run_list>(many)));
 }
 
 TEST_CASE("times and durations of any size fit nanoseconds") {
@@ -58,7 +59,7 @@ TEST_CASE("times and durations of any size fit nanoseconds") {
   const auto there_and_back = [](std::chrono::milliseconds keep) {
     const auto back =
         decode_command(encode(machine::command{{}, {}, {}, {}, machine::journal_retention{"j", keep}}).view());
-    return std::get<machine::journal_retention>(back.value().body).keep;
+    return get<machine::journal_retention>(back.value().body).keep;
   };
   const std::chrono::milliseconds most(std::int64_t{1} << 43);
   CHECK(there_and_back(most) == most);

@@ -84,22 +84,22 @@ kind kind_of(const char* name) {
 }
 
 struct peer_codec {
-  using value = envelope;
-  static constexpr std::size_t variants = std::variant_size_v<peer_message::alternatives>;
+  using value = peer_frame;
+  static constexpr std::size_t variants = engine::all_peer_messages::size;
   static auto& body(value& v) { return v.body; }
   static bytes encode(const value& v) { return body_of(wire::encode(v)); }
   static auto decode(byte_view b) { return decode_peer(b); }
 };
 struct request_codec {
   using value = decoded_request;
-  static constexpr std::size_t variants = std::variant_size_v<request::alternatives>;
+  static constexpr std::size_t variants = engine::all_requests::size;
   static auto& body(value& v) { return v.what; }
   static bytes encode(const value& v) { return body_of(wire::encode(v.call, v.what, v.timeout)); }
   static auto decode(byte_view b) { return decode_request(b); }
 };
 struct response_codec {
   using value = decoded_response;
-  static constexpr std::size_t variants = std::variant_size_v<response::alternatives>;
+  static constexpr std::size_t variants = engine::all_responses::size;
   static auto& body(value& v) { return v.what; }
   static bytes encode(const value& v) { return body_of(wire::encode(v.call, v.what, v.last)); }
   static auto decode(byte_view b) { return decode_response(b); }
@@ -119,7 +119,7 @@ struct datagram_codec {
 };
 struct command_codec {
   using value = machine::command;
-  static constexpr std::size_t variants = std::variant_size_v<machine::command_body::alternatives>;
+  static constexpr std::size_t variants = engine::all_commands::size;
   static auto& body(value& v) { return v.body; }
   static bytes encode(const value& v) { return copy_of(wire::encode(v)); }
   static auto decode(byte_view b) { return decode_command(b); }
@@ -144,16 +144,15 @@ struct log_entry_codec {
   }
 };
 /// A record is decoded by its key, of which the class letter is enough.
-inline constexpr std::string_view record_classes = "gmsljqbkEHOvupdtTVocir";
-template <std::size_t I>
+template <class Record>
 struct record_codec {
-  using value = std::variant_alternative_t<I, machine::record::alternatives>;
+  using value = Record;
   static constexpr std::size_t variants = 1;
   static bytes encode(const value& v) { return copy_of(wire::encode(machine::record(v))); }
   static result<value> decode(byte_view b) {
-    auto v = decode_record(as_bytes(record_classes.substr(I, 1)), b);
+    auto v = decode_record(as_bytes(Record::key_classes), b);
     if (!v) return tl::unexpected(v.error());
-    return std::get<I>(std::move(*v));
+    return get<Record>(std::move(*v));
   }
 };
 struct hard_state_codec {
@@ -189,11 +188,9 @@ std::vector<kind> list_kinds() {
                              kind_of<hard_state_codec, WithValues>("hard_state"),
                              kind_of<snapshot_codec, WithValues>("snapshot"),
                              kind_of<acceptor_codec, WithValues>("acceptor")};
-  static_assert(std::variant_size_v<machine::record::alternatives> == record_classes.size());
-  [&]<std::size_t... I>(std::index_sequence<I...>) {
-    (kinds.push_back(kind_of<record_codec<I>, WithValues>("record")), ...);
-  }
-  (std::make_index_sequence<std::variant_size_v<machine::record::alternatives>>());
+  [&]<class... Record>(type_list<Record...>) {
+    (kinds.push_back(kind_of<record_codec<Record>, WithValues>("record")), ...);
+  }(engine::all_records());
   return kinds;
 }
 

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/version.hpp"
-#include "node/client.hpp"
+#include "connection/client.hpp"
 
 namespace coterie::command {
 
@@ -20,8 +20,8 @@ class coterie_watch : public agent_watch {
   int fd() const override { return client_.fd(); }
   void read() override {
     while (const auto a = client_.poll()) {
-      if (const auto* f = std::get_if<failure>(&a->what)) raise(*f);
-      if (const auto* e = std::get_if<wire::event_out>(&a->what)) hear(*e);
+      if (const auto* f = get_if<failure>(&a->what)) raise(*f);
+      if (const auto* e = get_if<wire::event_out>(&a->what)) hear(*e);
     }
   }
 

@@ -14,6 +14,9 @@
 #include "bench/bench_cluster.hpp"
 #include "bench/measure.hpp"
 #include "commands.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/messages/protocol.hpp"
 #include "shell/output.hpp"
 
 namespace coterie::command {
@@ -44,7 +47,7 @@ class flow {
       }
       client_.flush();
       for (auto a = client_.next(in(50ms)); a; a = pending_.empty() ? std::nullopt : client_.poll()) {
-        if (const auto* f = std::get_if<failure>(&a->what)) raise(*f);
+        if (const auto* f = get_if<failure>(&a->what)) raise(*f);
         const auto it = find_oldest_first(pending_, a->call);
         if (it == pending_.end()) continue;
         if (us) us->push_back(us_since(it->second));
@@ -124,7 +127,7 @@ row failover(subject& s, const std::string& what, unsigned times, std::size_t si
       const auto call = c.send(append_of(size), ms(10'000));
       for (auto a = c.next(in(ms(12'000))); a; a = c.next(in(ms(12'000))))
         if (a->call == call) {
-          done = !std::holds_alternative<failure>(a->what);
+          done = !holds_alternative<failure>(a->what);
           break;
         }
       if (us_since(begun) > 20e6)
@@ -350,7 +353,7 @@ std::vector<row> invalidate(subject& s, const bench_options& o) {
         while (from.poll()) {
         }
         for (auto a = to.next(in(50ms)); a; a = pending.empty() ? std::nullopt : to.poll()) {
-          const auto* gone = std::get_if<wire::invalidation_out>(&a->what);
+          const auto* gone = get_if<wire::invalidation_out>(&a->what);
           const auto it = gone != nullptr && gone->key ? pending.find(*gone->key) : pending.end();
           if (it == pending.end()) continue;
           if (us) us->push_back(us_since(it->second));
@@ -388,11 +391,6 @@ std::string human_us(double us) {
 }  // namespace
 
 int bench(const common& c, const bench_options& o) {
-#ifdef COTERIE_QUICK_BUILD
-  complain(
-      "tools/up built this program with little optimization, so it is slower than it could be; see "
-      "docs/how-to/install.md for an optimized build");
-#endif
   subject s(o.data, o.what == "grow" ? 1 : o.nodes, o.what == "job" ? o.nodes : o.hosted ? 1 : 0);
   std::optional<subject> keyed;  // beside the other, so that both have the same machine
   if (o.keyed) keyed.emplace(o.data.empty() ? "" : o.data + "/keyed", o.nodes, 0, true);

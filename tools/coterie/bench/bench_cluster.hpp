@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "bench/measure.hpp"
+#include "connection/client.hpp"
 #include "coterie/node.hpp"
-#include "node/client.hpp"
 #include "run/local_cluster.hpp"
 
 namespace coterie::command {

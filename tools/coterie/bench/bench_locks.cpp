@@ -8,6 +8,7 @@
 #include "bench/bench_cluster.hpp"
 #include "commands.hpp"
 #include "coterie/locks.hpp"
+#include "services/locks/protocol.hpp"
 
 namespace coterie::command {
 

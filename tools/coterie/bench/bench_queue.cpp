@@ -8,6 +8,8 @@
 
 #include "bench/bench_cluster.hpp"
 #include "commands.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/queues/protocol.hpp"
 
 namespace coterie::command {
 
@@ -61,9 +63,9 @@ row add_take_and_end(subject& s, unsigned in_flight, const bench_options& o) {
       }
       node.flush();
       for (auto a = node.next(in(ms(50))); a; a = node.poll()) {
-        if (const auto* f = std::get_if<failure>(&a->what)) raise(*f);
-        added += std::holds_alternative<wire::appended>(a->what) ? 1 : 0;
-        const auto* given = std::get_if<wire::entry_given>(&a->what);
+        if (const auto* f = get_if<failure>(&a->what)) raise(*f);
+        added += holds_alternative<wire::appended>(a->what) ? 1 : 0;
+        const auto* given = get_if<wire::entry_given>(&a->what);
         if (given == nullptr) continue;
         const auto sent = on_their_way.extract(std::stoull(given->entry.item.type));
         if (us != nullptr && !sent.empty()) us->push_back(us_since(sent.mapped()));

@@ -22,7 +22,7 @@
 
 #include <fmt/format.h>
 
-#include "node/client.hpp"
+#include "connection/client.hpp"
 
 namespace coterie::command {
 

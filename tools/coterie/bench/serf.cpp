@@ -13,7 +13,7 @@
 #include <fmt/format.h>
 
 #include "bench/agents.hpp"
-#include "node/client.hpp"
+#include "connection/client.hpp"
 #include "shell/output.hpp"
 
 namespace coterie::command {

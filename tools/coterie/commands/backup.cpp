@@ -10,6 +10,7 @@
 #include "base/address.hpp"
 #include "commands.hpp"
 #include "coterie/backup.hpp"
+#include "services/snapshots/protocol.hpp"
 #include "shell/new_file.hpp"
 #include "shell/output.hpp"
 

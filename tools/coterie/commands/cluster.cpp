@@ -7,8 +7,8 @@
 #include <fmt/ranges.h>
 
 #include "commands.hpp"
-#include "node/answers.hpp"
-#include "node/restarts.hpp"
+#include "connection/answers.hpp"
+#include "connection/restarts.hpp"
 #include "render/documents.hpp"
 #include "shell/output.hpp"
 
@@ -69,11 +69,11 @@ int wait_for_members(const common& c, std::uint32_t count) {
           node.cancel(call);
           break;
         }
-        if (const auto* list = std::get_if<wire::member_list>(&a->what)) {
+        if (const auto* list = get_if<wire::member_list>(&a->what)) {
           show(c, *list);
           return ok;
         }
-        const auto* f = std::get_if<failure>(&a->what);
+        const auto* f = get_if<failure>(&a->what);
         if (f == nullptr || f->code != errc::timeout) raise(f != nullptr ? *f : failure{errc::closed, ""});
         why = f->message;
         status = timed_out;

@@ -11,6 +11,10 @@
 
 #include "commands.hpp"
 #include "run/local_cluster.hpp"
+#include "services/jobs/protocol.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/messages/protocol.hpp"
 #include "shell/output.hpp"
 
 namespace coterie::command {
@@ -196,44 +200,44 @@ class show_case {
   // ---- answers
 
   void hear(dev_node& n, const client::answer& a) {
-    if (const auto* f = std::get_if<failure>(&a.what)) return refused(n, a.call, *f);
-    if (const auto* e = std::get_if<wire::event_out>(&a.what)) return on_event(n, *e);
-    if (const auto* m = std::get_if<wire::member_list>(&a.what)) {
+    if (const auto* f = get_if<failure>(&a.what)) return refused(n, a.call, *f);
+    if (const auto* e = get_if<wire::event_out>(&a.what)) return on_event(n, *e);
+    if (const auto* m = get_if<wire::member_list>(&a.what)) {
       n.members = 0;
       if (first_up() == &n) shown_.members = *m;
-    } else if (const auto* s = std::get_if<wire::status_info>(&a.what)) {
+    } else if (const auto* s = get_if<wire::status_info>(&a.what)) {
       n.status = 0;
       if (first_up() == &n) on_status(*s);
-    } else if (const auto* r = std::get_if<wire::run_job>(&a.what)) {
+    } else if (const auto* r = get_if<wire::run_job>(&a.what)) {
       machine::finish_run f{r->run.job, r->run.fence, machine::outcome::success, "tick on " + n.name(), wall_now(), {}};
       n.talk->send(wire::finish_job{std::move(f)});
-    } else if (const auto* g = std::get_if<wire::lock_granted>(&a.what)) {
+    } else if (const auto* g = get_if<wire::lock_granted>(&a.what)) {
       n.fence = g->fence;
       n.release = clock::now() + 2s;
-    } else if (const auto* l = std::get_if<wire::job_list>(&a.what)) {
+    } else if (const auto* l = get_if<wire::job_list>(&a.what)) {
       n.jobs = 0;
       if (!l->jobs.empty()) {
         shown_.owner = l->jobs.front().owner;
         shown_.next = l->jobs.front().job.next ? clock_of(*l->jobs.front().job.next) : "-";
       }
-    } else if (const auto* k = std::get_if<wire::lock_list>(&a.what)) {
+    } else if (const auto* k = get_if<wire::lock_list>(&a.what)) {
       n.locks = 0;
       if (!k->locks.empty()) shown_.waiting = k->locks.front().waiters;
-    } else if (const auto* i = std::get_if<wire::invalidation_out>(&a.what)) {
+    } else if (const auto* i = get_if<wire::invalidation_out>(&a.what)) {
       on_invalidation(n, *i);
-    } else if (std::holds_alternative<wire::job_added>(a.what)) {
+    } else if (holds_alternative<wire::job_added>(a.what)) {
       job_added_ = true;
       n.adding = 0;
-    } else if (const auto* x = std::get_if<wire::appended>(&a.what)) {
+    } else if (const auto* x = get_if<wire::appended>(&a.what)) {
       n.append = 0;
       for (const auto id : x->ids) appended_by_[id] = n.name();
-    } else if (std::holds_alternative<wire::journal_ready>(a.what)) {
+    } else if (holds_alternative<wire::journal_ready>(a.what)) {
       n.ready_news = true;
       n.retry = {};
-    } else if (const auto* e = std::get_if<wire::entries>(&a.what); e != nullptr && a.call == n.batch) {
+    } else if (const auto* e = get_if<wire::entries>(&a.what); e != nullptr && a.call == n.batch) {
       on_entries(n, *e);
       if (a.last) n.batch = 0;
-    } else if (std::holds_alternative<wire::done>(a.what) && a.last) {
+    } else if (holds_alternative<wire::done>(a.what) && a.last) {
       if (a.call == n.batch) n.batch = 0, n.retry = {};
       if (a.call == n.turn) n.turn = 0;
     }

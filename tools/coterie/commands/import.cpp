@@ -14,6 +14,7 @@
 
 #include "commands.hpp"
 #include "commands/crontab.hpp"
+#include "services/jobs/protocol.hpp"
 #include "shell/local_times.hpp"
 #include "shell/output.hpp"
 #include "shell/text.hpp"
@@ -152,8 +153,8 @@ void add_jobs(client node, std::vector<imported_job>& all, bool replace, ms pati
     return wire::add_job{std::move(r)};
   };
   const auto take = [&](imported_job& job, const wire::response& answer) {
-    if (const auto* why = std::get_if<failure>(&answer)) return refuse_job(job, *why, tab);
-    const auto& added = std::get<wire::job_added>(answer);
+    if (const auto* why = get_if<failure>(&answer)) return refuse_job(job, *why, tab);
+    const auto added = client::expect<wire::job_added>(answer);
     job.result = !added.changed ? "unchanged" : added.version > 1 ? "replaced" : "added";
     if (!added.changed && !replace) unchanged.push_back(&job);
   };
@@ -171,7 +172,7 @@ void add_jobs(client node, std::vector<imported_job>& all, bool replace, ms pati
         return wire::list_jobs{job.id, ""};
       },
       [](imported_job& job, const wire::response& answer) {
-        const auto* there = std::get_if<wire::job_list>(&answer);
+        const auto* there = get_if<wire::job_list>(&answer);
         if (there != nullptr && !there->jobs.empty() && there->jobs.front().job.config != job.config)
           job.result = "kept";
       });

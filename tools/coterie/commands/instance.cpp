@@ -6,7 +6,8 @@
 #include <fmt/ranges.h>
 
 #include "commands.hpp"
-#include "node/restarts.hpp"
+#include "connection/restarts.hpp"
+#include "services/clients/protocol.hpp"
 #include "shell/output.hpp"
 
 namespace coterie::command {
@@ -75,7 +76,7 @@ int instance_watch(const common& c, const std::string& application) {
       node.next_of<wire::done>();
       // One read covers all notifications that have arrived.
       while (const auto more = node.poll())
-        if (const auto* f = std::get_if<failure>(&more->what)) raise(*f);
+        if (const auto* f = get_if<failure>(&more->what)) raise(*f);
       while (!try_print()) pause_for(ms(250));
     }
   };

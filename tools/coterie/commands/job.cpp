@@ -10,8 +10,9 @@
 
 #include "calendar/crontab_times.hpp"
 #include "commands.hpp"
+#include "connection/answers.hpp"
 #include "coterie/jobs.hpp"
-#include "node/answers.hpp"
+#include "services/jobs/protocol.hpp"
 #include "shell/local_times.hpp"
 #include "shell/output.hpp"
 

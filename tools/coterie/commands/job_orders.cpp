@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "commands.hpp"
+#include "services/jobs/protocol.hpp"
 #include "shell/local_times.hpp"
 #include "shell/output.hpp"
 

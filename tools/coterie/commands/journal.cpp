@@ -13,7 +13,8 @@
 
 #include "commands.hpp"
 #include "commands/line_import.hpp"
-#include "node/restarts.hpp"
+#include "connection/restarts.hpp"
+#include "services/journals/protocol.hpp"
 #include "shell/output.hpp"
 #include "shell/process.hpp"
 
@@ -234,8 +235,8 @@ class processing {
       take_signals();
       if (signal_ != 0) return true;
       while (auto a = node_.poll()) {
-        if (const auto* f = std::get_if<failure>(&a->what); f != nullptr && a->call == watching) raise(*f);
-        if (std::holds_alternative<wire::journal_ready>(a->what)) return false;
+        if (const auto* f = get_if<failure>(&a->what); f != nullptr && a->call == watching) raise(*f);
+        if (holds_alternative<wire::journal_ready>(a->what)) return false;
       }
     }
   }
@@ -248,14 +249,14 @@ class processing {
       const auto a = node_.next(in(ms(200)));
       take_signals();
       if (signal_ != 0) return 128 + signal_;
-      if (a && std::holds_alternative<wire::journal_ready>(a->what)) ready_ = true;  // for after an empty batch
+      if (a && holds_alternative<wire::journal_ready>(a->what)) ready_ = true;  // for after an empty batch
       if (!a || a->call != call) continue;
-      if (const auto* f = std::get_if<failure>(&a->what)) {
+      if (const auto* f = get_if<failure>(&a->what)) {
         if (f->code != errc::retention_gap || !opt_.follow) raise(*f);
         complain(f->message);
         return ok;
       }
-      if (const auto* e = std::get_if<wire::entries>(&a->what)) got = *e;
+      if (const auto* e = get_if<wire::entries>(&a->what)) got = *e;
     }
     if (got->list.empty()) return std::nullopt;
     const auto v = hand_over(got->list);

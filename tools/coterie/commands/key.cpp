@@ -12,11 +12,12 @@
 
 #include "base/time_text.hpp"
 #include "commands.hpp"
-#include "node/client.hpp"
+#include "connection/client.hpp"
 #include "secure/algorithms.hpp"
 #include "secure/key_edit.hpp"
 #include "secure/key_file.hpp"
 #include "secure/keyring.hpp"
+#include "shell/new_file.hpp"
 #include "shell/output.hpp"
 #include "shell/synced.hpp"
 #include "shell/text.hpp"
@@ -26,12 +27,7 @@ namespace coterie::command {
 namespace {
 
 void write_all(int fd, std::string_view text, const std::string& where) {
-  while (!text.empty()) {
-    const auto n = ::write(fd, text.data(), text.size());
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) throw command_error(failed, fmt::format("{}: {}", where, reason(errno)));
-    text.remove_prefix(static_cast<std::size_t>(n));
-  }
+  if (!write_fully(fd, as_bytes(text))) throw command_error(failed, fmt::format("{}: {}", where, reason(errno)));
 }
 
 secret_text read_keys_given(const std::string& file) {

@@ -5,10 +5,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "commands.hpp"
+#include "commands/kv.hpp"
 #include "commands/queue.hpp"
 #include "commands/queue_environment.hpp"
-#include "node/restarts.hpp"
+#include "connection/restarts.hpp"
+#include "services/kv/protocol.hpp"
+#include "services/transactions/protocol.hpp"
 #include "shell/output.hpp"
 #include "shell/text.hpp"
 

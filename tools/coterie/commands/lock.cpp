@@ -13,10 +13,11 @@
 #include <fmt/format.h>
 
 #include "commands.hpp"
-#include "node/answers.hpp"
-#include "node/lease_clocks.hpp"
-#include "node/remote.hpp"
-#include "node/restarts.hpp"
+#include "connection/answers.hpp"
+#include "connection/lease_clocks.hpp"
+#include "connection/remote.hpp"
+#include "connection/restarts.hpp"
+#include "services/locks/protocol.hpp"
 #include "shell/output.hpp"
 #include "shell/process.hpp"
 
@@ -119,8 +120,8 @@ class exec {
       while (auto a = node_.poll()) {
         if (a->call == clocks_call_) compare_clocks(a->what);
         if (a->call != call_) continue;
-        if (const auto* f = std::get_if<failure>(&a->what)) refused(*f);
-        if (const auto* g = std::get_if<wire::lock_granted>(&a->what)) granted = *g;
+        if (const auto* f = get_if<failure>(&a->what)) refused(*f);
+        if (const auto* g = get_if<wire::lock_granted>(&a->what)) granted = *g;
       }
     }
     fence_ = granted->fence;
@@ -136,7 +137,7 @@ class exec {
       const auto barrier = node_.send(wire::get_status{});
       const auto until = std::chrono::steady_clock::now() + 1s;
       for (auto a = node_.next(until); a && a->call != barrier; a = node_.next(until))
-        if (const auto* g = std::get_if<wire::lock_granted>(&a->what); g != nullptr && a->call == call_) granted = *g;
+        if (const auto* g = get_if<wire::lock_granted>(&a->what); g != nullptr && a->call == call_) granted = *g;
       if (granted) node_.ask(wire::release_lock{opt_.name, granted->fence}, 1s);
     } catch (const command_error&) {  // the grant expires with its lease
     }
@@ -222,8 +223,8 @@ class exec {
     try {
       while (auto a = node_.poll()) {
         if (a->call != call_) continue;
-        if (const auto* r = std::get_if<wire::lock_renewed>(&a->what)) renewed(r->deadline_raw_ns, r->deadline_boot_ns);
-        if (const auto* f = std::get_if<failure>(&a->what)) {
+        if (const auto* r = get_if<wire::lock_renewed>(&a->what)) renewed(r->deadline_raw_ns, r->deadline_boot_ns);
+        if (const auto* f = get_if<failure>(&a->what)) {
           lose(f->message);
           const auto grace = grace_of(ttl_);
           if (f->code != errc::closed &&

@@ -14,8 +14,9 @@
 #include <fmt/format.h>
 
 #include "commands.hpp"
+#include "connection/restarts.hpp"
 #include "coterie/messages.hpp"
-#include "node/restarts.hpp"
+#include "services/messages/protocol.hpp"
 #include "shell/output.hpp"
 #include "shell/process.hpp"
 
@@ -35,8 +36,8 @@ std::vector<wire::node_answer> answers_to(client node, const wire::ask_nodes& q,
   std::vector<wire::node_answer> all;
   while (auto a = node.next(until)) {
     if (a->call != call) continue;
-    if (const auto* f = std::get_if<failure>(&a->what)) raise(*f);
-    if (auto* one = std::get_if<wire::node_answer>(&a->what)) all.push_back(std::move(*one));
+    if (const auto* f = get_if<failure>(&a->what)) raise(*f);
+    if (auto* one = get_if<wire::node_answer>(&a->what)) all.push_back(std::move(*one));
     if (!a->last) continue;
     std::ranges::sort(all, {}, &wire::node_answer::node);
     return all;
@@ -95,8 +96,8 @@ class answering {
 
   void hear() {
     while (auto a = node_.poll()) {
-      if (const auto* f = std::get_if<failure>(&a->what); f != nullptr && a->call == call_) raise(*f);
-      if (auto* q = std::get_if<wire::question_out>(&a->what)) {
+      if (const auto* f = get_if<failure>(&a->what); f != nullptr && a->call == call_) raise(*f);
+      if (auto* q = get_if<wire::question_out>(&a->what)) {
         const auto until = std::chrono::steady_clock::now() + q->patience;
         waiting_.emplace_back(std::move(*q), until);
       }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "commands.hpp"
+#include "services/queues/types.hpp"
 #include "shell/output.hpp"
 
 namespace coterie::command {

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "node/restarts.hpp"
+#include "connection/restarts.hpp"
 #include "shell/text.hpp"
 
 namespace coterie::command {

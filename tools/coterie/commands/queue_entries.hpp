@@ -2,6 +2,7 @@
 #pragma once
 
 #include "commands/queue.hpp"
+#include "services/queues/protocol.hpp"
 
 namespace coterie::command {
 

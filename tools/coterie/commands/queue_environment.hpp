@@ -6,8 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "wire/kv_requests.hpp"
-#include "wire/queue_requests.hpp"
+#include "services/queues/protocol.hpp"
 
 namespace coterie::command {
 

@@ -6,7 +6,8 @@
 #include <optional>
 
 #include "commands/queue.hpp"
-#include "node/lease_clocks.hpp"
+#include "connection/lease_clocks.hpp"
+#include "services/queues/protocol.hpp"
 #include "shell/piped_command.hpp"
 
 namespace coterie::command {

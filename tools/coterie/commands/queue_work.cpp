@@ -10,8 +10,10 @@
 #include <fmt/format.h>
 
 #include "commands/queue_task.hpp"
-#include "node/remote.hpp"
-#include "node/restarts.hpp"
+#include "connection/remote.hpp"
+#include "connection/restarts.hpp"
+#include "services/locks/protocol.hpp"
+#include "services/queues/protocol.hpp"
 
 namespace coterie::command {
 
@@ -200,17 +202,17 @@ class shift {
   }
 
   void on_work(work_call& w, client::answer& a) {
-    if (const auto* named = std::get_if<wire::working>(&a.what)) {
+    if (const auto* named = get_if<wire::working>(&a.what)) {
       w.worker = named->worker;
-    } else if (auto* given = std::get_if<wire::entry_given>(&a.what)) {
+    } else if (auto* given = get_if<wire::entry_given>(&a.what)) {
       w.tasks.emplace_back(std::move(given->entry), deadline_of(given->deadline_raw_ns, given->deadline_boot_ns));
-    } else if (const auto* renewed = std::get_if<wire::lock_renewed>(&a.what)) {
+    } else if (const auto* renewed = get_if<wire::lock_renewed>(&a.what)) {
       const auto until = deadline_of(renewed->deadline_raw_ns, renewed->deadline_boot_ns);
       for (auto& t : w.tasks) t.renew(until);
-    } else if (const auto* stop = std::get_if<wire::stop_entry>(&a.what)) {
+    } else if (const auto* stop = get_if<wire::stop_entry>(&a.what)) {
       for (auto& t : w.tasks)
         if (t.fence() == stop->fence) on_stop(t);
-    } else if (const auto* f = std::get_if<failure>(&a.what)) {
+    } else if (const auto* f = get_if<failure>(&a.what)) {
       lose(w, error_of(*f));
     } else if (a.last) {
       lose(w, command_error(no_node, "the node has stopped this worker"));
@@ -258,7 +260,7 @@ class shift {
 
   void on_reported(work_call& w, const client::answer& a) {
     const auto end = w.ends.extract(a.call);
-    if (!end.empty() && std::holds_alternative<failure>(a.what)) say_too_late(end.mapped());
+    if (!end.empty() && holds_alternative<failure>(a.what)) say_too_late(end.mapped());
   }
 
   void say_too_late(std::uint64_t id) {
@@ -275,9 +277,9 @@ class shift {
   void on_look(const wire::response& answer) {
     look_ = 0;
     next_look_ = in(between_looks);
-    const auto* f = std::get_if<failure>(&answer);
+    const auto* f = get_if<failure>(&answer);
     if (f != nullptr && !will_pass(error_of(*f))) end_by(error_of(*f));
-    const auto* l = std::get_if<wire::queue_list>(&answer);
+    const auto* l = get_if<wire::queue_list>(&answer);
     const auto is_drained = [](const wire::queue_info& q) { return q.due == 0 && q.taken == 0; };
     if (l != nullptr && is_idle() && std::ranges::all_of(l->queues, is_drained)) end();
   }

@@ -2,8 +2,8 @@
 #include <fmt/format.h>
 
 #include "commands.hpp"
-#include "node/answers.hpp"
-#include "node/restarts.hpp"
+#include "connection/answers.hpp"
+#include "connection/restarts.hpp"
 #include "shell/output.hpp"
 
 namespace coterie::command {

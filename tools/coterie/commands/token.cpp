@@ -8,6 +8,7 @@
 #include "commands.hpp"
 #include "secure/safe_file.hpp"
 #include "secure/tokens.hpp"
+#include "services/tokens/protocol.hpp"
 #include "shell/output.hpp"
 #include "shell/text.hpp"
 

@@ -14,7 +14,7 @@
 
 #include <fmt/format.h>
 
-#include "node/tcp.hpp"
+#include "connection/tcp.hpp"
 #include "secure/tls.hpp"
 #include "wire/codec.hpp"
 
@@ -89,7 +89,7 @@ void listen_to_it(int fd, seed_answer& a, const secure::tls_setup* keys, deadlin
   if (!node.read_exactly(body) || !wire::verify(*h, header, body)) return;
   auto said = wire::decode_peer(body);
   if (!said) return;
-  if (auto* hello = std::get_if<swim::hello>(&said->body)) {
+  if (auto* hello = get_if<swim::hello>(&said->body)) {
     a.hello = std::move(*hello);
     a.why.clear();
   }

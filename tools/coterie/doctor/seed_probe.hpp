@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/address.hpp"
-#include "node/client.hpp"
+#include "connection/client.hpp"
 #include "secure/tls.hpp"
 #include "wire/peer.hpp"
 

@@ -17,9 +17,11 @@
 #include <fmt/format.h>
 
 #include "base/version.hpp"
+#include "connection/answers.hpp"
 #include "doctor/doctor.hpp"
-#include "node/answers.hpp"
 #include "run/run_notes.hpp"
+#include "services/jobs/protocol.hpp"
+#include "services/locks/protocol.hpp"
 #include "shell/process.hpp"
 #include "shell/text.hpp"
 
@@ -102,8 +104,8 @@ class questions {
     const auto until = in(patience_);
     node_.send(wire::follow_events{0, false});
     while (const auto a = node_.next(until)) {
-      if (const auto* f = std::get_if<failure>(&a->what)) return to_.missing("events", f->message);
-      if (const auto* e = std::get_if<wire::event_out>(&a->what)) {
+      if (const auto* f = get_if<failure>(&a->what)) return to_.missing("events", f->message);
+      if (const auto* e = get_if<wire::event_out>(&a->what)) {
         auto j = to_json(*e);
         j.erase("key");      // of a cache
         j.erase("message");  // of a run

@@ -19,7 +19,7 @@
 #include <fmt/ranges.h>
 
 #include "commands.hpp"
-#include "node/client.hpp"
+#include "connection/client.hpp"
 
 namespace coterie::command {
 

@@ -14,6 +14,8 @@
 
 #include <fmt/format.h>
 
+#include "shell/new_file.hpp"
+
 namespace coterie::command {
 
 namespace {
@@ -28,15 +30,6 @@ std::string local_time() {
                      parts.tm_hour, parts.tm_min, parts.tm_sec);
 }
 
-/// To a file.
-bool write_whole(int fd, std::string_view s) {
-  while (!s.empty()) {
-    const auto n = ::write(fd, s.data(), s.size());
-    if (n < 0 && errno != EINTR) return false;
-    if (n > 0) s.remove_prefix(static_cast<std::size_t>(n));
-  }
-  return true;
-}
 }  // namespace
 
 // ---- the last lines ------------------------------------------------------------------------------------------------
@@ -73,7 +66,7 @@ void kept_lines::write(const std::string& s) {
   const int fd = ::open(file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
   if (fd < 0) return;  // it is on standard error as well
   const auto from = s.size() > kept_size ? s.find('\n', s.size() - kept_size) + 1 : 0;
-  if (write_whole(fd, std::string_view(s).substr(from))) size_ += s.size() - from;
+  if (write_fully(fd, as_bytes(s).subspan(from))) size_ += s.size() - from;
   ::close(fd);
 }
 

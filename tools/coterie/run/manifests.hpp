@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "node/client.hpp"
+#include "connection/client.hpp"
 
 namespace coterie::command {
 

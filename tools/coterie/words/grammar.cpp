@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/version.hpp"
-#include "node/remote.hpp"
+#include "connection/remote.hpp"
 #include "shell/output.hpp"
 #include "shell/text.hpp"
 #include "words/help_formatter.hpp"

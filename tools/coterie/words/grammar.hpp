@@ -13,6 +13,10 @@
 
 #include "commands.hpp"
 
+namespace coterie::machine {
+struct queue_item;
+}
+
 namespace coterie::command {
 
 using action = std::function<int()>;

@@ -1,4 +1,5 @@
 // The commands and options for `coterie journal`.
+#include "services/journals/protocol.hpp"
 #include "words/grammar.hpp"
 
 namespace coterie::command {

@@ -1,4 +1,5 @@
 // The commands and options for `coterie kv`.
+#include "commands/kv.hpp"
 #include "words/grammar.hpp"
 
 namespace coterie::command {

@@ -1,9 +1,9 @@
 // The commands and options for what runs or looks at a node on this machine.
 #include <fmt/format.h>
 
+#include "connection/remote.hpp"
 #include "doctor/doctor.hpp"
 #include "doctor/support.hpp"
-#include "node/remote.hpp"
 #include "words/grammar.hpp"
 
 namespace coterie::command {

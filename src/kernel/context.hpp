@@ -1,0 +1,69 @@
+// What every part of the engine shares: who this node is, the options, the present turn, and how the node goes on.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/counters.hpp"
+#include "base/histogram.hpp"
+#include "base/random.hpp"
+#include "kernel/options.hpp"
+#include "kernel/seam.hpp"
+
+namespace coterie::engine {
+
+/// Whether the node was told to end, and how.
+enum class end_wanted : std::uint8_t { none, stop, leave };
+
+/// A component that reads from the disk. It must live as long as the engine.
+class disk_reader {
+ public:
+  virtual void on_read(const read_done&) = 0;
+
+ protected:
+  ~disk_reader() = default;
+};
+
+/// Lives as long as the engine; `now` and `out` are those of the step under way.
+struct context {
+  const options* opt = nullptr;
+  node_id self;
+  boot_epoch boot;
+  std::uint64_t start = 0;  ///< drawn anew: tells two starts of one boot apart
+  log_index recovered_end;  ///< where the log ended at this start
+  log_index former_grants;  ///< the highest number of one in a cluster that it gave up
+  cluster_id cluster;       ///< zero until formed
+  times now;
+  std::vector<action>* out = nullptr;
+  rng random;
+  counters stats;
+  histogram commit_latency{}, lock_wait{};
+  std::uint64_t last_read = 0, last_ticket = 0, last_round = 0;  ///< handed out
+
+  std::shared_ptr<const calendar::zone_set> zones;  ///< null before they are read
+  duration
+      way_to_log{};  ///< a command from here is committed and heard of in about this time, disks aside (log/pace.hpp)
+
+  std::string held_back;  ///< why it takes no work unless an operator wants it to; empty = no such reason
+
+  end_wanted end = end_wanted::none;
+  bool low_disk = false;  ///< data is refused until there is room again
+  bool failed = false;    ///< nothing is promised any more: the disk failed, or the identity is over
+  bool over = false;      ///< and nothing is done any more
+
+  std::map<read_id, disk_reader*> readers{};  ///< The owners of the disk reads that are in progress.
+
+  /// Returns the id for a disk read whose result goes to this owner.
+  read_id fresh_read(disk_reader& owner);
+  std::uint64_t fresh_round() { return ++last_round; }  ///< numbers a question to a quorum
+  void emit(action&&);
+  void log(log_level, std::string text);
+  void reply(call_id, wire::response, bool last = true);
+  void refuse(call_id, errc, std::string message);
+  void halt(node_end, std::string reason);
+};
+
+}  // namespace coterie::engine

@@ -1,0 +1,56 @@
+#include "kernel/leader/clock_watch.hpp"
+
+#include <fmt/format.h>
+
+namespace coterie::engine {
+
+namespace {
+using std::chrono::milliseconds;
+constexpr milliseconds clock_tolerance(500);
+constexpr std::size_t max_text = 380;  // it has to fit into a gossiped datum
+
+std::string how_far(milliseconds d) {
+  const auto s = std::chrono::abs(d);
+  return s < 10s ? fmt::format("{:.1f} s", std::chrono::duration<double>(s).count())
+                 : fmt::format("{} s", std::chrono::round<std::chrono::seconds>(s).count());
+}
+}  // namespace
+
+clock_report look_at_clocks(const raft::core& c, const times& now, double rate_error) {
+  clock_report r;
+  const auto right = c.voters_time();
+  if (!right) return r;
+  if (right->high - right->low > 2 * clock_tolerance) r.undecided = right->high - right->low;
+  const auto look = [&](node_id id, wall_time earliest, wall_time latest) {
+    if (earliest > right->high + clock_tolerance) r.wrong.push_back({id, earliest - right->high});
+    if (latest < right->low - clock_tolerance) r.wrong.push_back({id, latest - right->low});
+  };
+  look(c.self(), now.wall, now.wall);
+  for (const auto& p : c.progress()) {
+    if (!p.clock || !p.recently_active) continue;
+    const auto at = [&](duration offset) {
+      return wall_time(std::chrono::floor<milliseconds>(now.boot.time_since_epoch() + offset));
+    };
+    const auto error = p.clock->error_at(now.boot, rate_error);
+    look(p.id, at(p.clock->offset - error), at(p.clock->offset + error));
+  }
+  std::ranges::sort(r.wrong, {}, &wrong_clock::id);
+  return r;
+}
+
+std::string clock_report::text(const std::function<std::string(node_id)>& name_of) const {
+  if (undecided > milliseconds(0))
+    return fmt::format(
+        "the voters' clocks are {} apart and no majority agrees: synchronize them, or jobs may run late or early",
+        how_far(undecided));
+  if (wrong.empty()) return {};
+  const std::string then = ": correct the time; no jobs run on a node whose clock is wrong";
+  std::string out;
+  for (const auto& w : wrong)
+    out += fmt::format("{}the clock of {} is {} {}", out.empty() ? "" : ", ", name_of(w.id), how_far(w.ahead),
+                       w.ahead > milliseconds(0) ? "ahead" : "behind");
+  if (out.size() + then.size() > max_text) out = fmt::format("the clocks of {} nodes are wrong", wrong.size());
+  return out + then;
+}
+
+}  // namespace coterie::engine

@@ -1,0 +1,65 @@
+// What a leader does for the votes: it watches who is fit for one, has the configuration of the log follow that
+// (voters.hpp), and tells all members how many voters may fail. What it saw of members is kept by every node.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "kernel/context.hpp"
+#include "kernel/leader/lead_placement.hpp"
+#include "kernel/leader/vote_report.hpp"
+#include "kernel/leader/voters.hpp"
+#include "kernel/links.hpp"
+#include "kernel/log/replica.hpp"
+#include "kernel/members/names.hpp"
+#include "swim/membership.hpp"
+
+namespace coterie::engine {
+
+class electorate {
+ public:
+  electorate(context& c, links& l, swim::membership& m, std::optional<replica>& r, const names& n,
+             const lead_placement& p)
+      : ctx_(c), links_(l), members_(m), replica_(r), names_(n), placement_(p) {}
+
+  void on_member(const swim::event&);
+  void on_forgotten(node_id id) { gone_since_.erase(id); }
+  /// This node leads from now on.
+  void on_lead();
+  /// Leader only: the next configuration, if another one is due.
+  void reconcile();
+  /// Leader only: members that were gone for so long that they lose their place.
+  std::vector<machine::command_body> forgettable(wall_time lived) const;
+  void chore();
+
+  /// Since anybody heard it last, as far as this node knows; zero while it lives.
+  duration silent_for(node_id) const;
+
+ private:
+  std::vector<voter_candidate> candidates();
+  /// Tries the addresses of those that may get a vote.
+  void look_for(const raft::configuration&);
+  void try_address(const address&, node_id claimant);
+  /// Nobody is at its address.
+  bool hidden(node_id) const;
+  std::string unreached() const;
+
+  context& ctx_;
+  links& links_;
+  swim::membership& members_;
+  std::optional<replica>& replica_;
+  const names& names_;
+  const lead_placement& placement_;
+  std::map<node_id, instant> living_since_, gone_since_;  // by gossip
+  std::map<node_id, instant> kept_up_;                    // when each voter and standby last kept up
+  std::map<node_id, instant> tried_;                      // without an answer at their address, since then
+  instant led_since_ = instant::min(), next_spread_ = instant::min(), next_told_ = instant::min();
+  vote_report told_;
+  bool tells_ = false;
+};
+
+/// A follower that answers and has nearly all of the log, as its leader sees it.
+bool keeps_up(const raft::progress_view&, log_index last);
+
+}  // namespace coterie::engine

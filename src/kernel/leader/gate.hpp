@@ -1,0 +1,63 @@
+// Whether any one machine may go now (docs/how-to/add-and-replace-nodes.md). Any node is asked; the leader
+// judges, after it has heard all voters anew. Reserves nothing.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "kernel/context.hpp"
+#include "kernel/links.hpp"
+#include "kernel/log/replica.hpp"
+#include "kernel/members/names.hpp"
+#include "swim/membership.hpp"
+#include "wire/peer.hpp"
+
+namespace coterie::engine {
+
+class gate {
+ public:
+  gate(context& c, links& l, const swim::membership& m, std::optional<replica>& r, const names& n)
+      : ctx_(c), links_(l), members_(m), replica_(r), names_(n) {}
+
+  /// Answered by replaceable_info, or refused with no_quorum.
+  void ask(call_id, instant deadline);
+  void cancel(call_id);
+  void on_question(node_id from, const wire::gate_question&);
+  void on_report(const wire::gate_report&);
+  void settle();
+  bool waits() const { return !waits_.empty() || !questions_.empty(); }
+
+ private:
+  struct wait {
+    call_id call;
+    std::uint64_t id = 0;
+    instant begun, deadline, again = instant::min();
+    node_id asked{};  // the leader that has had the question since then
+    instant asked_since{};
+  };
+  /// A question that this node has to answer as the leader.
+  struct question {
+    node_id from;
+    std::uint64_t id = 0, round = 0;
+    instant until;
+  };
+  bool pursue(wait&);
+  bool settle(const question&);
+  wire::replaceable_info judge(const question&) const;
+  /// So long a leader waits for their answers.
+  duration time_of_voters() const;
+  wire::replaceable_info by_gossip() const;
+  std::string obstacle() const;
+  void reply(const question&, wire::replaceable_info);
+
+  context& ctx_;
+  links& links_;
+  const swim::membership& members_;
+  std::optional<replica>& replica_;
+  const names& names_;
+  std::vector<wait> waits_;
+  std::vector<question> questions_;
+};
+
+}  // namespace coterie::engine

@@ -1,0 +1,113 @@
+#include "kernel/leader/handovers.hpp"
+
+#include <algorithm>
+#include <tuple>
+
+#include <fmt/format.h>
+
+#include "kernel/requests/outbox.hpp"
+
+namespace coterie::engine {
+
+namespace {
+constexpr duration hand_over_period = 500ms;
+constexpr duration relief_patience = 1s;  // a leader's disk is low for so long before another should lead
+}  // namespace
+
+bool handovers::hand_over() {
+  if (!replica_ || replica_->leader() != ctx_.self) return false;
+  auto& c = replica_->core();
+  if (c.conf().voters.size() <= 1) return false;
+  auto followers = c.progress();
+  const auto& ranking = placement_.ranking();
+  std::ranges::stable_sort(followers, {}, [&](const raft::progress_view& p) {
+    // The ranking may be a second old, and miss that a voter has begun to stop.
+    return std::tuple(!members_.lives(p.id), !has_room(p.id, members_),
+                      std::ranges::find(ranking, p.id, &lead_candidate::id));
+  });
+  constexpr auto why = static_cast<std::uint8_t>(motive::unfit);
+  for (const auto& p : followers)
+    if (c.conf().is_voter(p.id) && p.recently_active && c.transfer_leadership(p.id, ctx_.now.steady, why)) break;
+  return true;
+}
+
+void handovers::on_disk_space(bool low) {
+  if (low == std::exchange(ctx_.low_disk, low)) return;
+  next_relief_ = ctx_.now.steady + relief_patience;
+  std::ignore = members_.set_user(std::string(low_disk_key), low ? to_bytes("low") : bytes(), ctx_.now);
+  ctx_.log(low ? log_level::error : log_level::info,
+           low ? "the disk is nearly full: new data is refused until space is freed"
+               : "there is disk space again: new data is accepted");
+}
+
+void handovers::relieve() {
+  if (!ctx_.low_disk || ctx_.end != end_wanted::none || ctx_.now.steady < next_relief_) return;
+  next_relief_ = ctx_.now.steady + relief_patience;
+  if (!replica_ || !replica_->leading()) return;
+  const auto& c = replica_->core();
+  const auto fit = [&](const auto& p) {
+    return c.conf().is_voter(p.id) && p.recently_active && has_room(p.id, members_);
+  };
+  if (std::ranges::none_of(c.progress(), fit) || !hand_over()) return;
+  ctx_.stats.add("disk.handed_over");
+  ctx_.log(log_level::warn, "the disk of this leader is nearly full: transferring leadership to another voter");
+}
+
+void handovers::begin(call_id id, const std::string& node, instant deadline) {
+  node_id to;
+  for (const auto& [m, x] : replica_->machine().members())
+    if (!x.removed && x.name == node) to = m;
+  if (!to) return ctx_.refuse(id, errc::not_found, fmt::format("there is no member '{}': see coterie members", node));
+  if (!replica_->core().conf().is_voter(to))
+    return ctx_.refuse(id, errc::bad_argument,
+                       fmt::format("{} has no vote, and only a voter can lead: see coterie cluster voters", node));
+  wishes_[id] = {to, deadline, ctx_.now.steady};
+  retry();
+}
+
+void handovers::pass_on(node_id to) {
+  if (replica_->leader() == ctx_.self)
+    on_wish(to);
+  else if (replica_->leader())
+    links_.send(replica_->leader(), wire::hand_over{to});
+}
+
+void handovers::on_wish(node_id to) {
+  if (!replica_ || replica_->leader() != ctx_.self) return;
+  if (to == ctx_.self)
+    placement_.hold();
+  else if (replica_->leading())
+    std::ignore = replica_->core().transfer_leadership(to, ctx_.now.steady, static_cast<std::uint8_t>(motive::asked));
+}
+
+void handovers::retry() {
+  const auto now = ctx_.now.steady;
+  for (auto it = wishes_.begin(); it != wishes_.end();) {
+    auto& [to, deadline, again] = it->second;
+    if (replica_->leader() == to) {
+      pass_on(to);  // it is to stay, however it came to lead
+      ctx_.reply(it->first, wire::done{});
+    } else if (now >= deadline) {
+      ctx_.refuse(
+          it->first, outbox::quorum_contact(&*replica_, now) ? errc::timeout : errc::no_quorum,
+          fmt::format(
+              "{} has not become the leader yet: check with coterie cluster voters that it is alive and has caught up",
+              names_.of(to)));
+    } else {
+      if (now >= again) {
+        again = now + hand_over_period;
+        pass_on(to);
+      }
+      ++it;
+      continue;
+    }
+    it = wishes_.erase(it);
+  }
+}
+
+void handovers::begin_stop() {
+  for (const auto& [w, x] : wishes_) ctx_.refuse(w, errc::closed, "the node is stopping");
+  wishes_.clear();
+}
+
+}  // namespace coterie::engine

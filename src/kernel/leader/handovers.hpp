@@ -1,0 +1,54 @@
+// Leadership given to another voter: because this node ends, because its disk is full, or because an operator wants it.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "kernel/context.hpp"
+#include "kernel/leader/lead_placement.hpp"
+#include "kernel/links.hpp"
+#include "kernel/log/replica.hpp"
+#include "kernel/members/names.hpp"
+#include "swim/membership.hpp"
+
+namespace coterie::engine {
+
+class handovers {
+ public:
+  handovers(context& c, links& l, swim::membership& m, std::optional<replica>& r, const names& n, lead_placement& p)
+      : ctx_(c), links_(l), members_(m), replica_(r), names_(n), placement_(p) {}
+
+  /// As the leader: asks a voter that answers to take over, the best whose disk has room. True while there are other
+  /// voters, so while it may happen yet.
+  bool hand_over();
+  /// The others hear of it: who has room should lead.
+  void on_disk_space(bool low);
+  /// A leader that may take no data stands in the way of those that could (docs/internals/consensus.md 1.6).
+  void relieve();
+
+  /// An operator's wish, from whatever node: repeated to whoever leads until it is so.
+  void begin(call_id, const std::string& node, instant deadline);
+  /// The same, as the leader hears of it.
+  void on_wish(node_id to);
+  void retry();
+  void cancel(call_id id) { wishes_.erase(id); }
+  bool waits() const { return !wishes_.empty(); }
+  void begin_stop();
+
+ private:
+  void pass_on(node_id to);
+  struct wish {
+    node_id to;
+    instant deadline, again;
+  };
+  context& ctx_;
+  links& links_;
+  swim::membership& members_;
+  std::optional<replica>& replica_;
+  const names& names_;
+  lead_placement& placement_;
+  std::map<call_id, wish> wishes_;
+  instant next_relief_ = never;
+};
+
+}  // namespace coterie::engine

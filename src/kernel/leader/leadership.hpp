@@ -1,0 +1,103 @@
+// What a leader owes the cluster beside the log itself: others' commands, sessions that expire, jobs that fire, and a
+// configuration, a view and a feature level that follow the members. Does nothing on nodes that do not lead.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "kernel/context.hpp"
+#include "kernel/event_feed.hpp"
+#include "kernel/leader/clock_watch.hpp"
+#include "kernel/leader/electorate.hpp"
+#include "kernel/leader/job_watch.hpp"
+#include "kernel/leader/views.hpp"
+#include "kernel/links.hpp"
+#include "kernel/log/replica.hpp"
+#include "kernel/members/levels.hpp"
+#include "kernel/members/names.hpp"
+#include "kernel/members/session.hpp"
+#include "swim/membership.hpp"
+
+namespace coterie::engine {
+
+class leadership {
+ public:
+  leadership(context&, links&, swim::membership&, std::optional<replica>&, const names&, const levels&, electorate&,
+             event_feed&);
+
+  /// Role, leader or term changed. True: there is another leader, or another term of it.
+  bool on_role();
+  /// Renewals are for this node to confirm.
+  bool leading() const { return keeper_.leading(); }
+  /// What is due, and what follows from it.
+  void settle();
+  instant next_wake() const;
+
+  /// Appends it here, or sends it to whoever leads; without a leader it is dropped.
+  void submit(machine::command_body);
+  /// Leader only. False: the log takes nothing now, while leadership is handed over or too much waits for its commit.
+  bool propose(std::vector<machine::command_body>);
+  /// The next feature level is proposed and not applied yet: who joined now might not support it.
+  bool raises_level() const { return raised_ > replica_->core().applied(); }
+
+  // ---- sessions ----
+  void on_keepalive(node_id from, const wire::keepalive&);
+  /// A quorum confirmed this node's leadership, or did not; nullopt: the round was not begun here. What is confirmed to
+  /// this node itself is returned.
+  std::optional<std::vector<wire::keepalive_ack>> on_round(const raft::read_state&);
+
+  // ---- what is seen of members ----
+  void on_member(const swim::event&);
+  /// Its process refuses connections.
+  void on_refused(node_id);
+  /// The log's entries of sessions are applied.
+  void on_session_opened() { job_watch_.on_opened(); }
+  void on_session_ended(const machine::session_ended&);
+  void on_client_opened(session_epoch);
+  void on_client_ended(session_epoch);
+  /// A node unregistered this runner, or stopped taking work for it.
+  void on_runner_withdrawn(const std::string& runner);
+  void on_activity_changed(node_id);
+  /// Makes a leader look for duties in this turn.
+  void wake_duties() { behind_ = behind_ || replica_->leading(); }
+  void on_settled();
+  /// Tells all nodes whose clocks are wrong.
+  void chore();
+
+ private:
+  void expire_clients();
+  void revoke_expired_tokens();
+  void reconcile_votes();
+  void reconcile_view();
+  void reconcile_level();
+  void propose_duties();
+  std::vector<wire::keepalive_ack> acknowledge(const std::vector<session_keeper::waiting>&, log_index commit);
+
+  context& ctx_;
+  links& links_;
+  swim::membership& members_;
+  std::optional<replica>& replica_;
+  const names& names_;
+  const levels& levels_;
+  electorate& electorate_;
+  event_feed& events_;
+
+  session_keeper keeper_, client_keeper_;
+  job_watch job_watch_;
+  view_cut cut_;
+  clock_report clocks_;
+  std::string told_clocks_;
+  std::map<std::uint64_t, std::vector<session_keeper::waiting>> rounds_;  // renewals that wait for a quorum
+  log_index last_duty_;                                                   // the last one proposed: wait for it
+  log_index raised_;                                                      // that of the last level
+  term_number led_, followed_;  // the last one in which this node, or another, led
+  node_id leader_;
+  bool leads_ = false, duties_due_ = false, behind_ = false;
+  instant next_ = instant::min(), next_clocks_ = instant::min();
+};
+
+/// Gossiped by the leader, for people: whose clocks are wrong.
+inline constexpr std::string_view clocks_key = "clocks";
+
+}  // namespace coterie::engine

@@ -1,0 +1,82 @@
+#include "kernel/members/levels.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+namespace coterie::engine {
+
+namespace {
+constexpr std::size_t max_at_once = 64;  // of changed members in a turn
+}  // namespace
+
+std::vector<machine::command_body> next_level(feature_level now, const std::vector<level_sighting>& all) {
+  std::vector<machine::command_body> changed;
+  std::optional<feature_level> lowest;
+  for (const auto& [m, says, key] : all) {
+    const auto level = says.value_or(m->level);
+    const bool binds = now >= level_with::signatures && is_set(key) && !is_set(m->key);
+    if ((level != m->level || binds) && changed.size() < max_at_once)
+      changed.emplace_back(machine::add_member{m->id, m->name, m->at, level, binds ? key : public_key{}});
+    lowest = std::min(lowest.value_or(level), level);
+  }
+  if (changed.empty() && lowest && *lowest > now) changed.emplace_back(machine::raise_level{*lowest});
+  return changed;
+}
+
+feature_level levels::supported() const {
+  return held_ && replica_ ? replica_->machine().globals().level : ctx_.opt->level;
+}
+
+std::vector<level_sighting> levels::sightings() const {
+  std::vector<level_sighting> all;
+  for (const auto& [id, m] : replica_->machine().members()) {
+    if (m.removed) continue;
+    const auto* seen = members_.find(id);
+    const auto* key = members_.demands_proofs() ? members_.key_of(id) : nullptr;
+    all.push_back({&m, std::nullopt, key != nullptr ? *key : public_key{}});
+    if (id == ctx_.self)
+      all.back().says = supported();
+    else if (seen != nullptr && is_living(seen->state))
+      all.back().says = seen->info.protocol_max;
+  }
+  return all;
+}
+
+wire::level_info levels::report() const {
+  wire::level_info l{.now = 0, .supported = ctx_.opt->level, .waits_for = {}};
+  if (!replica_) return l;
+  l.now = replica_->machine().globals().level;
+  for (const auto& [m, says, key] : sightings())
+    if (l.now < l.supported && says.value_or(m->level) <= l.now) l.waits_for.push_back(m->name);
+  return l;
+}
+
+result<void> levels::has(feature_level needed, bool& for_good) const {
+  if (needed == first_level || (replica_ && replica_->machine().globals().level >= needed)) return {};
+  for_good = ctx_.opt->level < needed;
+  if (for_good)
+    return fail(errc::bad_argument, "this node's version of coterie does not support the operation: upgrade the node");
+  if (!replica_) return fail(errc::no_quorum, "the cluster is not formed yet: wait, or see coterie status");
+  const auto names = fmt::format("{}", fmt::join(report().waits_for, ", "));
+  return fail(errc::unavailable, fmt::format("this operation is unavailable until all nodes run a version that "
+                                             "supports it: upgrade {}, or see coterie cluster level",
+                                             names.empty() ? "the other nodes" : names));
+}
+
+void levels::hold(call_id id, bool hold) {
+  held_ = hold;
+  disk_.write({mark_level_held(hold)}, true, nobody{});
+  members_.set_protocol(supported(), ctx_.now);
+  ctx_.reply(id, wire::done{});
+}
+
+void levels::on_level() {
+  if (held_) members_.set_protocol(supported(), ctx_.now);
+  for (const auto& [id, m] : replica_->machine().members())
+    if (is_set(m.key)) members_.bind(id, m.key);
+  if (replica_->machine().globals().level >= level_with::signatures) members_.demand_proofs(ctx_.now);
+}
+
+}  // namespace coterie::engine

@@ -1,0 +1,54 @@
+// When a cluster takes the next feature level (docs/how-to/upgrade.md): as soon as every member supports it, those that
+// are away included.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "kernel/context.hpp"
+#include "kernel/log/disk_queue.hpp"
+#include "kernel/log/replica.hpp"
+#include "machine/types.hpp"
+#include "swim/membership.hpp"
+
+namespace coterie::engine {
+
+/// A member, and what it says: the highest level that it supports, and its key. What is not told is as the registry has
+/// it.
+struct level_sighting {
+  const machine::member_record* member = nullptr;
+  std::optional<feature_level> says;
+  public_key key{};
+};
+
+/// What the leader of a state with level `now` should propose: first what changed of members, then, by itself, the next
+/// level.
+std::vector<machine::command_body> next_level(feature_level now, const std::vector<level_sighting>&);
+
+/// What this node says that it supports, and what it sees of the others.
+class levels {
+ public:
+  levels(context& c, disk_queue& d, swim::membership& m, const std::optional<replica>& r, bool held)
+      : ctx_(c), disk_(d), members_(m), replica_(r), held_(held) {}
+
+  feature_level supported() const;
+  /// Returns a sighting for every member of the registry.
+  std::vector<level_sighting> sightings() const;
+  wire::level_info report() const;
+  /// The state has that level; else what to tell who needs it. `for_good`: this version never will.
+  result<void> has(feature_level needed, bool& for_good) const;
+  /// An operator keeps the cluster at its level: one node that holds is enough, for all members have to support the
+  /// next. It holds after a restart, too.
+  void hold(call_id, bool);
+  /// The state is there, or has another level: gossip is told what this node supports by it, and whose word counts.
+  void on_level();
+
+ private:
+  context& ctx_;
+  disk_queue& disk_;
+  swim::membership& members_;
+  const std::optional<replica>& replica_;
+  bool held_;
+};
+
+}  // namespace coterie::engine

@@ -1,0 +1,155 @@
+#include "node/ending.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "kernel/leader/vote_report.hpp"
+#include "kernel/members/non_voters.hpp"
+#include "services/queues/queue_work.hpp"
+
+namespace coterie::engine {
+
+namespace {
+constexpr duration removal_period = 500ms;
+constexpr duration next_leader_within = 1s;
+}  // namespace
+
+void ending::begin(call_id id, end_wanted how, duration timeout) {
+  const bool leaving = how == end_wanted::leave;
+  if (leaving) {
+    if (!all_.joining.is_member())
+      return ctx_.refuse(id, errc::unavailable,
+                         "the node is not a member yet, so it cannot leave the cluster: stop it instead");
+    std::size_t others = 0;
+    for (const auto& [m, x] : all_.replica->machine().members()) others += m != ctx_.self && !x.removed;
+    if (others == 0)
+      return ctx_.refuse(id, errc::unavailable, "the last member cannot leave its cluster: stop the node instead");
+    const auto may_vote = [this](const auto& m) {
+      return m.first != ctx_.self && !m.second.removed && !is_non_voter(m.first, all_.members);
+    };
+    if (!is_non_voter(ctx_.self, all_.members) && std::ranges::none_of(all_.replica->machine().members(), may_vote))
+      return ctx_.refuse(
+          id, errc::unavailable,
+          "this node cannot leave, because all other members are non-voters: add a member that may vote first");
+    if (!outbox::quorum_contact(&*all_.replica, ctx_.now.steady))
+      return ctx_.refuse(id, errc::no_quorum,
+                         "leaving the cluster requires contact with a majority of the voters: stop the node instead");
+  }
+  ctx_.end = how;
+  const auto patience = std::max<duration>(timeout, 1s);
+  now_ = state{.call = id, .deadline = ctx_.now.steady + patience, .drain_until = ctx_.now.steady + patience / 2};
+  if (!leaving) all_.members.say_stopping(ctx_.now);
+  if (all_.session.epoch()) all_.outbox.submit_quietly(machine::set_activity{false, true});
+  all_.activity.begin_stop();
+  all_.locks.close({errc::closed, "the node is stopping"}, true);
+  all_.jobs.close("the node is stopping");
+  all_.jobs.ask_to_stop();
+  all_.queues.close();
+  all_.queues.ask_to_stop();
+  all_.journals.begin_stop();
+  all_.member_waits.begin_stop();
+  all_.handovers.begin_stop();
+}
+
+// Drain, (leave the registry,) close the session, hand over leadership, go.
+bool ending::settle() {
+  if (!now_ || now_->done) return false;
+  auto& e = *now_;
+  const auto now = ctx_.now.steady;
+  const bool late = now >= e.deadline, leaving = ctx_.end == end_wanted::leave;
+  const bool contact = all_.replica && outbox::quorum_contact(&*all_.replica, now);
+  // A client that went away without giving its lock back may believe in it until the deadline it was told: the session,
+  // and with it the lock, must not end before. No renewal is handed on while stopping, so that is within the TTL.
+  // So it is with the entry of a queue, and its end has to reach the log before that of the session.
+  const bool held = !all_.locks.idle() || all_.queues.any_runs();
+  const bool untold = contact && (!all_.queues.idle() || all_.locks.has_pending_releases());
+  const bool busy = (contact && !all_.jobs.idle()) || !all_.journals.idle();
+  // Its work ends meanwhile.
+  const bool votes = !leaving && now < e.drain_until && hands_vote_on();
+  if (!late && (held || untold || votes || (now < e.drain_until && busy))) return false;
+  if (leaving && !all_.joining.is_removed()) {
+    // A leader hands over first, so that its own removal is somebody else's work.
+    if (!late && all_.handovers.hand_over()) return false;
+    if (!held && !late && now >= e.next_removal) {
+      e.next_removal = now + removal_period;
+      all_.leadership.submit(machine::remove_member{ctx_.self, true});
+    }
+    if (late) give_up_leaving();
+    return false;
+  }
+  // Out of the registry, but its vote may still be needed to take it out of the configuration (thesis 4.2.2).
+  if (leaving && !e.out) {
+    e.out = all_.joining.is_out();
+    if (!e.out && late && !std::exchange(e.late_told, true))
+      ctx_.log(
+          log_level::warn,
+          "this node has left the cluster, but its vote is still needed: it will stop once it is no longer a voter");
+    if (!e.out) return false;
+  }
+  if (!e.session_abandoned) {
+    e.session_abandoned = true;
+    e.closed = !all_.session.epoch() || held;
+    all_.session.abandon(!held);
+    if (!e.closed && contact) return false;
+  }
+  if (!e.closed && contact && !late) return false;
+  if (!leaving && !late && contact && all_.handovers.hand_over()) return false;
+  e.done = true;
+  ctx_.reply(e.call, wire::done{});
+  if (leaving)
+    all_.members.say_left(ctx_.now);
+  else
+    ctx_.halt(node_end::stopped, "stopped");
+  return leaving;
+}
+
+// Else the others would have one voter less until this node is back, and might need it. The leader sees to it, and so
+// does not lead itself. Without anybody to take the vote it stays where it is.
+bool ending::hands_vote_on() {
+  const auto now = ctx_.now.steady;
+  // The next leader is not known at once.
+  if (!all_.replica || !outbox::quorum_contact(&*all_.replica, now)) return now < now_->led_by_others;
+  const auto& conf = all_.replica->core().conf();
+  const auto stays = [&](node_id id) { return all_.members.lives(id); };
+  const auto leader = all_.replica->leader();
+  // A joint configuration needs a majority of the old voters, too.
+  const bool needed = conf.joint() ? std::ranges::any_of(conf.voters, stays) : votes_can_move();
+  const bool waits = conf.is_voter(ctx_.self) && needed &&
+                     (leader == ctx_.self ? conf.voters.size() > 1 : follows_votes(leader, all_.members));
+  now_->led_by_others = waits ? now + next_leader_within : instant::min();
+  // If all voters are stopping, this leader first moves the votes of the others.
+  if (waits && leader == ctx_.self && !conf.joint() && std::ranges::any_of(conf.voters, stays))
+    all_.handovers.hand_over();
+  return waits;
+}
+
+bool ending::votes_can_move() const {
+  const auto& conf = all_.replica->core().conf();
+  const auto& log = all_.replica->machine();
+  std::size_t voters = 0, takers = 0;
+  for (const auto& [id, m] : log.members()) {
+    if (id == ctx_.self || m.removed || !all_.members.lives(id)) continue;
+    if (conf.is_voter(id))
+      ++voters;
+    else if (log.has_session(id) && !is_non_voter(id, all_.members))
+      ++takers;
+  }
+  const auto majority = conf.voters.size() / 2 + 1;
+  return voters >= majority ? takers > 0 : voters + takers >= std::min(majority, fewest_voters);
+}
+
+void ending::give_up_leaving() {
+  if (now_->next_removal == instant::min())
+    ctx_.refuse(now_->call, errc::timeout, "the node could not leave the cluster in time and keeps running: try again");
+  else
+    ctx_.refuse(
+        now_->call, errc::indeterminate,
+        "leaving was not confirmed in time: the node keeps running, but may still be removed; see coterie members");
+  now_.reset();
+  ctx_.end = end_wanted::none;
+  all_.activity.resume();
+}
+
+}  // namespace coterie::engine

@@ -1,0 +1,70 @@
+// The end of a node: stopping, which keeps its place in the cluster, and leaving, which gives it up. Knows the order in
+// which things are put down, not what they are.
+#pragma once
+
+#include <optional>
+
+#include "kernel/context.hpp"
+#include "kernel/leader/handovers.hpp"
+#include "kernel/leader/joining.hpp"
+#include "kernel/leader/leadership.hpp"
+#include "kernel/log/replica.hpp"
+#include "kernel/members/member_waits.hpp"
+#include "kernel/members/session.hpp"
+#include "kernel/requests/outbox.hpp"
+#include "node/activity.hpp"
+#include "services/jobs/job_calls.hpp"
+#include "services/journals/journal_calls.hpp"
+#include "services/locks/lock_calls.hpp"
+
+namespace coterie::engine {
+
+class queue_work;
+
+class ending {
+ public:
+  /// What has to be told that the node ends, or has to come to its own end first.
+  struct parts {
+    swim::membership& members;
+    std::optional<coterie::engine::replica>& replica;
+    coterie::engine::session& session;
+    coterie::engine::outbox& outbox;
+    coterie::engine::leadership& leadership;
+    coterie::engine::joining& joining;
+    coterie::engine::handovers& handovers;
+    coterie::engine::member_waits& member_waits;
+    lock_calls& locks;
+    job_calls& jobs;
+    queue_work& queues;
+    journal_calls& journals;
+    coterie::engine::activity& activity;
+  };
+  ending(context& c, const parts& p) : ctx_(c), all_(p) {}
+
+  void begin(call_id, end_wanted, duration timeout);
+  /// True when this node has left: what members_ says of it is to be sent, then it is written down.
+  bool settle();
+  /// No other session is wanted.
+  bool gives_up_session() const { return now_ && (now_->session_abandoned || all_.joining.is_removed()); }
+  void on_session_ended(node_id who) {
+    if (now_ && who == ctx_.self) now_->closed = true;
+  }
+
+ private:
+  struct state {
+    call_id call;
+    bool out = false, closed = false, session_abandoned = false, done = false, late_told = false;
+    instant deadline, drain_until, next_removal = instant::min();
+    instant led_by_others = instant::min();  // at the latest, while it waits to hand its vote on
+  };
+  void give_up_leaving();
+  /// Its vote is on its way to another member.
+  bool hands_vote_on();
+  /// Returns true if the leader can still move votes to the members that keep running.
+  bool votes_can_move() const;
+  context& ctx_;
+  parts all_;
+  std::optional<state> now_;
+};
+
+}  // namespace coterie::engine

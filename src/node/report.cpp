@@ -1,0 +1,341 @@
+#include "node/report.hpp"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/overloaded.hpp"
+#include "kernel/leader/lead_placement.hpp"
+#include "kernel/leader/vote_report.hpp"
+#include "kernel/log/replica.hpp"
+#include "kernel/members/key_names.hpp"
+#include "kernel/members/non_voters.hpp"
+#include "kernel/requests/outbox.hpp"
+#include "services/jobs/jobs.hpp"
+#include "services/queues/queue_rows.hpp"
+
+namespace coterie::engine {
+
+namespace {
+constexpr duration tolerated_lag = 1s;
+constexpr std::size_t named_jobs = 3;  // in a warning
+
+std::string how_old(std::optional<duration> age) {
+  return age ? fmt::format("{} s old", std::chrono::ceil<std::chrono::seconds>(*age).count()) : "arbitrarily stale";
+}
+
+/// Jobs whose last time did not end well; empty = there are none.
+std::string about_jobs(const machine::machine& m) {
+  const auto [count, first] = troubled_jobs(m, named_jobs);
+  std::string names;
+  for (const auto* j : first)
+    names += fmt::format("{}{} ({})", names.empty() ? "" : ", ", j->id, machine::to_string(*j->last_outcome));
+  if (count == 0) return {};
+  if (count == 1) return fmt::format("the last run of a job did not succeed: {}; see coterie job history", names);
+  return fmt::format("the last runs of {} jobs did not succeed: {}{}; see coterie job list", count, names,
+                     count > first.size() ? ", ..." : "");
+}
+
+wire::member_standing standing_of(swim::member_state s) {
+  using enum wire::member_standing;
+  switch (s) {
+    case swim::member_state::alive:
+      return alive;
+    case swim::member_state::suspect:
+      return suspect;
+    case swim::member_state::stopping:
+      return stopping;
+    case swim::member_state::unreachable:
+      return unreachable;
+    case swim::member_state::left:
+      return left;
+  }
+  return unknown;
+}
+}  // namespace
+
+wire::node_phase reporter::phase() const {
+  using enum wire::node_phase;
+  if (ctx_.failed) return failed;
+  if (ctx_.end != end_wanted::none) return ctx_.end == end_wanted::leave ? leaving : stopping;
+  if (ctx_.opt->gossip_only) return active;
+  if (!all_.replica) return all_.healer ? joining : forming;
+  if (!all_.joining.is_member()) return joining;
+  return all_.activity.phase() != active || all_.session.valid() ? all_.activity.phase() : joining;
+}
+
+wire::status_info reporter::status() const {
+  wire::status_info s;
+  s.cluster = ctx_.opt->cluster;
+  s.node = ctx_.opt->name;
+  s.version = ctx_.opt->version;
+  s.id = ctx_.cluster;
+  s.self = ctx_.self;
+  s.boot = ctx_.boot;
+  s.state = phase();
+  s.level = all_.levels.report();
+  s.passive = all_.activities.passive();
+  if (all_.healer) s.warnings.push_back(all_.healer->situation());
+  s.other_clusters = all_.others.list();
+  for (auto& w : all_.others.warnings()) s.warnings.push_back(std::move(w));
+  for (auto& w : all_.clones.warnings()) s.warnings.push_back(std::move(w));
+  for (auto& w : all_.shared_cursors.warnings()) s.warnings.push_back(std::move(w));
+  if (!ctx_.held_back.empty()) s.warnings.push_back(ctx_.held_back);
+  if (all_.genesis && ((!all_.replica && !all_.healer) || !all_.genesis->waiting_for().empty()))
+    s.warnings.push_back(all_.genesis->situation());
+  if (all_.replica) {
+    const auto& c = all_.replica->core();
+    s.leader = c.leader() ? all_.names.of(c.leader()) : "";
+    s.leader_reason = reason_of(c.leader(), all_.members);
+    s.lead_zone = all_.replica->machine().globals().lead_zone;
+    s.view = all_.replica->machine().globals().view;
+    s.term = c.current_term().value;
+    s.commit = c.commit().value;
+    s.applied = c.applied().value;
+    s.quorum = outbox::quorum_contact(&*all_.replica, ctx_.now.steady);
+    s.read_lease_ms = static_cast<std::uint32_t>(c.conf().read_lease.count());
+    s.quorum_size = static_cast<std::uint32_t>(c.conf().voters.size());
+    const auto lives = [&](node_id id) { return id == ctx_.self || all_.members.lives(id); };
+    s.quorum_alive = static_cast<std::uint32_t>(std::ranges::count_if(c.conf().voters, lives));
+    const auto votes = c.leader() ? told_by(c.leader(), all_.members) : std::nullopt;
+    if (c.leader()) s.may_fail = votes ? votes->may_fail : may_fail(c.conf(), lives);
+    if (votes && !votes->warning.empty()) s.warnings.push_back(votes->warning);
+    for (const auto id : c.conf().voters)
+      if (is_non_voter(id, all_.members))
+        s.warnings.push_back(
+            fmt::format("{} is a non-voter but still has a vote: start a member that may vote, and upgrade any node "
+                        "that is older than 0.4.0",
+                        all_.names.of(id)));
+    s.place.role = all_.names.role_of(ctx_.self);
+    if (const auto parent = all_.relay.parent()) {
+      s.place.parent = all_.names.of(parent);
+      s.place.depth = all_.relay.depth();
+    }
+    s.place.children = static_cast<std::uint32_t>(all_.relay.children());
+    s.ready = s.state == wire::node_phase::active && shown_ == s.state && s.quorum && keeps_up();
+    s.has_recovered = has_had_session_ || all_.reads.age().has_value();
+    if (!s.quorum)
+      s.warnings.push_back(
+          fmt::format("no contact with a majority of the voters: locks, writes and cluster jobs are blocked, and this "
+                      "node's data may be {}; start or reconnect the other voters",
+                      how_old(all_.reads.age())));
+    if (auto clocks = all_.members.text_of(c.leader(), clocks_key); !clocks.empty())
+      s.warnings.push_back(std::move(clocks));
+    if (!all_.zones.warning().empty()) s.warnings.push_back(all_.zones.warning());
+    if (auto far = all_.session.warning(); !far.empty()) s.warnings.push_back(std::move(far));
+    const auto is_self = [&](const address& a) { return a == ctx_.opt->advertise; };
+    const auto is_other = [&](const auto& m) { return m.first != ctx_.self && !m.second.removed; };
+    if (ctx_.opt->bootstrap_single && std::ranges::all_of(ctx_.opt->seeds, is_self) &&
+        std::ranges::any_of(all_.replica->machine().members(), is_other))
+      s.warnings.push_back(
+          "this node still has --bootstrap single although its cluster has other members, so it could create a second "
+          "cluster if it loses its data: remove that setting, and list the members as seeds");
+    if (auto jobs = about_jobs(all_.replica->machine()); !jobs.empty()) s.warnings.push_back(std::move(jobs));
+    if (auto queues = about_queues(*all_.replica); !queues.empty()) s.warnings.push_back(std::move(queues));
+  } else {
+    s.ready = ctx_.opt->gossip_only;
+  }
+  all_.plugins.add_to(s);
+  if (const auto& why = all_.activity.waits_for(); !why.empty()) s.warnings.push_back(why);
+  if (ctx_.low_disk) s.warnings.push_back("the disk is nearly full: new data is refused until space is freed");
+  if (ctx_.opt->encryption == encryption::none && !ctx_.opt->advertise.is_loopback())
+    s.warnings.push_back(
+        "this node communicates without encryption (--insecure): anyone who can reach its port can join the cluster "
+        "and read its data");
+  if (ctx_.opt->encryption == encryption::of_some)
+    s.warnings.push_back(
+        "this node also accepts unencrypted traffic (--accept-unencrypted): restart it without that option once all "
+        "nodes have the key");
+  for (auto& missing : missing_keys(all_.members)) s.warnings.push_back(std::move(missing));
+  if (const auto& last = all_.members.last_forgery(); !last.empty())
+    s.warnings.push_back(fmt::format("{}: the message was dropped; check whether the cluster key has leaked", last));
+  for (const counters* c : std::initializer_list<const counters*>{&ctx_.stats, &all_.members.stats()})
+    for (const auto& [k, v] : c->all()) s.counters[std::string(k)] += v;
+  if (all_.genesis)
+    for (const auto& [k, v] : all_.genesis->stats().all()) s.counters[std::string(k)] += v;
+  if (all_.replica) {
+    for (const auto& [k, v] : all_.replica->core().stats().all()) s.counters[std::string(k)] += v;
+    for (const auto& [k, v] : all_.replica->machine().stats().all()) s.counters[std::string(k)] += v;
+  }
+  return s;
+}
+
+wire::member_list reporter::members(bool places) const {
+  wire::member_list out;
+  std::map<node_id, std::uint64_t> matched;
+  if (all_.replica)
+    for (const auto& p : all_.replica->core().progress()) matched[p.id] = p.match.value;
+  const auto tree = all_.replica && places ? all_.tree.tree(*all_.replica) : relay_tree({}, ctx_.opt->relay_fan_out);
+  // What is true of this node; of the others what should be, as far as this one knows.
+  const auto place = [&](wire::member_info& i) {
+    i.role = all_.names.role_of(i.id);
+    if (i.role != wire::member_role::observer) return;
+    const auto parent = i.self ? all_.relay.parent() : tree.first_parent(i.id);
+    if (!parent) return;
+    i.parent = all_.names.of(parent);
+    i.depth = i.self ? all_.relay.depth() : tree.depth(i.id);
+  };
+  for (const auto& m : all_.members.everybody()) {
+    wire::member_info i;
+    i.name = m.info.name;
+    i.state = standing_of(m.state);
+    i.version = m.info.version;
+    i.id = m.info.id;
+    i.at = m.info.at;
+    i.since = m.since;
+    if (m.rtt) i.rtt_ms = std::chrono::duration<double, std::milli>(*m.rtt).count();
+    i.tags = m.info.tags;
+    i.self = m.info.id == ctx_.self;
+    i.keys = keys_of(all_.members, i.id);
+    i.activity = all_.activities.of(i.id);
+    place(i);
+    i.leader = all_.replica && all_.replica->leader() == m.info.id;
+    i.log = i.self && all_.replica        ? all_.replica->core().applied().value
+            : matched.contains(m.info.id) ? matched[m.info.id]
+                                          : 0;
+    if (const auto* known = all_.replica ? all_.replica->machine().member(m.info.id) : nullptr) {
+      if (known->removed) i.state = wire::member_standing::left;
+      if (known->failed && !is_living(m.state)) i.state = wire::member_standing::failed;
+    }
+    out.members.push_back(std::move(i));
+  }
+  // Members that gossip has not met since this node started.
+  if (all_.replica)
+    for (const auto& [id, m] : all_.replica->machine().members()) {
+      if (m.removed || all_.members.find(id)) continue;
+      wire::member_info i;
+      i.name = m.name;
+      i.state = m.failed ? wire::member_standing::failed : wire::member_standing::unreachable;
+      i.id = id;
+      i.role = all_.names.role_of(id);
+      i.at = m.at;
+      i.log = matched.contains(id) ? matched[id] : 0;
+      out.members.push_back(std::move(i));
+    }
+  std::sort(out.members.begin(), out.members.end(),
+            [](const auto& a, const auto& b) { return std::tie(a.name, a.id) < std::tie(b.name, b.id); });
+  return out;
+}
+
+result<wire::explanation> reporter::explain(const std::string& node) const {
+  const auto who = all_.names.find(node);
+  if (!who) return tl::unexpected(who.error());
+  wire::explanation e;
+  const auto list = members().members;
+  if (const auto it = std::ranges::find(list, *who, &wire::member_info::id); it != list.end()) {
+    e.who = *it;
+  } else {  // out of the registry, and forgotten by gossip
+    e.who.name = all_.names.of(*who);
+    e.who.id = *who;
+    e.who.state = wire::member_standing::left;
+  }
+  if (const auto* seen = all_.members.find(*who)) {
+    e.epoch = seen->inc.epoch.value;
+    e.counter = seen->inc.counter;
+  }
+  e.local_health = all_.members.local_health();
+  e.transitions = history_.of(*who);
+  return e;
+}
+
+result<wire::round_trip> reporter::round_trip(const wire::get_round_trip& q) const {
+  const auto from = q.from.empty() ? result<node_id>(ctx_.self) : all_.names.find(q.from);
+  const auto to = all_.names.find(q.to);
+  if (!from) return tl::unexpected(from.error());
+  if (!to) return tl::unexpected(to.error());
+  if (*from == *to)
+    return fail(errc::bad_argument, "a round-trip time can be estimated only between two different nodes");
+  const auto *a = all_.members.find(*from), *b = all_.members.find(*to);
+  if (!a || !b)
+    return fail(errc::unavailable,
+                fmt::format("there is no latency estimate for {} yet: try again later", a ? q.to : q.from));
+  const auto ms = [](duration d) { return std::chrono::duration<double, std::milli>(d).count(); };
+  wire::round_trip r{a->info.name, b->info.name, {}, {}, std::max(a->place.error, b->place.error)};
+  if (const auto way = estimate(a->place, b->place)) r.estimated_ms = ms(*way);
+  for (const auto* m : {a, b})
+    if (m->rtt) r.measured_ms = ms(*m->rtt);  // of a pair, only one is another than this node
+  if (*from != ctx_.self && *to != ctx_.self) r.measured_ms.reset();
+  return r;
+}
+
+void reporter::say(const swim::event& e) {
+  const std::string what = e.kind == swim::event_kind::alive_again ? "alive" : swim::to_string(e.kind);
+  history_.note(e.who.info.id, ctx_.now.wall, what, e.evidence);
+  std::map<std::string, std::string> fields = {{"node", e.who.info.name},
+                                               {"id", e.who.info.id.str()},
+                                               {"address", e.who.info.at.str()},
+                                               {"evidence", e.evidence}};
+  if (e.accuser) fields["by"] = all_.names.of(e.accuser);
+  events_.say("member." + what, fields);
+  if (e.kind == swim::event_kind::unreachable)
+    ctx_.log(log_level::warn, fmt::format("{} is unreachable: {}", e.who.info.name, e.evidence));
+  if (e.kind == swim::event_kind::joined)
+    ctx_.log(log_level::info, fmt::format("{} joined at {}", e.who.info.name, e.who.info.at.str()));
+}
+
+void reporter::announce(const machine::happening& h) {
+  const auto number = [](std::uint64_t v) { return fmt::format("{}", v); };
+  visit_in(machine::kernel_happenings(), h,
+           overloaded{
+               [&](const machine::session_opened& x) {
+                 events_.say("session.opened",
+                             {{"node", all_.names.of(x.session.node)}, {"epoch", number(x.session.epoch.value)}});
+               },
+               [&](const machine::session_ended& x) {
+                 events_.say("session.ended", {{"node", all_.names.of(x.node)},
+                                               {"epoch", number(x.epoch.value)},
+                                               {"how", x.expired ? "expired" : "closed"}});
+               },
+               [](const machine::activity_changed&) {},  // node/activities.cpp
+               [&](const machine::member_changed& x) {
+                 if (x.what == machine::member_change::failed)
+                   events_.say("member.failed", {{"node", x.member.name},
+                                                 {"id", x.member.id.str()},
+                                                 {"evidence", history_.last(x.member.id, "unreachable")}});
+                 history_.note(x.member.id, ctx_.now.wall, to_string(x.what), fmt::format("view {}", x.view));
+                 events_.say("view.changed", {{"view", number(x.view)},
+                                              {"node", x.member.name},
+                                              {"id", x.member.id.str()},
+                                              {"change", to_string(x.what)}});
+               },
+               [](const machine::key_bound&) {},
+               [&](const machine::level_raised& x) {
+                 events_.say("level.raised", {{"level", number(x.level)}});
+               },
+           });
+}
+
+// Under load there is always something to apply: what counts is how long ago it was committed.
+bool reporter::keeps_up() const {
+  const auto& c = all_.replica->core();
+  return c.applied() >= c.commit() || ctx_.now.steady < reached_ + tolerated_lag;
+}
+
+void reporter::watch_log() {
+  const auto& c = all_.replica->core();
+  if (c.applied() < mark_.committed) return;
+  reached_ = std::exchange(mark_, {c.commit(), ctx_.now.steady}).at;
+}
+
+void reporter::watch_phase() {
+  if (all_.replica) watch_log();
+  has_had_session_ = has_had_session_ || all_.session.valid();
+  const auto now = phase(), before = std::exchange(shown_, now);
+  const bool open = all_.activity.wanted(), was_open = std::exchange(shown_open_, open);
+  if (now != before || open != was_open) ctx_.emit(phase_changed{now, open});
+  if (now == before) return;
+  const auto text_of = [](wire::node_phase p) {
+    return p == wire::node_phase::unknown ? std::string() : std::string(to_string(p));
+  };
+  events_.say("node.state", {{"state", text_of(now)}, {"before", text_of(before)}});
+  if (now == wire::node_phase::passive)
+    ctx_.log(log_level::info, "passive: this node accepts no locks or job runs until it is activated");
+  if (now != wire::node_phase::active || !all_.replica) return;
+  const auto leader = all_.replica->leader();
+  ctx_.log(log_level::info, fmt::format("ready: active, leader {}, log at {}",
+                                        leader ? all_.names.of(leader) : "unknown", all_.replica->core().applied()));
+}
+
+}  // namespace coterie::engine

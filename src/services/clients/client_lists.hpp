@@ -1,0 +1,38 @@
+// Lists client sessions with what they hold, and notifies the callers that watch them.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+
+#include "kernel/context.hpp"
+#include "kernel/log/replica.hpp"
+#include "kernel/members/names.hpp"
+#include "services/clients/protocol.hpp"
+
+namespace coterie::engine {
+
+wire::client_list page_of_clients(const wire::list_clients&, const machine::machine&, const names&);
+
+class client_lists {
+ public:
+  client_lists(context& c, const names& n) : ctx_(c), names_(n) {}
+
+  void list(call_id, const wire::list_clients&, const machine::machine&);
+  void get_cursor(call_id, const machine::client_header&, const wire::client_get_cursor&, const replica&);
+  void watch(call_id, const wire::watch_clients&);
+  void on_changed(const machine::client_changed&);
+  void on_installed() { all_changed_ = true; }
+  bool cancel(call_id id) { return watchers_.erase(id) != 0; }
+  /// Notifies the watchers, once for all changes since the last call.
+  void chore();
+
+ private:
+  context& ctx_;
+  const names& names_;
+  std::map<call_id, std::string> watchers_;  // with their applications
+  std::set<std::string> changed_;
+  bool all_changed_ = false;
+};
+
+}  // namespace coterie::engine

@@ -1,0 +1,125 @@
+#include "services/clients/service.hpp"
+
+#include <algorithm>
+
+#include "base/overloaded.hpp"
+#include "machine/check.hpp"
+
+namespace coterie::engine {
+namespace {
+
+wire::response opened_response(session_epoch epoch, const machine::machine& m, const options& o) {
+  const auto* s = m.session(epoch);
+  if (s == nullptr || m.clients().is_revoked(epoch)) return wire::client_gone{};
+  return wire::client_opened{s->epoch, s->ttl, client_validity(s->ttl, o),
+                             static_cast<std::uint32_t>(o.limits.used_per_client), s->active};
+}
+
+}  // namespace
+
+client_service::client_service(kernel& base, lock_service& lock_side, const job_service* job_side)
+    : k(base), jobs(job_side), locks(k.ctx, k.outbox, lock_side.inquiries, k.replica) {
+  lock_side.on_foreign_inquiry = [this](const lock_inquiries::finished& f) { return locks.on_inquired(f); };
+}
+
+void client_service::on_call(const admitted_call& c, wire::request& r) {
+  const auto submit = [&](machine::command_body command) { k.submit(c, std::move(command), respond_done()); };
+  visit_in(requests(), r,
+           overloaded{
+               [&](wire::client_open& x) { open(c, std::move(x.open)); },
+               [&](wire::client_renew&) { renewals.renew(c.id, c.client, c.timeout); },
+               [&](wire::client_poll& x) { polls.begin(c.id, c.client, std::move(x)); },
+               [&](wire::client_close& x) {
+                 std::ranges::sort(x.close.started);
+                 submit(std::move(x.close));
+               },
+               [&](wire::client_update& x) { submit(x.update); },
+               [&](wire::client_acquire& x) { locks.acquire(c.id, c.client, x, c.deadline); },
+               [&](wire::client_release& x) {
+                 locks.on_withdrawn(c.client.session, x.request);
+                 const auto respond = [](const committed_write& w) { return wire::client_lock{{}, w.answer.value}; };
+                 k.submit(c, machine::lock_cancel{x.name, x.request}, {respond});
+               },
+               [&](wire::client_work& x) { submit(std::move(x.work)); },
+               [&](wire::client_results& x) {
+                 for (auto& end : x.results.ends) machine::fit_to_limits(end, k.opt.limits);
+                 submit(std::move(x.results));
+               },
+               [&](wire::client_runner& x) {
+                 x.registers ? submit(machine::register_runner{x.runner})
+                             : submit(machine::unregister_runner{x.runner});
+               },
+               [&](wire::client_finish& x) {
+                 x.run.message = machine::cut_text(x.run.message, k.opt.limits.message_bytes);
+                 submit(std::move(x.run));
+               },
+               [&](wire::client_use_cursor& x) {
+                 const auto respond = [](const committed_write& w) {
+                   return wire::cursor_position{w.answer.value, w.answer.value2};
+                 };
+                 k.submit(c, std::move(x.use), {respond});
+               },
+               [&](wire::client_get_cursor& x) { lists.get_cursor(c.id, c.client, x, *k.replica); },
+               [&](wire::list_clients& x) {
+                 k.serve(c, [this, x](const ready_read& read) { lists.list(read.id, x, k.replica->machine()); });
+               },
+               [&](wire::watch_clients& x) { lists.watch(c.id, x); },
+               [&](wire::set_instance_state& x) { submit(x.change); },
+               [&](wire::revoke_session& x) { submit(machine::revoke_client{x.session}); },
+           });
+}
+
+void client_service::open(const admitted_call& c, machine::open_client command) {
+  if (k.opt.gossip_only)
+    return k.ctx.refuse(c.id, errc::not_found, "a node that runs with --gossip-only has no client sessions");
+  command.node = k.ctx.self;
+  if (command.job_concurrency == 0) command.job_concurrency = jobs->calls.concurrency();
+  const auto ready = [this, asked = k.ctx.now.steady](bool& for_good) {
+    return k.level_for_clients(level_with::client_sessions, asked, for_good);
+  };
+  const auto respond = [this](const committed_write& w) {
+    return opened_response(session_epoch(w.answer.value), w.state, k.opt);
+  };
+  k.early.pass(c.id, c.timeout, ready, [this, id = c.id, command = std::move(command), respond](duration left) {
+    k.submissions.submit(id, command, {respond, limit_kind::temporary}, left);
+  });
+}
+
+void client_service::pass_on_renewals() {
+  auto batch = renewals.settle();
+  if (batch.empty()) return;
+  const auto leader = k.replica->leader();
+  if (leader == k.ctx.self) {
+    for (const auto& renewal : batch) k.leadership.on_keepalive(k.ctx.self, renewal);
+  } else {
+    k.links.keep({leader});
+    k.links.send(leader, wire::keepalives{std::move(batch)});
+  }
+}
+
+void client_service::on_applied(const applied_command& a) { polls.on_applied(a.outcome); }
+
+void client_service::on_happening(const machine::happening& h) {
+  if (const auto* granted = get_if<machine::lock_granted>(&h)) return locks.on_granted(granted->holder);
+  const auto* x = get_if<machine::client_changed>(&h);
+  if (x == nullptr) return;
+  for (const auto& runner : x->runners) k.leadership.on_runner_withdrawn(runner);
+  if (x->what == machine::client_change::opened) k.leadership.on_client_opened(x->epoch);
+  if (x->has_ended()) k.leadership.on_client_ended(x->epoch);
+  lists.on_changed(*x);
+  if (x->has_ended()) locks.on_client_ended(x->epoch);
+}
+
+void client_service::announce(const machine::happening& h) {
+  visit_in(machine::client_happenings(), h,
+           overloaded{
+               [&](const machine::client_changed& x) {
+                 k.events.say("instance.changed", {{"application", x.instance.application},
+                                                   {"instance", x.instance.name},
+                                                   {"session", std::to_string(x.epoch.value)},
+                                                   {"how", to_string(x.what)}});
+               },
+           });
+}
+
+}  // namespace coterie::engine

@@ -1,0 +1,370 @@
+// Jobs and who owns them, applied. Computes no times and reads no clock: the entries carry them.
+#include "services/jobs/jobs.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace coterie::machine {
+
+const job_record* job_table::find(std::string_view id) const {
+  const auto it = jobs_.find(id);
+  return it == jobs_.end() ? nullptr : &it->second;
+}
+
+std::vector<const job_record*> job_table::soonest(std::size_t max) const {
+  std::vector<const job_record*> r;
+  std::set<std::string_view> taken;
+  const auto take = [&](std::string_view id) {
+    if (r.size() < max && taken.insert(id).second) r.push_back(find(id));
+  };
+  for (auto run = running_.begin(); run != running_.end() && r.size() < max; ++run) take(std::get<1>(*run));
+  // Each owner's jobs are in order: the first of all is the first of one of them.
+  using position = std::pair<std::pair<wall_time, std::string_view>, time_set::const_iterator>;
+  std::set<position, decltype([](const position& a, const position& b) { return a.first < b.first; })> heads;
+  const auto add = [&](time_set::const_iterator it) { heads.insert({{std::get<1>(*it), std::get<2>(*it)}, it}); };
+  for (auto it = by_next_.begin(); it != by_next_.end();) {
+    add(it);
+    it = by_next_.lower_bound({session_epoch(std::get<0>(*it).value + 1), wall_time::min(), {}});
+  }
+  while (r.size() < max && !heads.empty()) {
+    const auto first = heads.extract(heads.begin()).value().second;
+    take(std::get<2>(*first));
+    const auto next = std::next(first);
+    if (next != by_next_.end() && std::get<0>(*next) == std::get<0>(*first)) add(next);
+  }
+  for (auto j = jobs_.begin(); j != jobs_.end() && r.size() < max; ++j) take(j->first);
+  return r;
+}
+
+// ---- derived tables ------------------------------------------------------------------------------------------------
+
+void job_table::link(map::const_iterator it) {
+  const std::string_view id = it->first;
+  const auto& job = it->second;
+  if (job.next && !job.paused) by_next_.emplace(job.owner, *job.next + delay_of(job), id);
+  if (job.owner)
+    by_owner_.emplace(job.owner, job.config.runner, id);
+  else if (owners_)
+    unowned_[job.config.runner].insert(id);
+  if (const auto from = owners_ ? std::nullopt : ready_from(job)) lines_.add(line_of(job), *from, id);
+  if (const auto from = owed_from(job)) with_owed_.emplace(job.owner, *from, id);
+  if (is_troubled(job)) troubled_.insert(id);
+  if (!job.config.after.empty()) followers_.emplace(job.config.after, id);
+  if (is_done(job)) done_.emplace(kept_until(job), id);
+  if (job.rules != 0) zoned_.emplace(calendar::zone_of(job.config.when), job.rules, id);
+}
+
+void job_table::unlink(map::const_iterator it) {
+  const std::string_view id = it->first;
+  const auto& job = it->second;
+  if (job.next && !job.paused) by_next_.erase({job.owner, *job.next + delay_of(job), id});
+  if (job.owner) {
+    by_owner_.erase({job.owner, job.config.runner, id});
+  } else if (owners_) {
+    const auto of_runner = unowned_.find(job.config.runner);
+    of_runner->second.erase(id);
+    if (of_runner->second.empty()) unowned_.erase(of_runner);
+  }
+  if (const auto from = owners_ ? std::nullopt : ready_from(job)) lines_.remove(line_of(job), *from, id);
+  if (const auto from = owed_from(job)) with_owed_.erase({job.owner, *from, id});
+  if (is_troubled(job)) troubled_.erase(id);
+  if (!job.config.after.empty()) followers_.erase({job.config.after, id});
+  if (is_done(job)) done_.erase({kept_until(job), id});
+  if (job.rules != 0) zoned_.erase({calendar::zone_of(job.config.when), job.rules, id});
+}
+
+// It has lost a job, perhaps its last one of that runner.
+void job_table::on_lost_job(session_epoch owner, const std::string& runner) {
+  if (disowned_.empty()) return;
+  const auto it = by_owner_.lower_bound({owner, runner, {}});
+  if (it == by_owner_.end() || std::get<0>(*it) != owner || std::get<1>(*it) != runner)
+    disowned_.erase({owner, runner});
+}
+
+// Ids are text, so none is behind this one.
+job_table::owner_set::const_iterator job_table::group_after(owner_set::const_iterator it) const {
+  return by_owner_.upper_bound({std::get<0>(*it), std::get<1>(*it), "\xff"});
+}
+
+void job_table::add_run(const job_run_record& run) {
+  if (!running_.emplace(run.session, jobs_.find(run.job)->first, run.fence).second) return;
+  auto& n = runs_[run.session];
+  ++n.all;
+  n.in_places += !run.apart;
+}
+
+void job_table::remove_run(const job_run_record& run) {
+  if (running_.erase({run.session, run.job, run.fence}) == 0) return;
+  const auto it = runs_.find(run.session);
+  it->second.in_places -= !run.apart;
+  if (--it->second.all == 0) runs_.erase(it);
+}
+
+run_count job_table::runs_of(session_epoch session) const {
+  const auto it = runs_.find(session);
+  return it == runs_.end() ? run_count() : it->second;
+}
+
+std::string job_table::line_of(const job_record& job) {
+  const auto& c = job.config;
+  if (!job.running.empty() && c.on_overlap != overlap_policy::allow) return {};
+  auto name = c.runner;
+  for (const auto& [key, value] : c.tags) name += '\0' + key + '\0' + value;
+  return name;
+}
+
+std::optional<wall_time> job_table::ready_from(const job_record& job) const {
+  auto owed = owed_from(job);
+  // A run that was cut off keeps its place in the line: else it would wait for all that others have to make up for.
+  for (const auto& run : job.owed)
+    if (owed && run.what == outcome::lost && may_begin(job, run)) owed = std::min(*owed, run.scheduled + delay_of(job));
+  if (!job.next || job.paused) return owed;
+  return std::min(*job.next + delay_of(job), owed.value_or(wall_time::max()));
+}
+
+// In memory alone: a stored owner is that of nobody from then on.
+void job_table::abolish_owners() {
+  if (!owners_) return;
+  for (auto it = jobs_.begin(); it != jobs_.end(); ++it) unlink(it);
+  owners_ = false;
+  disowned_.clear();
+  for (auto it = jobs_.begin(); it != jobs_.end(); ++it) {
+    it->second.owner = {};
+    link(it);
+  }
+}
+
+// ---- configurations ------------------------------------------------------------------------------------------------
+
+answer job_table::schedule(turn& t, const schedule_job& c, const registry& who) {
+  const auto it = jobs_.find(c.id);
+  const bool known = it != jobs_.end();
+  if (known && (!c.replace || it->second.config == c.config)) return done(it->second.version, 0);
+  if (const auto& zone = calendar::zone_of(c.config.when); zone != "UTC" && c.rules == 0)
+    return refuse(errc::bad_argument,  // not `unavailable`, for which the call is repeated
+                  fmt::format("the leader has no rules for time zone {}: install or update tzdata on all nodes", zone));
+  if (auto no = may_not_follow(t, c)) return *no;
+  if (known)
+    if (auto wait = too_early(it->second, t)) return *wait;
+  if (known && c.retimed) set_time(t, *c.retimed);  // right whatever comes of the rest
+  const bool other_rules = known && t.level >= level_with::job_zones && c.retimed &&
+                           c.retimed->version == it->second.version && c.retimed->rules != it->second.rules;
+  if (!known && jobs_.size() >= t.max.jobs)
+    if (t.level < level_with::forgotten_jobs || done_.empty())
+      return refuse(errc::limit, fmt::format("the cluster has {} jobs, which is the limit: remove some", jobs_.size()));
+  if (const auto* once = std::get_if<calendar::once_schedule>(&c.config.when);
+      t.level >= level_with::job_places && !c.next && once != nullptr &&
+      !(known && it->second.config.when == c.config.when))
+    return refuse(errc::bad_argument, time_has_passed);
+  if (other_rules || (c.next && *c.next < t.stamp) || (known && !settles(it->second, c, t, who)))
+    return refuse(
+        errc::unavailable,
+        fmt::format(
+            "the job '{}' was modified, or the clock changed, while the request was being processed: retry the call",
+            c.id));
+  if (known) {
+    replace(t, it, c, who);
+    return done(it->second.version, 1);
+  }
+  if (jobs_.size() >= t.max.jobs) remove(t, jobs_.find(done_.begin()->second));
+  job_record job;
+  job.id = c.id;
+  job.config = c.config;
+  job.version = 1;
+  job.next = c.next;
+  job.offset = c.offset;
+  job.rules = c.rules;
+  add(t, std::move(job));
+  return done(1, 1);
+}
+
+void job_table::add(turn& t, job_record job) {
+  auto id = job.id;
+  job.created = t.stamp;
+  link(jobs_.emplace(id, std::move(job)).first);
+  changed_.mark(id);
+  t.happened.emplace_back(job_changed{std::move(id)});
+}
+
+// Nobody has it, or a session that may not have it any more.
+bool job_table::is_free(const job_record& job, const turn& t, const registry& who) {
+  return !job.owner || (t.level >= level_with::gradual_freeing && !who.may_own(job.owner, job.config.runner));
+}
+
+// Whether c.due leaves nothing of the old version at or before the stamp (docs/services/jobs.md, "Replacing").
+bool job_table::settles(const job_record& job, const schedule_job& c, const turn& t, const registry& who) const {
+  auto next = job.next;
+  for (const auto& f : c.due) {
+    if (!claimable(job, next, f, t.stamp)) continue;
+    // It stands for several times, and an entry between has accounted for some of them.
+    const bool moved = t.level >= level_with::job_places && c.retimed && c.retimed->next != job.next;
+    if (moved && next == job.next && f.coalesced > 1 && f.scheduled + delay_of(job) <= t.stamp) return false;
+    const bool owner_is_right = f.owner == job.owner || is_free(job, t, who);
+    if (!f.what && !is_owed(f, t) && !(owner_is_right && who.may_own(f.owner, job.config.runner))) {
+      if (t.level >= level_with::owed_runs) return false;  // those behind it may do without an owner
+      continue;
+    }
+    next = f.next;
+  }
+  return !next || *next > t.stamp;
+}
+
+void job_table::replace(turn& t, map::iterator it, const schedule_job& c, const registry& who) {
+  for (const auto& f : c.due) {
+    auto& job = it->second;
+    if (!claimable(job, job.next, f, t.stamp)) continue;
+    if (is_owed(f, t)) {
+      owe(t, it, f, who);
+      continue;
+    }
+    if (owners_) {
+      if (!f.what && is_free(job, t, who) && who.may_own(f.owner, job.config.runner)) set_owner(t, it, f.owner);
+      if (!f.what && job.owner != f.owner) continue;
+    }
+    start(t, it, f, who);
+  }
+  const auto runner = it->second.config.runner;
+  change(it, [&](job_record& job) {
+    job.config = c.config;
+    // The last time of the old version is none of the new one's.
+    job.claimed.assign(t.level >= level_with::job_claims ? 1 : 0, {});
+    ++job.version;
+    job.next = c.next;
+    job.offset = c.offset;
+    job.rules = c.rules;
+    std::erase_if(job.owed, [&](const auto& run) {
+      return (run.what == outcome::lost && !job.config.rerun_if_lost) ||
+             (run.what == outcome::failed && run.retry > job.config.retries);
+    });
+  });
+  on_lost_job(it->second.owner, runner);
+  if (it->second.owner && !who.may_own(it->second.owner, it->second.config.runner)) set_owner(t, it, {});
+  t.happened.emplace_back(job_changed{c.id});
+}
+
+answer job_table::unschedule(turn& t, const unschedule_job& c) {
+  const auto it = jobs_.find(c.id);
+  if (it == jobs_.end())
+    return refuse(errc::not_found, fmt::format("there is no job '{}': see coterie job list", c.id));
+  if (auto wait = too_early(it->second, t)) return *wait;
+  remove(t, it);
+  return done();
+}
+
+// Ranges cost a disk more than some rows do, and very many jobs may come and go.
+void job_table::remove(turn& t, map::iterator it) {
+  constexpr std::uint64_t few = 4;
+  const auto id = it->first;
+  const auto& job = it->second;
+  unlink(it);
+  on_lost_job(job.owner, job.config.runner);
+  for (const auto& run : job.running) remove_run(run);
+  if (job.history_count <= few) {
+    for (auto n = job.history_first; n < job.history_first + job.history_count; ++n) {
+      t.data.emplace_back(erase{history_key(id, n)});
+      if (t.level >= level_with::job_orders) t.data.emplace_back(erase{output_key(id, n)});
+    }
+  } else {
+    t.data.emplace_back(erase_range{history_key(id, 0), history_key(id, ~0ull)});
+    if (t.level >= level_with::job_orders) t.data.emplace_back(erase_range{output_key(id, 0), output_key(id, ~0ull)});
+  }
+  jobs_.erase(it);
+  changed_.mark(id);
+  t.happened.emplace_back(job_changed{id, true});
+}
+
+// ---- jobs that never run again -------------------------------------------------------------------------------------
+
+bool job_table::is_done(const job_record& job) {
+  return !job.next && job.running.empty() && job.owed.empty() && job.config.after.empty();
+}
+
+// A job that ended before level 4 has only its scheduled time on record.
+wall_time job_table::kept_until(const job_record& job) {
+  const auto since = job.recorded != wall_time() ? job.recorded : std::max(job.created, job.last.value_or(job.created));
+  return since + job.config.keep;
+}
+
+answer job_table::forget(turn& t) {
+  constexpr std::size_t at_once = 500;
+  std::size_t n = 0;
+  for (; n < at_once && !done_.empty() && done_.begin()->first <= t.lived; ++n)
+    remove(t, jobs_.find(done_.begin()->second));
+  return done(n);
+}
+
+// ---- owners --------------------------------------------------------------------------------------------------------
+
+void job_table::set_owner(turn& t, map::iterator it, session_epoch owner) {
+  const auto old = it->second.owner;
+  change(it, [&](job_record& job) { job.owner = owner; });
+  on_lost_job(old, it->second.config.runner);
+  t.happened.emplace_back(job_assigned{it->first, owner});
+}
+
+answer job_table::assign(turn& t, const assign_job& c, const registry& who) {
+  const auto it = jobs_.find(c.id);
+  if (it == jobs_.end()) return none(c.id);
+  const auto& job = it->second;
+  if (c.owner == job.owner) return done();
+  if (!owners_)
+    return refuse(errc::not_owner,
+                  "a job cannot be assigned to a node in advance: a node is chosen separately for each run");
+  if (c.version != job.version || (c.owner && (!is_free(job, t, who) || !who.may_own(c.owner, job.config.runner))))
+    return refuse(errc::not_owner, fmt::format("the job '{}' was not reassigned: the job has changed or is still "
+                                               "assigned elsewhere, or the chosen node cannot run it",
+                                               c.id));
+  set_owner(t, it, c.owner);
+  return done();
+}
+
+void job_table::disown(turn& t, session_epoch epoch, std::optional<std::string_view> runner) {
+  std::vector<std::string_view> ids;
+  for (auto it = by_owner_.lower_bound({epoch, runner.value_or(std::string_view()), {}}); it != by_owner_.end();) {
+    const auto& [owner, of, id] = *it;
+    if (owner != epoch || (runner && of != *runner)) break;
+    if (t.level >= level_with::gradual_freeing) {
+      disowned_.emplace(owner, of);
+      it = group_after(it);
+    } else {
+      ids.push_back(id);
+      ++it;
+    }
+  }
+  for (const auto id : ids) set_owner(t, jobs_.find(id), {});
+}
+
+void job_table::own(session_epoch epoch, const registry& who) {
+  std::erase_if(disowned_, [&](const auto& x) { return x.first == epoch && who.may_own(epoch, x.second); });
+}
+
+// ---- storage -------------------------------------------------------------------------------------------------------
+
+void job_table::restore(const job_record& r) {
+  if (const auto it = jobs_.find(r.id); it != jobs_.end()) return;  // not written by this machine
+  const auto it = jobs_.emplace(r.id, r).first;
+  if (!owners_) it->second.owner = {};
+  link(it);
+  for (const auto& run : r.running) add_run(run);
+}
+
+void job_table::restored(const registry& who) {
+  for (auto it = by_owner_.begin(); it != by_owner_.end(); it = group_after(it))
+    if (const auto& [owner, runner, id] = *it; !who.may_own(owner, runner)) disowned_.emplace(owner, runner);
+}
+
+void job_table::collect(std::vector<write>& out) {
+  changed_.drain([&](const std::string& id) {
+    if (const auto* job = find(id)) return void(out.emplace_back(put{*job}));
+    job_record gone;
+    gone.id = id;
+    out.emplace_back(erase{key_of(gone)});
+  });
+}
+
+void job_table::add_to(digest_builder& d) const {
+  for (const auto& [id, job] : jobs_) d.add(job);
+}
+
+}  // namespace coterie::machine

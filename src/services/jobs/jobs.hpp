@@ -1,0 +1,221 @@
+// Job records: versions, owners, claims, outcomes, histories (docs/services/jobs.md). Each (job, version,
+// scheduled time, attempt) is claimed at most once. Computes no times: the leader's entries carry them.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "machine/machine.hpp"
+#include "services/jobs/job_lines.hpp"
+#include "services/jobs/types.hpp"
+
+namespace coterie::machine {
+
+/// Runs of a session that have not ended.
+struct run_count {
+  std::size_t all = 0, in_places = 0;  ///< and those that take a place on its node
+};
+
+class job_table final : public service_state {
+ public:
+  using commands = job_commands;
+  using records = job_records;
+  using happenings = job_happenings;
+
+  using map = std::map<std::string, job_record, std::less<>>;
+  const map& all() const { return jobs_; }
+  const job_record* find(std::string_view id) const;
+  /// Those that run, then those that are due next, then others.
+  std::vector<const job_record*> soonest(std::size_t max) const;
+
+  answer schedule(turn&, const schedule_job&, const registry&);
+  answer unschedule(turn&, const unschedule_job&);
+  answer assign(turn&, const assign_job&, const registry&);
+  answer fire(turn&, const fire_job&, const registry&);
+  answer finish(turn&, const finish_run&);
+  answer order(turn&, const order_job&, const registry&);
+  answer retime(turn&, const retime_jobs&);
+  /// Jobs that never run again and were kept long enough, some at a time.
+  answer forget(turn&);
+  /// When the first of them is to go, by turn::lived.
+  std::optional<wall_time> next_forget() const {
+    return done_.empty() ? std::nullopt : std::optional(done_.begin()->first);
+  }
+  /// Its claims end as `what` (lost or aborted) and its jobs have no owner. Those that are not in `begun` are handed
+  /// back; null = it is not known which began.
+  void end_session(turn&, session_epoch, outcome what, const std::vector<std::uint64_t>* begun);
+  /// The session may not have its jobs any more, all or those of one runner. From level 2 on the leader takes them
+  /// away, in parts: there may be very many.
+  void disown(turn&, session_epoch, std::optional<std::string_view> runner = std::nullopt);
+  /// The session may have them again, if they are its own yet.
+  void own(session_epoch, const registry&);
+
+  // ---- job_times.cpp: after the time was set back ----
+  /// What to correct among so many jobs from this id on; those of other zones than UTC come as `zoned`.
+  correct_jobs late_ones(const std::string& from, wall_time now, std::size_t look_at, const calendar::zone_set*,
+                         retime_jobs& zoned) const;
+  void correct(const correct_jobs&);
+  /// Owed runs that wait for later times begin at once: nobody knows how much of their pause has passed.
+  void set_back(wall_time now);
+
+  // ---- job_times.cpp: time zones ----
+  /// Jobs whose next times were worked out by other rules than these; at most so many.
+  retime_jobs outdated(wall_time now, const calendar::zone_set*, std::size_t max) const;
+  std::vector<std::string_view> time_zones() const override;
+
+  // ---- what duties go through, in order; the owner zero stands for nobody ----
+  using id_set = std::set<std::string_view>;
+  using owner_set = std::set<std::tuple<session_epoch, std::string_view, std::string_view>>;
+  using time_set = std::set<std::tuple<session_epoch, wall_time, std::string_view>>;
+  const time_set& by_next() const { return by_next_; }                                    ///< each owner's next times
+  const std::map<std::string, id_set, std::less<>>& unowned() const { return unowned_; }  ///< by runner
+  const owner_set& by_owner() const { return by_owner_; }  ///< those that have one: owner, runner, job
+  /// Owners, and of which runner, that may have jobs which they may not own any more.
+  const std::set<std::pair<session_epoch, std::string>>& disowned() const { return disowned_; }
+  /// Runs that a session was given and has not ended.
+  run_count runs_of(session_epoch) const;
+  std::vector<const job_run_record*> running_in(session_epoch) const;
+  /// Jobs with owed runs that may begin, by owner, and from when on.
+  const time_set& with_owed() const { return with_owed_; }
+  /// Whether this one of its owed runs may begin, as far as the others are concerned.
+  bool may_begin(const job_record&, const job_run_record&) const;
+  /// Its runs follow one another, and none is skipped for that.
+  static bool waits_for_end(const job_record&);
+
+  // ---- from level 4 on: nobody owns a job ----
+  void abolish_owners();
+  /// Jobs with something to begin. Those that need no node for it, as their run before goes on, stand in line "".
+  const job_lines& lines() const { return lines_; }
+  static std::string line_of(const job_record&);
+  /// Since when it may begin something, which is its place in its line; nullopt = only after something else has
+  /// happened.
+  std::optional<wall_time> ready_from(const job_record&) const;
+
+  /// Jobs whose last time did not end well.
+  const id_set& troubled() const { return troubled_; }
+
+  void restore(const job_record&);
+  void restored(const registry&);  ///< all records of the state are there
+
+  answer execute(turn&, command_body&) override;
+  void load(const machine&, const record&) override;
+  void loaded(machine&) override;
+  void collect(std::vector<write>&) override;
+  std::size_t unsaved() const override { return changed_.size(); }
+  void add_to(digest_builder&) const override;
+  void release(turn&, session_epoch, bool) override {}
+  bool owns(session_epoch) const override { return false; }
+  void recall_work(turn&, const session_end&) override;
+  std::size_t unsaved_large() const override { return unsaved(); }
+  void on_activity(turn&, session_epoch, bool takes_work) override;
+  void on_superseded(turn& t, session_epoch epoch) override { disown(t, epoch); }
+  void on_level_raised(turn&) override;
+  void on_time_set_back(turn&, wall_time now) override;
+  void prepare(const machine&, command&, const outlook&) const override;
+  void add_duties(const machine&, const outlook&, duty_plan&) const override;
+  std::optional<wall_time> next_duty(const machine&, wall_time now) const override;
+  std::optional<std::string_view> removed_by(const command_body&) const override;
+  std::vector<std::string_view> subjects_of(const command_body&) const override;
+
+ private:
+  void link(map::const_iterator);
+  void unlink(map::const_iterator);
+  template <class F>
+  void change(map::iterator it, F f) {
+    unlink(it);
+    f(it->second);
+    link(it);
+    changed_.mark(it->first);
+  }
+  static bool claimable(const job_record&, std::optional<wall_time> next, const fire_job&, wall_time latest);
+  /// What takes the job back has to wait: a run of it is claimed, and its time comes then (docs/services/jobs.md, "On
+  /// time").
+  static std::optional<answer> too_early(const job_record&, const turn&);
+  /// Its times up to here are due.
+  static wall_time due_until(const job_record& job, const turn& t) { return t.stamp - delay_of(job); }
+  static bool is_owed(const fire_job& f, const turn& t) {
+    return t.level >= level_with::owed_runs && !f.what && !f.owner;
+  }
+  std::optional<wall_time> owed_from(const job_record&) const;
+  static bool is_troubled(const job_record&);
+  static answer none(const std::string& id);
+  static bool is_claimed(const job_record&, wall_time);
+  static void note_claim(job_record&, wall_time scheduled);
+  void set_time(turn&, const retimed_job&);
+  void on_lost_job(session_epoch owner, const std::string& runner);
+  owner_set::const_iterator group_after(owner_set::const_iterator) const;  ///< where the next owner or runner begins
+  void add(turn&, job_record);
+  void remove(turn&, map::iterator);
+  static bool is_done(const job_record&);
+  static wall_time kept_until(const job_record&);
+  static bool is_free(const job_record&, const turn&, const registry&);
+  void add_run(const job_run_record&);
+  void remove_run(const job_run_record&);
+  void set_owner(turn&, map::iterator, session_epoch);
+  bool settles(const job_record&, const schedule_job&, const turn&, const registry&) const;
+  void replace(turn&, map::iterator, const schedule_job&, const registry&);
+  // ---- job_runs.cpp ----
+  void owe(turn&, map::iterator, const fire_job&, const registry&);
+  answer start(turn&, map::iterator, const fire_job&, const registry&);
+  answer wait(turn&, map::iterator, const fire_job&);
+  answer run(turn&, map::iterator, const registry&);
+  static job_run_record run_of(const fire_job&, wall_time stamp);
+  static job_run_record owed_run(const fire_job&, wall_time stamp, outcome why);
+  void drop_retries(turn&, job_record&);
+  fire_job unscheduled_fire(const turn&, map::iterator);
+  answer run_unscheduled(turn&, map::iterator, const fire_job&);
+  answer pause(turn&, map::iterator);
+  answer resume(turn&, map::iterator, const order_job&, const registry&);
+  answer cancel(turn&, map::iterator);
+  std::size_t stop_runs(turn&, map::iterator, const std::string& why);
+  void pass_over(turn&, job_record&, job_run_record, const std::string& why);
+  void end_run(turn&, map::iterator, job_run_record ended);
+  void add_to_history(turn&, job_record&, job_run_record&);
+  // ---- job_outcomes.cpp ----
+  std::vector<std::string_view> followers_of(std::string_view id) const;
+  std::optional<answer> may_not_follow(const turn&, const schedule_job&) const;
+  void on_success(turn&, const std::string& id);
+  bool make_room_for_report(turn&, const std::string& prefix);
+  /// Within change() of that job: else it might be the one that makes room.
+  void on_failure(turn&, const job_record&, const job_run_record&);
+
+  map jobs_;
+  // Derived; the views are of jobs_.
+  time_set by_next_;
+  owner_set by_owner_;
+  std::set<std::pair<session_epoch, std::string>> disowned_;
+  std::map<std::string, id_set, std::less<>> unowned_;
+  time_set with_owed_;
+  id_set troubled_;
+  std::set<std::pair<std::string_view, std::string_view>> followers_;              // a job, and one that runs after it
+  std::set<std::pair<wall_time, std::string_view>> done_;                          // never run again: kept until then
+  std::set<std::tuple<std::string_view, std::uint32_t, std::string_view>> zoned_;  // zone, digest of its rules, job
+  std::set<std::tuple<session_epoch, std::string_view, std::uint64_t>> running_;   // session, job, fence
+  std::map<session_epoch, run_count> runs_;                                        // how many of them
+  bool owners_ = true;                                                             // jobs have some: before level 4
+  job_lines lines_;                                                                // else
+  dirty_keys<std::string> changed_;
+};
+
+inline const job_table& jobs_in(const machine& m) { return m.state<job_table>(); }
+/// Returns how many jobs did not end well the last time, and the first `max` of them by id.
+std::pair<std::size_t, std::vector<const job_record*>> troubled_jobs(const machine&, std::size_t max);
+/// Returns the session that runs the job, or would if it were due now. That is zero for an idle job that requires tags.
+session_epoch runs_at(const machine&, const job_record&);
+/// Returns true if the job is due, and no node has a free slot for it.
+bool waits_for_slot(const machine&, const job_record&, wall_time now);
+/// Returns true if a job may be due that the leader has not assigned yet.
+bool is_behind(const machine&, wall_time now);
+
+void add_fields(digest_builder&, const job_param&);
+void add_fields(digest_builder&, const job_config&);
+void add_fields(digest_builder&, const job_run_record&);
+void add_fields(digest_builder&, const job_record&);
+
+}  // namespace coterie::machine

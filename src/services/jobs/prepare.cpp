@@ -1,0 +1,98 @@
+// The leader completes a job's command with the times that only it can compute. Applying the entry checks them again.
+#include <algorithm>
+
+#include "services/jobs/due.hpp"
+#include "services/jobs/jobs.hpp"
+
+namespace coterie::machine {
+namespace {
+
+bool is_past(const calendar::schedule& when, wall_time now) {
+  const auto* once = std::get_if<calendar::once_schedule>(&when);
+  return once != nullptr && once->at && *once->at <= now;
+}
+
+/// Where more have to wait than may, the newest do.
+void skip_surplus(schedule_job& job, const job_record& old, const limits& max) {
+  const auto waits = [](const fire_job& f) { return !f.what && !f.owner; };
+  const auto waiting = static_cast<std::size_t>(std::ranges::count_if(job.due, waits));
+  auto surplus = waiting - std::min(waiting, max.running_per_job - std::min(max.running_per_job, old.owed.size()));
+  for (auto& f : job.due)
+    if (waits(f) && surplus > 0) f.what = outcome::skipped, --surplus;
+}
+
+/// What the old version owes waits for a node that can run it, but for times up to `given_up`.
+void leave_to_others(schedule_job& job, const job_record& old, wall_time given_up, const limits& max) {
+  for (auto& f : job.due) {
+    f.owner = {};
+    if (!f.what && f.scheduled + delay_of(old) <= given_up) f.what = outcome::unavailable;
+  }
+  skip_surplus(job, old, max);
+}
+
+}  // namespace
+
+void job_table::prepare(const machine& m, command& c, const outlook& look) const {
+  const auto& max = m.max();
+  const auto& globals = m.globals();
+  if (auto* order = get_if<order_job>(&c.body)) {
+    order->paused.clear();
+    const auto* paused = order->what == job_order::resume ? find(order->id) : nullptr;
+    if (paused != nullptr && paused->paused) {
+      order->paused = fires_due(*paused, {}, look, 1, max);
+      order->before = paused->next;
+    }
+    return;
+  }
+  auto* job = get_if<schedule_job>(&c.body);
+  if (job == nullptr) return;
+  const auto* zone = rules_of(job->config.when, look.zones);
+  const auto* old = find(job->id);
+  // The time of a single one may have come, and is not to come again with a new configuration.
+  const bool came = old != nullptr && old->config.when == job->config.when && is_past(job->config.when, c.stamp);
+  job->next = zone != nullptr && !came ? first_time(job->config, c.stamp, *zone) : std::nullopt;
+  job->offset = zone != nullptr ? offset_of(job->config.when, job->next, *zone) : std::chrono::minutes(0);
+  job->rules = zone != nullptr ? zone->digest : 0;
+  job->retimed.reset();
+  job->due.clear();
+  if (old == nullptr || !job->replace || old->config == job->config) return;
+  std::optional<job_record> by_our_rules;
+  if (rules_of(old->config.when, look.zones) == nullptr) {  // of its times only the next is known
+    by_our_rules = *old;
+    by_our_rules->config.when = calendar::once_schedule{old->next};
+    by_our_rules->rules = 0;
+  } else if ((job->retimed = retimed(*old, std::max(c.stamp, globals.last_stamp), look.zones))) {
+    by_our_rules = *old;
+    by_our_rules->next = job->retimed->next;
+    by_our_rules->rules = job->retimed->rules;
+  } else if (globals.level >= level_with::job_places || (globals.level >= level_with::job_zones && old->rules != 0)) {
+    // As it is: for an entry under way that gives it other rules, or another next time.
+    job->retimed = retimed_job{old->id, old->version, old->next, old->next, old->offset, old->rules};
+  }
+  if (by_our_rules) old = &*by_our_rules;
+  if (globals.level >= level_with::job_places) {
+    const auto& runner = old->config.runner;
+    job->due = fires_due(*old, session_epoch(1), look, due_limit(max), max);
+    leave_to_others(*job, *old, m.who().returns(runner) ? wall_time::min() : look.given_up_for(runner), max);
+    if (auto f = fire_delayed(*old, job->due.empty() ? old->next : job->due.back().next, look))
+      job->due.push_back(std::move(*f));
+    return skip_surplus(*job, *old, max);
+  }
+  const auto owner = m.who().may_own(old->owner, old->config.runner)
+                         ? old->owner
+                         : first_for(old->id, m.who().owners(old->config.runner));
+  job->due = fires_due(*old, owner ? owner : session_epoch(1), look, due_limit(max), max);
+  const bool waits = globals.level >= level_with::owed_runs;
+  if (!owner || (waits && !look.hears(owner)))
+    leave_to_others(*job, *old,
+                    owner   ? wall_time::min()
+                    : waits ? look.given_up_for(old->config.runner)
+                            : wall_time::max(),
+                    max);
+  if (!waits) return;
+  if (auto f = fire_delayed(*old, job->due.empty() ? old->next : job->due.back().next, look))
+    job->due.push_back(std::move(*f));
+  skip_surplus(*job, *old, max);
+}
+
+}  // namespace coterie::machine

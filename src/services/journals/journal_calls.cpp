@@ -1,0 +1,415 @@
+#include "services/journals/journal_calls.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "base/limit_kind.hpp"
+#include "kernel/rows.hpp"
+#include "machine/check.hpp"
+#include "machine/machine.hpp"
+#include "services/journals/journals.hpp"
+#include "wire/request.hpp"
+
+namespace coterie::engine {
+
+namespace {
+constexpr std::size_t batch_bytes = 8u << 20;
+constexpr std::size_t max_callers = 1'000, max_consumers = 1'000;
+constexpr std::size_t first_blocks = 2;  // then as many as these let expect
+
+std::string_view journal_of(std::string_view place) { return place.substr(0, place.find('/')); }
+bool is_named(std::string_view place) { return place.find('/') != place.npos; }
+
+const machine::journal_record* record_of(std::string_view journal, const machine::machine& m) {
+  const auto j = journals_in(m).all().find(journal);
+  return j == journals_in(m).all().end() ? nullptr : &j->second;
+}
+
+/// Who has read up to there has read entries that were lost when the cluster was restored.
+bool is_lost(std::uint64_t id, const machine::machine& m) {
+  return std::ranges::any_of(m.globals().other_ids, [&](const auto& x) { return x.first <= id && id <= x.last; });
+}
+
+}  // namespace
+
+journal_calls::journal_calls(context& c, disk_queue& d, std::optional<replica>& r, cursor_map cursors)
+    : ctx_(c), disk_(d), replica_(r), cursors_(std::move(cursors)) {
+  named_ = static_cast<std::size_t>(std::ranges::count_if(cursors_, [](const auto& x) { return is_named(x.first); }));
+}
+
+result<std::string> journal_calls::place_of(const std::string& journal, const std::string& consumer) {
+  if (auto ok = machine::check_journal(journal); !ok) return tl::unexpected(ok.error());
+  if (consumer.empty()) return journal;
+  if (auto ok = machine::check_journal(consumer, "consumer"); !ok) return tl::unexpected(ok.error());
+  return journal + "/" + consumer;
+}
+
+std::vector<wire::journal_cursor> journal_calls::cursors(std::size_t max) const {
+  std::vector<wire::journal_cursor> r;
+  for (auto c = cursors_.begin(); c != cursors_.end() && r.size() < max; ++c)
+    if (!is_named(c->first)) r.push_back({c->first, c->second.id, c->second.ordinal});
+  return r;
+}
+
+cursor journal_calls::at(std::string_view place) const {
+  const auto it = cursors_.find(place);
+  return it == cursors_.end() ? cursor{} : it->second;
+}
+
+std::uint64_t journal_calls::left(std::string_view place, const machine::journal_record* j) const {
+  return j == nullptr ? 0 : std::min(j->count, j->total - std::min(at(place).ordinal, j->total));
+}
+
+bool journal_calls::is_ahead(const wire::begin_process& b, const machine::machine& m) const {
+  const auto place = place_of(b.journal, b.consumer);
+  const auto* j = record_of(b.journal, m);
+  return place && at(*place).id > (j == nullptr ? 0 : j->last);
+}
+
+bool journal_calls::is_ahead(const wire::read_journal& r, const machine::machine& m) {
+  const auto* j = record_of(r.journal, m);
+  return r.after != wire::from_now && r.after > (j == nullptr ? 0 : j->last);
+}
+
+// ---- reading -------------------------------------------------------------------------------------------------------
+
+void journal_calls::read_entries(reading r, replica& rep) {
+  // The oldest block may hold entries that were removed.
+  if (const auto* j = record_of(r.journal, rep.machine())) {
+    r.trimmed = j->trimmed;
+    r.from = std::max(r.from, j->trimmed + 1);
+  }
+  r.max = std::clamp<std::size_t>(r.max, 1, 10'000);
+  rep.save_state();
+  read_on(std::move(r));
+}
+
+void journal_calls::read_on(reading r) {
+  const auto missing = r.max - r.found.size();
+  const std::size_t allowed = r.asked && r.asked->max_bytes != 0 ? r.asked->max_bytes : batch_bytes;
+  const auto id = ctx_.fresh_read(*this);
+  ctx_.emit(coterie::engine::read{.id = id,
+                                  .in = disk::space::state,
+                                  .from = machine::entry_key(r.journal, r.from),
+                                  .to = machine::entry_key(r.journal, ~0ull),
+                                  .max_items = r.found.empty() ? first_blocks : missing * r.blocks / r.found.size() + 1,
+                                  .max_bytes = std::min(allowed, batch_bytes - r.bytes)});
+  reads_.emplace(id, std::move(r));
+}
+
+void journal_calls::peek(call_id id, const wire::peek_journal& p, const wire::as_of& now, replica& rep) {
+  const auto place = place_of(p.journal, p.consumer);
+  if (!place) return ctx_.reply(id, place.error());
+  read_entries({.call = id, .journal = p.journal, .from = at(*place).id + 1, .max = p.max, .as_of = now}, rep);
+}
+
+void journal_calls::count(call_id id, const wire::count_journal& c, const wire::as_of& now, const replica& rep) {
+  const auto place = place_of(c.journal, c.consumer);
+  if (!place) return ctx_.reply(id, place.error());
+  const auto* j = record_of(c.journal, rep.machine());
+  ctx_.reply(id, wire::journal_counts{left(*place, j), j == nullptr ? 0 : j->count, at(*place).id, now});
+}
+
+void journal_calls::read(call_id id, wire::read_journal r, replica& rep) {
+  if (auto ok = machine::check_journal(r.journal); !ok) return ctx_.reply(id, ok.error());
+  if (r.max < 1 || r.max > 10'000) return ctx_.refuse(id, errc::limit, "the batch size must be 1 to 10000 entries");
+  const auto* j = record_of(r.journal, rep.machine());
+  const auto last = j == nullptr ? 0 : j->last;
+  if (r.after == wire::from_now || (r.after == 0 && (j == nullptr || j->count == 0))) r.after = last;
+  if (r.after < last)
+    return read_entries({.call = id, .journal = r.journal, .from = r.after + 1, .max = r.max, .asked = r}, rep);
+  if (r.after == last && r.wait) return void(readers_.emplace(id, std::move(r)));
+  wire::entries none;
+  none.next = last;
+  none.gap = r.after > last;  // the cluster was restored
+  ctx_.reply(id, std::move(none));
+}
+
+// ---- processing ----------------------------------------------------------------------------------------------------
+
+bool journal_calls::has_room(call_id id, const std::string& place) {
+  if (!is_named(place) || cursors_.contains(place)) return true;
+  const auto begun = std::ranges::count_if(
+      queues_, [&](const auto& q) { return is_named(q.first) && q.first != place && !cursors_.contains(q.first); });
+  if (named_ + static_cast<std::size_t>(begun) < max_consumers) return true;
+  ctx_.refuse(id, errc::limit,
+              fmt::format("this node has reached its limit of {} consumers: remove an unused one", max_consumers));
+  return false;
+}
+
+void journal_calls::begin(call_id id, const wire::begin_process& b, replica& rep) {
+  const auto place = place_of(b.journal, b.consumer);
+  if (!place) return ctx_.reply(id, place.error());
+  if (b.max < 1 || b.max > 10'000) return ctx_.refuse(id, errc::limit, "the batch size must be 1 to 10000 entries");
+  if (!has_room(id, *place)) return;
+  auto& q = queues_[*place];
+  if (!q.now) return start(*place, id, b.max, rep);
+  if (q.waiting.size() >= max_callers)
+    return ctx_.refuse(
+        id, errc::limit,
+        fmt::format("{} callers are already waiting to process {}, which is the limit", max_callers, *place));
+  q.waiting.emplace_back(id, b.max);
+}
+
+std::optional<failure> journal_calls::gap(const std::string& place, const machine::machine& m) {
+  const auto it = cursors_.find(place);
+  if (it == cursors_.end()) return std::nullopt;  // who is new begins at the oldest retained entry
+  const auto& c = it->second;
+  const auto journal = journal_of(place);
+  const auto* j = record_of(journal, m);
+  const std::uint64_t total = j == nullptr ? 0 : j->total;
+  const std::uint64_t last = j == nullptr ? 0 : j->last;
+  const std::uint64_t gone = j == nullptr ? 0 : total - j->count;
+  const std::uint64_t first = j != nullptr && j->count > 0 ? j->first : last + 1;
+  failure f{errc::retention_gap, "", c.id + 1, first};
+  if (j == nullptr ? c.id != 0 && c.id <= m.globals().removed.last_journal_id : c.ordinal < j->origin) {
+    f.message = fmt::format(
+        "the journal {} was removed while it was empty, so the cursor {} may have missed entries that had expired",
+        journal, place);
+    if (j == nullptr)
+      erase_cursor(place, {});
+    else
+      save(place, {j->trimmed, gone}, {});
+    return f;
+  }
+  if (c.id > last) {
+    f.message = fmt::format(
+        "the cursor of {} is at {} but the journal ends at {}: the cluster was restored from an older state", place,
+        c.id, last);
+    save(place, {last, total}, {});
+    return f;
+  }
+  if (c.ordinal >= gone) return std::nullopt;
+  f.message = fmt::format(
+      "{} entries of {} passed the retention period and were removed before {} processed them; continuing at {}",
+      gone - c.ordinal, journal, is_named(place) ? "the consumer " + place : "this node", first);
+  save(place, {first - 1, gone}, {});
+  return f;
+}
+
+void journal_calls::start(const std::string& place, call_id id, std::uint32_t max, replica& rep) {
+  if (auto f = gap(place, rep.machine())) {
+    ctx_.reply(id, std::move(*f));
+    return next(place, rep);
+  }
+  // From now on it is told of what goes before it came to it, also when it never gets through a batch.
+  if (const auto* j = record_of(journal_of(place), rep.machine()); j != nullptr && !cursors_.contains(place))
+    save(place, {0, j->total - j->count}, {});
+  queues_[place].now = turn{id, ++next_token_, max, {}};
+  read_entries(
+      {.call = id, .journal = std::string(journal_of(place)), .place = place, .from = at(place).id + 1, .max = max},
+      rep);
+}
+
+void journal_calls::next(const std::string& place, replica& rep) {
+  const auto it = queues_.find(place);
+  if (it == queues_.end()) return;
+  it->second.now.reset();
+  if (it->second.waiting.empty()) {
+    queues_.erase(it);
+    return;
+  }
+  const auto [call, max] = it->second.waiting.front();
+  it->second.waiting.pop_front();
+  start(place, call, max, rep);
+}
+
+void journal_calls::begin_stop() {
+  for (auto& [place, q] : queues_)
+    for (const auto& [call, max] : std::exchange(q.waiting, {}))
+      ctx_.refuse(call, errc::closed, "the node is stopping: resume reading the journal after the node has restarted");
+}
+
+bool journal_calls::idle() const {
+  return std::ranges::none_of(queues_, [](const auto& q) { return q.second.now.has_value(); });
+}
+
+bool journal_calls::take(reading& r, const disk::item& row) {
+  auto block = record_in<machine::journal_block>(row);
+  if (!block) return false;
+  for (auto& e : block->entries)
+    if (e.id >= r.from && r.found.size() < r.max) r.found.push_back(std::move(e));
+  r.bytes += row.second.size();
+  ++r.blocks;
+  return true;
+}
+
+void journal_calls::on_read(const read_done& d) {
+  auto found = reads_.extract(d.id);
+  if (!found) return;
+  auto& r = found.mapped();
+  auto& rep = *replica_;
+  for (const auto& row : d.items)
+    if (!take(r, row)) {
+      ctx_.log(log_level::error,
+               fmt::format("an entry of {} cannot be decoded: the data on disk is damaged", r.journal));
+      ctx_.refuse(r.call, errc::closed, fmt::format("an entry of {} cannot be decoded", r.journal));
+      if (!r.place.empty()) next(r.place, rep);
+      return;
+    }
+  if (r.asked && r.asked->max_bytes != 0 && wire::response_size(r.found) > r.asked->max_bytes)
+    return ctx_.reply(r.call,
+                      limit_failure(limit_kind::response_too_large,
+                                    "the entries exceed the response size limit (max_bytes): request fewer entries"));
+  if (!r.found.empty()) r.from = r.found.back().id + 1;
+  // What was removed since the first blocks were read is a gap to be told: it begins the next batch.
+  const auto* j = record_of(r.journal, rep.machine());
+  const bool whole = j != nullptr && j->trimmed < r.from;
+  if (d.more && whole && r.found.size() < r.max && r.bytes < batch_bytes) return read_on(std::move(r));
+  answer(std::move(r), rep);
+}
+
+void journal_calls::answer(reading r, replica& rep) {
+  if (r.asked) return answer_read(std::move(r), rep);
+  wire::entries list{std::move(r.found), 0, r.as_of};
+  if (r.place.empty()) return ctx_.reply(r.call, std::move(list));
+  const auto q = queues_.find(r.place);
+  if (q == queues_.end() || !q->second.now || q->second.now->call != r.call) return;  // cancelled meanwhile
+  if (list.list.empty()) {
+    ctx_.reply(r.call, std::move(list));
+    return next(r.place, rep);
+  }
+  auto& t = *q->second.now;
+  for (const auto& e : list.list) t.batch.push_back({e.id, e.ordinal});
+  list.token = t.token;
+  ctx_.reply(r.call, std::move(list), false);
+}
+
+void journal_calls::answer_read(reading r, replica& rep) {
+  const auto* j = record_of(r.journal, rep.machine());
+  // Something was removed meanwhile, and nobody can say whether before or after it was read.
+  if (j == nullptr || j->trimmed != r.trimmed) return read(r.call, *r.asked, rep);
+  wire::entries out{std::move(r.found)};
+  out.next = out.list.empty() ? std::max(r.asked->after, j->trimmed) : out.list.back().id;
+  out.behind = out.list.empty() ? 0 : j->total - out.list.back().ordinal;
+  out.gap = r.asked->after != 0 && (j->trimmed > r.asked->after || is_lost(r.asked->after, rep.machine()));
+  ctx_.reply(r.call, std::move(out));
+}
+
+void journal_calls::end(call_id id, const wire::end_process& e, replica& rep) {
+  const auto place = place_of(e.journal, e.consumer);
+  const auto q = place ? queues_.find(*place) : queues_.end();
+  if (q == queues_.end() || !q->second.now || q->second.now->token != e.token)
+    return ctx_.refuse(
+        id, errc::bad_argument,
+        fmt::format("no batch of {} with this token is being processed: request a new batch", e.journal));
+  auto& t = *q->second.now;
+  const auto here = at(*place);
+  if (e.cursor == 0 || e.cursor == here.id) {
+    ctx_.reply(t.call, wire::done{});
+    ctx_.reply(id, wire::done{});
+    return next(*place, rep);
+  }
+  const auto p = std::find_if(t.batch.begin(), t.batch.end(), [&](const auto& x) { return x.id == e.cursor; });
+  if (p == t.batch.end()) {
+    // An id outside the batch is an error: nothing moves, and the batch is over (docs/services/journals.md).
+    ctx_.reply(t.call, wire::done{});
+    ctx_.refuse(
+        id, errc::bad_argument,
+        fmt::format(
+            "entry id {} is outside the current batch ({} to {}), so the journal consumer's cursor was not moved",
+            e.cursor, t.batch.front().id, t.batch.back().id));
+    return next(*place, rep);
+  }
+  ctx_.reply(t.call, wire::done{});
+  if (p->id < here.id) {  // it was reset meanwhile: that stays behind it
+    ctx_.reply(id, wire::done{});
+    return next(*place, rep);
+  }
+  save(*place, {p->id, p->ordinal}, id, e.token);
+}
+
+void journal_calls::save(const std::string& place, cursor c, call_id call, std::uint64_t token) {
+  if (cursors_.insert_or_assign(place, c).second && is_named(place)) ++named_;
+  disk::batch b{disk::put(disk::space::local, cursor_key(place), cursor_value(c))};
+  disk_.write(std::move(b), true, [=, this] { on_saved(call, place, token); });
+}
+
+void journal_calls::on_saved(call_id call, const std::string& place, std::uint64_t token) {
+  if (!call) return;
+  ctx_.reply(call, wire::done{});
+  const auto q = queues_.find(place);
+  if (q != queues_.end() && q->second.now && token && q->second.now->token == token) next(place, *replica_);
+}
+
+void journal_calls::reset(call_id id, const wire::reset_journal& r, const replica& rep) {
+  const auto place = place_of(r.journal, r.consumer);
+  if (!place) return ctx_.reply(id, place.error());
+  const auto* j = record_of(r.journal, rep.machine());
+  if (j == nullptr) return ctx_.reply(id, wire::done{});
+  if (has_room(id, *place)) save(*place, {j->last, j->total}, id);
+}
+
+// ---- consumers -----------------------------------------------------------------------------------------------------
+
+void journal_calls::list(call_id id, const wire::list_consumers& l, const replica& rep) {
+  if (auto ok = machine::check_journal(l.journal); !ok) return ctx_.reply(id, ok.error());
+  const auto prefix = l.journal + "/";
+  const auto* j = record_of(l.journal, rep.machine());
+  wire::consumer_list out;
+  for (auto c = cursors_.lower_bound(prefix); c != cursors_.end() && c->first.starts_with(prefix); ++c)
+    out.consumers.push_back({c->first.substr(prefix.size()), c->second.id, left(c->first, j)});
+  ctx_.reply(id, std::move(out));
+}
+
+void journal_calls::remove(call_id id, const wire::remove_consumer& r) {
+  const auto place = place_of(r.journal, r.consumer);
+  if (!place) return ctx_.reply(id, place.error());
+  if (r.consumer.empty()) return ctx_.refuse(id, errc::bad_name, "the consumer name is empty: specify a consumer");
+  if (queues_.contains(*place))
+    return ctx_.refuse(
+        id, errc::unavailable,
+        fmt::format("the consumer {} is processing entries: stop the consumer first, then remove it", *place));
+  if (std::ranges::any_of(watchers_, [&](const auto& w) { return w.second == *place; }))
+    return ctx_.refuse(
+        id, errc::unavailable,
+        fmt::format("{} is waiting for entries and would restart from the oldest one: stop the consumer first",
+                    *place));
+  if (!cursors_.contains(*place))
+    return ctx_.refuse(id, errc::not_found,
+                       fmt::format("the journal {} has no consumer {} on this node", r.journal, r.consumer));
+  erase_cursor(*place, id);
+}
+
+void journal_calls::erase_cursor(const std::string& place, call_id call) {
+  cursors_.erase(place);
+  if (is_named(place)) --named_;
+  disk_.write({disk::erase(disk::space::local, cursor_key(place))}, true, [=, this] { on_saved(call, place, 0); });
+}
+
+// ---- who is told ---------------------------------------------------------------------------------------------------
+
+void journal_calls::watch(call_id id, const wire::watch_journal& w, const replica& rep) {
+  const auto place = place_of(w.journal, w.consumer);
+  if (!place) return ctx_.reply(id, place.error());
+  watchers_[id] = *place;
+  ctx_.reply(id, wire::done{}, false);
+  const auto* j = record_of(w.journal, rep.machine());
+  if (j != nullptr && j->last > std::max(at(*place).id, j->origin)) ctx_.reply(id, wire::journal_ready{}, false);
+}
+
+void journal_calls::on_grew(const std::string& journal, std::uint64_t last, replica& rep) {
+  for (const auto& [id, place] : watchers_)
+    if (journal_of(place) == journal && last > at(place).id) ctx_.reply(id, wire::journal_ready{}, false);
+  std::vector<std::pair<call_id, wire::read_journal>> now;
+  std::erase_if(readers_, [&](auto& r) {
+    if (r.second.journal != journal || last <= r.second.after) return false;
+    now.emplace_back(r.first, std::move(r.second));
+    return true;
+  });
+  for (auto& [id, r] : now) read(id, std::move(r), rep);
+}
+
+std::vector<std::string> journal_calls::give_way(call_id id) {
+  watchers_.erase(id);
+  readers_.erase(id);
+  std::vector<std::string> ended;
+  for (auto& [place, q] : queues_) {
+    std::erase_if(q.waiting, [&](const auto& w) { return w.first == id; });
+    if (q.now && q.now->call == id) ended.push_back(place);
+  }
+  return ended;
+}
+
+}  // namespace coterie::engine

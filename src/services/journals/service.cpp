@@ -1,0 +1,103 @@
+#include "services/journals/service.hpp"
+
+#include <algorithm>
+
+#include "base/overloaded.hpp"
+
+namespace coterie::engine {
+namespace {
+
+/// Returns true if nothing that is particular to this append can make it fail, so that it may share a command.
+bool is_plain(const machine::journal_append& a) {
+  constexpr std::size_t always_allowed = 2'047;  // bytes of a message, whatever its journal's limit is
+  return a.key.empty() && !a.guard &&
+         std::ranges::all_of(a.items, [](const auto& i) { return i.message.size() <= always_allowed; });
+}
+
+}  // namespace
+
+void journal_service::on_call(const admitted_call& c, wire::request& r) {
+  visit_in(requests(), r,
+           overloaded{
+               [&](wire::append_journal& x) {
+                 append(c, {std::move(x.journal), std::move(x.key), std::move(x.items), x.guard, x.resent_after});
+               },
+               [&](const wire::keep_journal& x) {
+                 k.submit(c, machine::journal_retention{x.journal, x.keep}, respond_done());
+               },
+               [&](const wire::limit_messages& x) {
+                 k.submit(c, machine::journal_message_limit{x.journal, x.points}, respond_done());
+               },
+               [&](const wire::read_journal& x) {
+                 if (!journal_calls::is_ahead(x, k.replica->machine())) return calls.read(c.id, x, *k.replica);
+                 k.reads.wait(c.id, x.wait ? never : c.deadline,
+                              [this, x](const ready_read& read) { calls.read(read.id, x, *k.replica); });
+               },
+               [&](const wire::list_consumers& x) { calls.list(c.id, x, *k.replica); },
+               [&](const wire::remove_consumer& x) { calls.remove(c.id, x); },
+               [&](const wire::peek_journal& x) {
+                 if (const auto now = k.reads.own_state(c.id, x.stale)) calls.peek(c.id, x, *now, *k.replica);
+               },
+               [&](const wire::count_journal& x) {
+                 if (const auto now = k.reads.own_state(c.id, x.stale)) calls.count(c.id, x, *now, *k.replica);
+               },
+               [&](const wire::begin_process& x) {
+                 if (!calls.is_ahead(x, k.replica->machine())) return calls.begin(c.id, x, *k.replica);
+                 // After a crash the state may be older than the cursor, until it follows the log again.
+                 k.serve(c, [this, x](const ready_read& read) { calls.begin(read.id, x, *k.replica); });
+               },
+               [&](const wire::end_process& x) { calls.end(c.id, x, *k.replica); },
+               [&](const wire::watch_journal& x) {
+                 sharing.on_watch(c.id, x);
+                 calls.watch(c.id, x, *k.replica);
+               },
+               [&](const wire::reset_journal& x) {
+                 if (const auto ok = journal_calls::place_of(x.journal, x.consumer); !ok)
+                   return k.ctx.reply(c.id, ok.error());
+                 k.serve(c, [this, x](const ready_read& read) { calls.reset(read.id, x, *k.replica); });
+               },
+               [&](const wire::wait_visible&) {
+                 k.serve(c, [this](const ready_read& read) { k.ctx.reply(read.id, wire::done{}); });
+               },
+           });
+}
+
+void journal_service::append(const admitted_call& c, machine::journal_append command) {
+  // An earlier append with the same key may have had another length.
+  auto plan = respond_with_ids(command.key.empty() ? command.items.size() : ~0ull);
+  if (is_plain(command))
+    plan.merge =
+        merge_items<machine::journal_append, &machine::journal_append::journal, &machine::limits::items_per_append>;
+  const auto guard = command.guard;
+  if (!guard) return k.submit(c, std::move(command), std::move(plan));
+  auto body = for_caller(c, std::move(command));
+  const auto level = level_of(body);
+  fenced.pass(c, *guard, level,
+              [this, id = c.id, body = std::move(body), plan = std::move(plan)](duration left) mutable {
+                k.submissions.submit(id, std::move(body), std::move(plan), left);
+              });
+}
+
+void journal_service::on_happening(const machine::happening& h) {
+  if (const auto* x = get_if<machine::journal_grew>(&h)) grown[x->journal] = x->last;
+}
+
+void journal_service::announce(const machine::happening& h) {
+  visit_in(machine::journal_happenings(), h,
+           overloaded{
+               [](const machine::journal_grew&) {},  // see on_log_settled()
+               [&](const machine::journal_trimmed& x) {
+                 k.events.say("journal.trimmed", {{"journal", x.journal}, {"first", std::to_string(x.first)}});
+               },
+           });
+}
+
+// A batch may have thousands of appends, so consumers are notified once per journal.
+void journal_service::on_log_settled() {
+  for (const auto& [journal, last] : std::exchange(grown, {})) {
+    calls.on_grew(journal, last, *k.replica);
+    k.events.say("journal.appended", {{"journal", journal}, {"last", std::to_string(last)}});
+  }
+}
+
+}  // namespace coterie::engine

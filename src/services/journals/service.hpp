@@ -1,0 +1,37 @@
+// Journals on one node: see kernel/service.hpp.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "kernel/kernel.hpp"
+#include "services/journals/journal_calls.hpp"
+#include "services/journals/journals.hpp"
+#include "services/journals/protocol.hpp"
+#include "services/journals/shared_cursors.hpp"
+#include "services/locks/fenced_calls.hpp"
+
+namespace coterie::engine {
+
+struct journal_service final : service {
+  using state = machine::journal_table;
+  using requests = wire::journal_requests;
+  using responses = wire::journal_responses;
+  using messages = type_list<>;
+
+  journal_service(kernel& base, fenced_calls& f) : k(base), fenced(f) {}
+  void on_call(const admitted_call&, wire::request&) override;
+  void on_happening(const machine::happening&) override;
+  void announce(const machine::happening&) override;
+  void on_log_settled() override;
+  void append(const admitted_call&, machine::journal_append);
+
+  kernel& k;
+  fenced_calls& fenced;
+  shared_cursors sharing{k.ctx};
+  journal_calls calls{k.ctx, k.disk, k.replica, k.initial.cursors};
+  std::map<std::string, std::uint64_t> grown;  ///< The journals that grew in this batch, with their last ids.
+};
+COTERIE_COMPONENTS(journal_service, k, fenced, sharing, calls, grown)
+
+}  // namespace coterie::engine

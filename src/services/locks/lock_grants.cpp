@@ -1,0 +1,122 @@
+#include "services/locks/lock_grants.hpp"
+
+#include <utility>
+
+#include "machine/machine.hpp"
+#include "services/locks/locks.hpp"
+
+namespace coterie::engine {
+
+namespace {
+
+constexpr duration turn = 2ms;  // callers here may overtake those of other nodes for so long
+constexpr std::uint64_t owners_a_grant = 1ull << fence_sequence_bits;
+
+}  // namespace
+
+void lock_grants::take(lock_lines::iterator it, grant_id g, const lock_places::place& p) {
+  auto& l = it->second;
+  l.held = lock_lines::kept_grant{g, 0, {}, ctx_.now.steady, 0, ctx_.now.wall, p.delay};
+  l.wanted.reset();
+  const auto* r = places_.record(it->first);
+  const bool known = r && r->holder && r->holder->grant == g;
+  if (known ? places_.others_wait(*r) : p.last.has_value())
+    l.wanted = {p.last.value_or(callers_.last_order()), ctx_.now.steady};
+}
+
+bool lock_grants::look_behind(lock_lines::iterator it, const machine::lock_record& r) {
+  auto& l = it->second;
+  if (!l.held || !r.holder || r.holder->grant != l.held->id || l.wanted || !places_.others_wait(r)) return false;
+  l.wanted = {callers_.last_order(), ctx_.now.steady};
+  return true;
+}
+
+void lock_grants::end_with_owner(lock_lines::iterator it) {
+  auto& g = *it->second.held;
+  g.last = true;
+  if (g.user) callers_.want(g.user);
+}
+
+// ---- its users -----------------------------------------------------------------------------------------------------
+
+bool lock_grants::must_give_back(const lock_lines::line& l) const {
+  if (must_pass_on(l)) return true;
+  return l.waiting.empty() && (ctx_.now.steady - l.held->since >= ctx_.opt->keep_locks || !may_keep(l));
+}
+
+bool lock_grants::must_pass_on(const lock_lines::line& l) const {
+  if (l.held->next >= owners_a_grant || l.held->last) return true;
+  // A longer delay needs a new grant.
+  if (l.delay > l.held->delay && callers_.waiting().at(l.waiting.begin()->second).delay > l.held->delay) return true;
+  if (!l.wanted) return false;
+  if (l.waiting.empty()) return true;
+  return l.waiting.begin()->first > l.wanted->before && ctx_.now.steady - l.wanted->since >= turn;
+}
+
+// Nobody keeps what he does not need while half of the locks that there may be are taken.
+bool lock_grants::may_keep(const lock_lines::line& l) const {
+  return !l.wanted && l.not_kept_until <= ctx_.now.steady &&
+         (lines_.size() <= ctx_.opt->max_kept_locks || !idle_.empty()) && replica_ &&
+         locks_in(replica_->machine()).all().size() <= ctx_.opt->limits.locks / 2;
+}
+
+std::uint64_t lock_grants::use(lock_lines::iterator it, call_id user, bool keep) {
+  auto& g = *it->second.held;
+  const bool had_room = idle_.erase(std::exchange(g.idle, 0)) > 0;
+  if (keep && !had_room) make_room();
+  g.user = user;
+  return machine::fence_of(log_index(g.id.value), g.next++);
+}
+
+void lock_grants::on_done(lock_lines::iterator it, std::optional<std::uint64_t> fence) {
+  auto& g = *it->second.held;
+  g.next = fence ? *fence % owners_a_grant + 1 : owners_a_grant;
+  g.user = {};
+  g.since = ctx_.now.steady;
+  g.used = ctx_.now.wall;
+}
+
+void lock_grants::keep(lock_lines::iterator it) {
+  auto& g = *it->second.held;
+  lines_.arm(it, g.since + ctx_.opt->keep_locks);
+  if (g.idle) return;
+  make_room();
+  g.idle = ++last_idle_;
+  idle_.emplace(g.idle, it->first);
+}
+
+void lock_grants::make_room() {
+  if (lines_.size() > ctx_.opt->max_kept_locks) give_back_longest();
+}
+
+// ---- its end -------------------------------------------------------------------------------------------------------
+
+void lock_grants::give_back(lock_lines::iterator it) {
+  auto& l = it->second;
+  idle_.erase(std::exchange(l.held->idle, 0));
+  give_back(it->first, l.held->id);
+  if (l.wanted && l.held->next <= 1 && lines_.size() <= ctx_.opt->max_kept_locks)
+    l.not_kept_until = ctx_.now.steady + ctx_.opt->keep_locks;
+  if (ctx_.opt->bug != planted_bug::kept_grant) drop(it);
+}
+
+void lock_grants::give_back(const std::string& name, grant_id g) {
+  outbox_.submit_quietly(machine::lock_release{name, g});
+}
+
+bool lock_grants::give_back_longest() {
+  if (idle_.empty()) return false;
+  const auto longest = lines_.find(idle_.begin()->second);
+  give_back(longest);
+  lines_.forget(longest);
+  return true;
+}
+
+void lock_grants::drop(lock_lines::iterator it) {
+  auto& l = it->second;
+  if (l.held) idle_.erase(l.held->idle);
+  l.held.reset();
+  l.wanted.reset();
+}
+
+}  // namespace coterie::engine

@@ -1,0 +1,18 @@
+sources += files(
+  'check.cpp',
+  'codec.cpp',
+  'fenced_calls.cpp',
+  'lock_callers.cpp',
+  'lock_calls.cpp',
+  'lock_grants.cpp',
+  'lock_guards.cpp',
+  'lock_inquiries.cpp',
+  'lock_lines.cpp',
+  'lock_lists.cpp',
+  'lock_places.cpp',
+  'lock_shares.cpp',
+  'lock_uses.cpp',
+  'locks.cpp',
+  'service.cpp',
+  'state.cpp',
+)

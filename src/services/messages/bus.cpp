@@ -1,0 +1,565 @@
+#include "services/messages/bus.hpp"
+#include "services/messages/message_rules.hpp"
+
+#include <fmt/format.h>
+
+#include "base/big_endian.hpp"
+#include "base/limit_kind.hpp"
+#include "machine/check.hpp"
+
+namespace coterie::engine {
+
+namespace {
+
+constexpr duration gap_patience = 5s;      // behind for longer: what is missing is not to be had
+constexpr duration gossip_period = 1s;     // behind for longer: pull
+constexpr std::uint64_t little = 64;       // invalidations
+constexpr std::size_t max_caches = 1'024;  // with a digest each in gossip
+constexpr std::size_t max_progress = 65'536;
+constexpr std::size_t max_channels = 65'536;  // whose messages are counted; the longest unused makes room
+constexpr std::size_t max_listeners = 1'000'000;
+constexpr std::size_t max_heard = 1'000'000;  // senders of channels
+constexpr std::string_view digest_prefix = "cache/";
+constexpr std::chrono::milliseconds longest_patience = std::chrono::hours(24);
+constexpr duration usual_patience = 2s;  // of callers that do not say for how long a cache may go by old news
+
+}  // namespace
+
+const std::vector<node_id>& bus::live() {
+  const auto digest = members_.view_digest();  // of the living
+  if (live_digest_ == digest) return live_;
+  live_digest_ = digest;
+  live_.clear();
+  for (const auto& m : members_.everybody())
+    if (m.info.id != ctx_.self && is_living(m.state)) live_.push_back(m.info.id);
+  return live_;
+}
+
+// ---- caches --------------------------------------------------------------------------------------------------------
+
+bool bus::admit(call_id id, const std::string& cache) {
+  if (caches_.contains(cache) || caches_.size() < max_caches) return true;
+  ctx_.refuse(id, errc::limit, fmt::format("this node has reached its limit of {} registered caches", max_caches));
+  return false;
+}
+
+void bus::register_cache(call_id id, const wire::register_cache& r) {
+  if (auto ok = machine::check_name("cache", r.cache); !ok) return ctx_.reply(id, ok.error());
+  if (r.unbounded) {
+    ctx_.stats.add("cache.unbounded");
+    ctx_.log(log_level::warn,
+             fmt::format("cache {} has neither an expiry nor a limit: its memory use can grow without bound", r.cache));
+  }
+  if (r.local) return ctx_.reply(id, wire::done{});
+  if (!admit(id, r.cache)) return;
+  const bool is_told = r.max_staleness > 0ms;
+  auto& cache = caches_[r.cache];
+  cache.streams.emplace(id, is_told);
+  if (r.settings != 0) cache.settings = r.settings;
+  cache_of_.emplace(id, r.cache);
+  trust_.watch(id, r.cache, is_told ? duration(std::min(r.max_staleness, longest_patience)) : usual_patience);
+  ctx_.reply(id, wire::done{}, false);
+}
+
+void bus::deliver(const std::string& cache, const std::optional<std::string>& key, node_id origin, std::uint64_t except,
+                  const std::optional<wire::cache_copy>& copy, const std::string& mark) {
+  if (seen_.size() < 10'000) seen_.push_back({cache, key, origin});
+  const auto it = caches_.find(cache);
+  if (it == caches_.end()) return;
+  leases_.record(cache, key, mark);
+  const auto* m = members_.find(origin);
+  for (const auto& [id, is_told] : it->second.streams)
+    if (id.value != except)
+      ctx_.reply(id,
+                 wire::invalidation_out{cache, key,
+                                        origin == ctx_.self ? members_.self().name
+                                        : m                 ? m->info.name
+                                                            : origin.str(),
+                                        origin != ctx_.self, origin, copy, mark},
+                 false);
+}
+
+void bus::invalidate(call_id id, const wire::invalidate_cache& i, instant deadline) {
+  if (auto ok = machine::check_name("cache", i.cache); !ok) return ctx_.reply(id, ok.error());
+  if (i.key && !i.mark.empty())
+    return ctx_.refuse(id, errc::bad_argument, "a cache invalidation must specify a key or a tag, not both");
+  if (auto ok = i.mark.empty() ? result<void>() : machine::check_name("tag", i.mark); !ok)
+    return ctx_.reply(id, ok.error());
+  const auto most = ctx_.opt->max_cached;
+  if (i.key && i.key->size() > most)
+    return ctx_.reply(id, limit_failure(limit_kind::request_too_large,
+                                        fmt::format("the key has {} bytes, the limit is {}", i.key->size(), most)));
+  if (i.copy && i.copy->value && i.copy->value->size() > most)
+    return ctx_.reply(
+        id, limit_failure(limit_kind::request_too_large,
+                          fmt::format("the value has {} bytes, the limit is {}", i.copy->value->size(), most)));
+  if (!own_.contains(i.cache) && own_.size() >= max_caches)
+    return ctx_.refuse(id, errc::limit, fmt::format("this node has reached its limit of {} caches in use", max_caches));
+  auto& mine = own_[i.cache];
+  const wire::invalidation v{i.cache, ++mine.last, i.key, i.wait, i.copy, i.mark};
+  mine.ring.push_back(v);
+  if (v.copy) mine.ring.back().copy->value.reset();  // who missed it forgets the key instead
+  if (mine.ring.size() > ctx_.opt->invalidation_ring) mine.ring.pop_front();
+  if (const auto c = caches_.find(i.cache); c != caches_.end()) ++c->second.out;
+  // The digest makes a lost one visible; too large a name only costs that safety net, so it is refused above by
+  // check_name's limit.
+  if (!members_.set_user(std::string(digest_prefix) + i.cache, big_endian(mine.last), ctx_.now))
+    ctx_.stats.add("cache.digest_refused");
+  const auto& others = live();
+  const auto send = [&](node_id to) { links_.send(to, wire::invalidations{ctx_.boot, std::vector(1, v)}); };
+  for (const auto n : others) send(n);
+  deliver(i.cache, i.key, ctx_.self, i.except, i.copy, i.mark);
+  if (!i.wait) return ctx_.reply(id, wire::done{});
+  std::set<node_id> missing(others.begin(), others.end());
+  const bool requires_quorum = i.require_quorum && replica_ && ctx_.opt->bug != planted_bug::minority_confirmation;
+  if (requires_quorum)
+    for (const auto& [n, member] : replica_->machine().members())
+      if (n != ctx_.self && may_serve_caches(n) && missing.insert(n).second) send(n);
+  for (const auto& [grantor, expiry] : grantors_.departed()) missing.insert(grantor);
+  if (leases_.hold({ctx_.self, {ctx_.boot, i.cache, v.seq}})) missing.insert(ctx_.self);
+  if (missing.empty()) return ctx_.reply(id, wire::done{});
+  waits_[i.cache].open.emplace(v.seq, waiting{id, std::move(missing), deadline, requires_quorum});
+  wait_of_.emplace(id, std::pair(i.cache, v.seq));
+  wait_deadlines_.emplace(deadline, i.cache, v.seq);
+  wake_ = std::min(wake_, deadline);
+}
+
+bus::progress& bus::of(node_id origin, boot_epoch boot, const std::string& cache, std::uint64_t first_seen) {
+  const auto key = std::pair(origin, cache);
+  auto it = progress_.find(key);
+  if (it == progress_.end()) {
+    if (progress_.size() >= max_progress) {  // meets it again as a stranger: clears once
+      behind_.erase(progress_.begin()->first);
+      progress_.erase(progress_.begin());
+    }
+    // What that origin invalidated before we first heard of it is unknown here. If it is little, it is asked for: some
+    // may be under way, with values, and gossip was quicker.
+    const bool is_little = first_seen <= little;
+    it = progress_.emplace(key, progress{boot, is_little ? 0 : first_seen, first_seen}).first;
+    if (!is_little)
+      deliver(cache, std::nullopt, origin, 0);
+    else if (first_seen > 0)
+      pull(origin, cache, it->second);
+  } else if (it->second.boot < boot) {
+    it->second = progress{boot, 0, 0};
+    behind_.erase(key);
+    forget(origin, cache);
+  }
+  return it->second;
+}
+
+void bus::apply(node_id from, boot_epoch boot, const wire::invalidation& v) {
+  if (v.cache.empty()) {  // See lease_grantors::announce().
+    grantors_.add(from);
+    links_.send(from, wire::invalidation_ack{boot, v.cache, v.seq});
+    return;
+  }
+  const auto c = caches_.find(v.cache);
+  if (c == caches_.end()) {
+    if (seen_.size() < 10'000) seen_.push_back({v.cache, v.key, from});
+    if (v.want_ack) acknowledge(from, {boot, v.cache, v.seq});
+    progress_.erase({from, v.cache});
+    behind_.erase({from, v.cache});
+    return;
+  }
+  auto& p = of(from, boot, v.cache, v.seq - 1);
+  if (p.boot != boot) return ctx_.stats.add("cache.stale_boot");
+  p.known = std::max(p.known, v.seq);
+  if (v.seq > p.applied) {
+    ++c->second.in;
+    deliver(v.cache, v.key, from, 0, v.copy, v.mark);  // removing once more than needed does no harm
+    if (v.seq == p.applied + 1) p.applied = v.seq;
+  }
+  const bool repaired = p.applied >= p.known && std::exchange(p.behind_since, never) != never;
+  if (p.applied < p.known) fall_behind({from, v.cache}, p);
+  if (repaired) behind_.erase({from, v.cache}), trust_.hurry();
+  // Never beyond a gap: somebody may wait for what is missing.
+  if (v.want_ack || repaired) acknowledge(from, {boot, v.cache, p.applied});
+}
+
+void bus::fall_behind(const origin_key& key, progress& p) {
+  if (p.behind_since != never) return;
+  p.behind_since = ctx_.now.steady;
+  behind_.insert(key);
+  wake_ = std::min(wake_, ctx_.now.steady + gossip_period);
+  trust_.hurry();
+}
+
+void bus::on_invalidations(node_id from, const wire::invalidations& list) {
+  for (const auto& v : list.list)
+    if (v.seq > 0) apply(from, list.boot, v);
+}
+
+void bus::on_datum(const swim::user_datum& d) {
+  grantors_.on_datum(d);
+  if (!d.key.starts_with(digest_prefix) || d.origin == ctx_.self) return;
+  const auto cache = d.key.substr(digest_prefix.size());
+  if (!caches_.contains(cache)) return;
+  const auto seq = from_big_endian(d.value.view());
+  if (!seq) return ctx_.stats.add("cache.bad_digest");
+  auto& p = of(d.origin, d.epoch, cache, *seq);
+  if (p.boot != d.epoch) return;
+  p.known = std::max(p.known, *seq);
+  if (p.applied < p.known) fall_behind({d.origin, cache}, p);
+}
+
+void bus::pull(node_id from, const std::string& cache, progress& p) {
+  p.pulled = ctx_.now.steady;
+  links_.send(from, wire::invalidation_pull{cache, p.boot, p.applied});
+}
+
+void bus::on_pull(node_id from, const wire::invalidation_pull& p) {
+  const auto it = own_.find(p.cache);
+  const std::uint64_t last = it == own_.end() ? 0 : it->second.last;
+  if (p.boot != ctx_.boot || it == own_.end() || p.after + it->second.ring.size() < last) {
+    links_.send(from, wire::invalidation_gone{p.cache, ctx_.boot, last});
+    return;
+  }
+  wire::invalidations out{ctx_.boot, {}};
+  for (const auto& v : it->second.ring)
+    if (v.seq > p.after) out.list.push_back({v.cache, v.seq, v.key, v.want_ack, v.copy, v.mark});
+  if (!out.list.empty()) links_.send(from, std::move(out));
+}
+
+void bus::on_gone(node_id from, const wire::invalidation_gone& g) {
+  const auto c = caches_.find(g.cache);
+  if (c == caches_.end()) return;
+  auto& p = of(from, g.boot, g.cache, g.last);
+  if (p.boot != g.boot || p.applied >= g.last) return;
+  p.known = std::max(p.known, g.last);
+  give_up(from, g.cache, p);
+}
+
+void bus::on_ack(node_id from, const wire::invalidation_ack& a) {
+  if (a.boot != ctx_.boot) return;
+  if (a.cache.empty()) return grantors_.on_confirmed(from);
+  if (const auto w = waits_.find(a.cache); w != waits_.end()) confirm(w, from, std::min(a.seq, own_.at(a.cache).last));
+}
+
+// It has applied all up to that one. Those before the last that it confirmed do not wait for it any more.
+void bus::confirm(waits::iterator w, node_id from, std::uint64_t upto) {
+  auto& before = w->second.confirmed[from];
+  auto it = w->second.open.upper_bound(std::exchange(before, std::max(before, upto)));
+  std::vector<call_id> complete;
+  for (; it != w->second.open.end() && it->first <= upto; ++it) {
+    it->second.missing.erase(from);
+    if (it->second.missing.empty()) complete.push_back(it->second.call);
+  }
+  for (const auto id : complete) end_wait(id, wire::done{});
+}
+
+void bus::on_member(const swim::event& e) {
+  const auto who = e.who.info.id;
+  if (who == ctx_.self) return;
+  const bool has_returned = e.kind == swim::event_kind::alive_again || e.kind == swim::event_kind::joined;
+  if (grantors_.update(who, is_living(e.who.state)) || has_returned) repeat_awaited(who);
+  const auto boot = e.who.inc.epoch;
+  const auto [it, first] = lives_.try_emplace(who, life{boot});
+  auto& known = it->second;
+  // One that had lives before we met it, or is gone already, may have invalidated what was loaded here meanwhile.
+  if (first && (boot.value > 1 || is_gone(e.who.state))) forget_all(who, boot);
+  if (known.boot < boot) {
+    if (!known.stopped) forget_all(who, boot);
+    known = {boot};
+  }
+  if (e.kind == swim::event_kind::stopping || e.kind == swim::event_kind::left) known.stopped = true;
+  if (e.kind != swim::event_kind::unreachable && e.kind != swim::event_kind::left) return;
+  // Its last words may have been said while there was no way here, and nobody keeps them.
+  if (e.kind == swim::event_kind::left && !links_.up(who)) forget_all(who, boot);
+  for (auto b = behind_.lower_bound({who, {}}); b != behind_.end() && b->first == who;) {
+    const auto key = *b++;
+    give_up(who, key.second, progress_.at(key));
+  }
+  if (!grantors_.departed().contains(who)) stop_waiting_for(who);
+  if (e.kind == swim::event_kind::left) lives_.erase(who);
+}
+
+// A member that the leader's gossip has never met is not marked as failed, but its session expires.
+bool bus::is_working_member(node_id who) const {
+  const auto* member = replica_->machine().member(who);
+  return member != nullptr && !member->failed && replica_->machine().newest_session(who) != nullptr;
+}
+
+template <class Predicate>
+void bus::excuse(Predicate is_excused) {
+  std::vector<call_id> complete;
+  for (auto& [cache, awaited] : waits_)
+    for (auto& entry : awaited.open) {
+      auto& w = entry.second;
+      std::erase_if(w.missing, [&](node_id n) { return is_excused(w, n); });
+      if (w.missing.empty()) complete.push_back(w.call);
+    }
+  for (const auto id : complete) end_wait(id, wire::done{});
+}
+
+void bus::stop_waiting_for(node_id who) {
+  excuse([who](const waiting& w, node_id n) { return n == who && !w.requires_quorum; });
+}
+
+void bus::excuse_failed() {
+  if (!replica_) return;
+  const auto now = ctx_.now.steady;
+  for (const auto n : grantors_.all())
+    if (!members_.lives(n) && is_working_member(n)) unseen_leases_[n] = now + wire::max_cache_lease;
+  std::erase_if(unseen_leases_, [now](const auto& lease) { return lease.second <= now; });
+  excuse([this](const waiting& w, node_id n) {
+    return w.requires_quorum && n != ctx_.self && !members_.lives(n) && !grantors_.departed().contains(n) &&
+           !may_serve_caches(n);
+  });
+}
+
+void bus::on_forgotten(node_id who) {
+  grantors_.forget(who);
+  lives_.erase(who);
+  auto p = progress_.lower_bound({who, {}});
+  while (p != progress_.end() && p->first.first == who) {
+    behind_.erase(p->first);
+    p = progress_.erase(p);
+  }
+  for (const auto& [name, c] : caches_) forget(who, name);
+}
+
+void bus::forget_all(node_id who, boot_epoch boot) {
+  for (const auto& [name, c] : caches_) {
+    progress_.insert_or_assign({who, name}, progress{boot, 0, 0});
+    behind_.erase({who, name});
+    forget(who, name);
+  }
+}
+
+// What that origin said is not to be had any more.
+void bus::give_up(node_id origin, const std::string& cache, progress& p) {
+  p.applied = p.known;
+  p.behind_since = never;
+  behind_.erase({origin, cache});
+  trust_.hurry();
+  forget(origin, cache);
+  if (links_.up(origin)) acknowledge(origin, {p.boot, cache, p.applied});
+}
+
+void bus::forget(node_id origin, const std::string& cache) {
+  if (const auto c = caches_.find(cache); c != caches_.end()) ++c->second.repaired;
+  deliver(cache, std::nullopt, origin, 0);
+}
+
+void bus::end_wait(call_id id, wire::response r) {
+  ctx_.reply(id, std::move(r));
+  drop_wait(id);
+}
+
+bool bus::drop_wait(call_id id) {
+  const auto found = wait_of_.extract(id);
+  if (!found) return false;
+  const auto& [cache, seq] = found.mapped();
+  const auto w = waits_.find(cache);
+  const auto it = w->second.open.find(seq);
+  wait_deadlines_.erase({it->second.deadline, cache, seq});
+  w->second.open.erase(it);
+  if (w->second.open.empty()) waits_.erase(w);
+  return true;
+}
+
+std::vector<wire::cache_info> bus::caches(std::size_t max) const {
+  auto unverified = trust_.unverified();
+  for (const auto& [origin, cache] : behind_) unverified.insert(cache);
+  std::vector<wire::cache_info> r;
+  for (auto it = caches_.begin(); it != caches_.end() && r.size() < max; ++it) {
+    const auto& [name, c] = *it;
+    r.push_back({name, c.in, c.out, c.repaired, unverified.contains(name)});
+  }
+  return r;
+}
+
+void bus::tell_verified() {
+  std::map<std::string_view, instant> lacking;
+  for (const auto& key : behind_) {
+    const auto since = progress_.at(key).behind_since;
+    const auto [it, first] = lacking.emplace(key.second, since);
+    if (!first) it->second = std::min(it->second, since);
+  }
+  tell(trust_.tick(lacking));
+}
+
+void bus::tell(const std::vector<cache_trust::verdict>& changed) {
+  for (const auto& v : changed)
+    if (caches_.at(cache_of_.at(v.whose)).streams.at(v.whose))
+      ctx_.reply(v.whose, wire::cache_verified{v.verified}, false);
+}
+
+void bus::tick() {
+  if (ctx_.now.steady >= leases_.next_wake()) settle_leases();
+  for (const auto grantor : grantors_.take_expired()) stop_waiting_for(grantor);
+  if (ctx_.now.steady >= wake_) run_timers();
+  if (ctx_.now.steady >= trust_.next_wake()) tell_verified();
+}
+
+// Who ceases to lead does not know any more when it had contact. A timer of its own would wake an idle node once more.
+void bus::chore() {
+  std::erase_if(caches_, [&](const auto& c) { return c.second.streams.empty() && !leases_.has(c.first); });
+  trust_.hurry();
+  tell_verified();
+  excuse_failed();
+}
+
+void bus::run_timers() {
+  const auto now = ctx_.now.steady;
+  wake_ = never;
+  for (auto it = behind_.begin(); it != behind_.end();) {
+    const auto key = *it++;
+    auto& p = progress_.at(key);
+    if (now - p.behind_since >= gap_patience) {
+      give_up(key.first, key.second, p);
+      continue;
+    }
+    if (now - p.behind_since >= gossip_period && (p.pulled == instant::min() || now - p.pulled >= gossip_period))
+      pull(key.first, key.second, p);
+    wake_ = std::min(wake_, std::max(p.behind_since, p.pulled) + gossip_period);
+  }
+  while (!wait_deadlines_.empty()) {
+    const auto& [deadline, cache, seq] = *wait_deadlines_.begin();
+    if (now < deadline) {
+      wake_ = std::min(wake_, deadline);
+      break;
+    }
+    const auto& late = waits_.at(cache).open.at(seq);
+    const auto* m = members_.find(*late.missing.begin());
+    end_wait(late.call, failure{errc::indeterminate,
+                                fmt::format("{} live nodes have not confirmed the invalidation yet, among them {}",
+                                            late.missing.size(), m ? m->info.name : "?")});
+  }
+}
+
+// ---- client caches --------------------------------------------------------------------------------------------------
+
+void bus::poll_cache(call_id id, const wire::poll_cache& p) {
+  if (auto ok = machine::check_name("cache", p.cache); !ok) return ctx_.reply(id, ok.error());
+  if (!replica_ || replica_->machine().globals().level < level_with::cache_leases)
+    return ctx_.refuse(id, errc::not_found,
+                       fmt::format("cache leases need a formed cluster at feature level {}: see coterie cluster level",
+                                   level_with::cache_leases));
+  if (!admit(id, p.cache)) return;
+  caches_.try_emplace(p.cache);
+  leases_.poll(id, p);
+}
+
+void bus::acknowledge(node_id origin, const wire::invalidation_ack& a) {
+  if (!leases_.hold({origin, a})) links_.send(origin, a);
+}
+
+void bus::settle_leases() {
+  for (const auto& a : leases_.settle([this](const std::string& cache) { return verified_as_of(cache); })) {
+    if (a.origin == ctx_.self)
+      on_ack(a.origin, a.message);
+    else
+      links_.send(a.origin, a.message);
+  }
+}
+
+instant bus::verified_as_of(const std::string& cache) {
+  if (!replica_ || !grantors_.announce(live())) return instant::min();
+  auto verified = replica_->core().last_leader_contact();
+  for (const auto& key : behind_)
+    if (key.second == cache) verified = std::min(verified, progress_.at(key).behind_since);
+  return verified;
+}
+
+// A node that returns must acknowledge what it has missed. The last invalidation makes it fetch any earlier ones.
+void bus::repeat_awaited(node_id who) {
+  for (const auto& [cache, awaited] : waits_) {
+    const auto& ring = own_.at(cache).ring;
+    const auto misses_it = [who](const auto& w) { return w.second.missing.contains(who); };
+    if (ring.empty() || std::ranges::none_of(awaited.open, misses_it)) continue;
+    auto last = ring.back();
+    last.want_ack = true;
+    links_.send(who, wire::invalidations{ctx_.boot, std::vector(1, last)});
+  }
+}
+
+// ---- messages ------------------------------------------------------------------------------------------------------
+
+void bus::publish(call_id id, const wire::publish& p) {
+  for (const auto& ok : {check_channel(ctx_.opt->messages, p.channel), check_body(ctx_.opt->messages, p.body)})
+    if (!ok) return ctx_.reply(id, ok.error());
+  const auto seq = next_seq(p.channel);
+  for (const auto n : live()) links_.send(n, wire::user_message{p.channel, p.body, ctx_.boot, seq, p.client_id});
+  if (!hear_own_.empty()) tell_own(p, seq);
+  ctx_.reply(id, wire::done{});
+}
+
+// Numbers of a channel rise for ever: one that was forgotten goes on above all that were.
+std::uint64_t bus::next_seq(const std::string& channel) {
+  if (const auto known = sent_by_name_.find(channel); known != sent_by_name_.end()) {
+    sent_.splice(sent_.end(), sent_, known->second);
+    return ++known->second->seq;
+  }
+  if (sent_.size() >= max_channels) {
+    const auto& oldest = sent_.front();
+    forgotten_seq_ = std::max(forgotten_seq_, oldest.seq);
+    sent_by_name_.erase(oldest.name);
+    sent_.pop_front();
+  }
+  sent_.push_back({channel, forgotten_seq_ + 1});
+  sent_by_name_.emplace(sent_.back().name, std::prev(sent_.end()));
+  return sent_.back().seq;
+}
+
+void bus::tell_own(const wire::publish& p, std::uint64_t seq) {
+  const auto all = listeners_.find(p.channel);
+  if (all == listeners_.end()) return;
+  std::vector<call_id> here;
+  std::ranges::copy_if(all->second, std::back_inserter(here), [&](call_id id) { return hear_own_.contains(id); });
+  if (here.empty()) return;
+  if (!to_listeners_.add(wire::message_out{p.channel, p.body, ctx_.opt->name, ctx_.boot.value, seq, p.client_id},
+                         p.channel.size() + p.body.size(), std::move(here)))
+    ctx_.stats.add("message.unheard");
+}
+
+void bus::listen(call_id id, const wire::listen& l) {
+  if (auto ok = check_channel(ctx_.opt->messages, l.channel); !ok) return ctx_.reply(id, ok.error());
+  if (channel_of_.size() >= max_listeners)
+    return ctx_.refuse(
+        id, errc::limit,
+        fmt::format("this node has reached its limit of {} subscribers: close some subscriptions", max_listeners));
+  listeners_[l.channel].insert(id);
+  if (l.own) hear_own_.insert(id);
+  channel_of_.emplace(id, l.channel);
+  ctx_.reply(id, wire::done{}, false);
+}
+
+void bus::on_message(node_id from, const wire::user_message& m) {
+  if (from == ctx_.self) return;
+  const auto it = listeners_.find(m.channel);
+  if (it == listeners_.end()) return ctx_.stats.add("message.no_listener");
+  if (heard_.size() >= max_heard) heard_.erase(heard_.begin());
+  auto& h = heard_[{m.channel, from}];
+  if (std::pair(m.boot, m.seq) <= h) return ctx_.stats.add("message.duplicate");
+  h = {m.boot, m.seq};
+  const auto* who = members_.find(from);
+  if (!to_listeners_.add(
+          wire::message_out{m.channel, m.body, who ? who->info.name : from.str(), m.boot.value, m.seq, m.client_id},
+          m.channel.size() + m.body.size(), {it->second.begin(), it->second.end()}))
+    ctx_.stats.add("message.unheard");
+}
+
+bool bus::cancel(call_id id) {
+  if (const auto c = cache_of_.extract(id)) {
+    const auto it = caches_.find(c.mapped());
+    it->second.streams.erase(id);
+    trust_.drop(id);
+    if (it->second.streams.empty() && !leases_.has(it->first)) caches_.erase(it);
+    return true;
+  }
+  if (const auto c = channel_of_.extract(id)) {
+    hear_own_.erase(id);
+    const auto it = listeners_.find(c.mapped());
+    it->second.erase(id);
+    if (!it->second.empty()) return true;
+    listeners_.erase(it);
+    auto h = heard_.lower_bound({c.mapped(), {}});
+    while (h != heard_.end() && h->first.first == c.mapped()) h = heard_.erase(h);
+    return true;
+  }
+  return leases_.cancel(id) || drop_wait(id);
+}
+
+}  // namespace coterie::engine

@@ -1,0 +1,191 @@
+// What goes to all live nodes without the log: cache invalidations, which are numbered so that a lost one is found and
+// repaired, and messages, which are not (docs/services/caches.md, docs/services/pub-sub.md).
+#pragma once
+
+#include <algorithm>
+#include <deque>
+#include <list>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "kernel/context.hpp"
+#include "kernel/fan_out.hpp"
+#include "kernel/links.hpp"
+#include "services/messages/cache_leases.hpp"
+#include "services/messages/cache_trust.hpp"
+#include "services/messages/lease_grantors.hpp"
+#include "swim/membership.hpp"
+#include "wire/peer.hpp"
+
+namespace coterie::engine {
+
+class bus {
+ public:
+  bus(context& c, links& l, swim::membership& m, const std::optional<replica>& r, disk_queue& d, bool was_grantor)
+      : ctx_(c),
+        links_(l),
+        members_(m),
+        replica_(r),
+        trust_(c, r, m),
+        leases_(c, was_grantor),
+        grantors_(c, l, m, d),
+        to_listeners_(c) {}
+
+  // caches
+  void register_cache(call_id, const wire::register_cache&);
+  void invalidate(call_id, const wire::invalidate_cache&, instant deadline);
+  void poll_cache(call_id, const wire::poll_cache&);
+  /// The first so many.
+  std::vector<wire::cache_info> caches(std::size_t max) const;
+  /// Calls f(name, digest of its settings) for those whose callers said it.
+  template <class F>
+  void each_settings(F f) const {
+    for (const auto& [name, c] : caches_)
+      if (c.settings != 0) f(name, c.settings);
+  }
+  void on_invalidations(node_id from, const wire::invalidations&);
+  void on_ack(node_id from, const wire::invalidation_ack&);
+  void on_pull(node_id from, const wire::invalidation_pull&);
+  void on_gone(node_id from, const wire::invalidation_gone&);
+  void on_datum(const swim::user_datum&);
+  /// What gossip has to say of a member: one that is gone can't be asked any more, and the next life of one that died
+  /// may not know what the last one had still to say.
+  void on_member(const swim::event&);
+  /// Nobody tells any more what it said last.
+  void on_forgotten(node_id);
+
+  // messages
+  void publish(call_id, const wire::publish&);
+  void listen(call_id, const wire::listen&);
+  void on_message(node_id from, const wire::user_message&);
+  /// Passes messages on; to be called at the end of each turn.
+  void tell_listeners() { to_listeners_.tell(); }
+
+  /// True when it was one of a cache's or a channel's callers, or waited for an invalidation.
+  bool cancel(call_id);
+  /// To be called before the events of a turn.
+  void look_back() { tell(trust_.look_back()); }
+  void tick();
+  void chore();
+  instant next_wake() const {
+    return std::min({wake_, trust_.next_wake(), leases_.next_wake(), grantors_.next_wake(), to_listeners_.next_wake()});
+  }
+  /// When this node had contact with a majority, as its caches go by; while there are any.
+  instant heard() const { return trust_.heard(); }
+  /// What was invalidated here since the last call: (cache, key, origin), for the event stream.
+  struct seen {
+    std::string cache;
+    std::optional<std::string> key;
+    node_id origin;
+  };
+  std::vector<seen> take_seen() { return std::exchange(seen_, {}); }
+
+ private:
+  struct local_cache {
+    std::map<call_id, bool> streams;  // and whether it is told if it is verified
+    std::uint64_t settings = 0;       // a digest; 0 = not known
+    std::uint64_t in = 0, out = 0, repaired = 0;
+  };
+  /// Ring holds (last - size, last].
+  struct own_ring {
+    std::uint64_t last = 0;
+    std::deque<wire::invalidation> ring;
+  };
+  struct progress {  // one origin's progress in one cache
+    boot_epoch boot;
+    std::uint64_t applied = 0, known = 0;
+    instant behind_since = never, pulled = instant::min();
+  };
+  struct life {
+    boot_epoch boot;
+    bool stopped = false;  // in peace: what it had to say was said
+  };
+  using origin_key = std::pair<node_id, std::string>;  // and the cache
+  /// Who waits until all live nodes have applied an invalidation.
+  struct waiting {
+    call_id call;
+    std::set<node_id> missing;
+    instant deadline;
+    bool requires_quorum;  // A missing node is then excused only by excuse_failed().
+  };
+  using waiters = std::map<std::uint64_t, waiting>;  // by its number
+  struct cache_waits {
+    waiters open;
+    std::map<node_id, std::uint64_t> confirmed;  // up to which number, while somebody waits
+  };
+  using waits = std::map<std::string, cache_waits>;
+  struct channel_use {
+    std::string name;
+    std::uint64_t seq = 0;
+  };
+
+  void deliver(const std::string& cache, const std::optional<std::string>& key, node_id origin, std::uint64_t except,
+               const std::optional<wire::cache_copy>& = {}, const std::string& mark = {});
+  void apply(node_id from, boot_epoch, const wire::invalidation&);
+  progress& of(node_id, boot_epoch, const std::string& cache, std::uint64_t first_seen);
+  void pull(node_id, const std::string& cache, progress&);
+  void give_up(node_id origin, const std::string& cache, progress&);
+  void forget_all(node_id origin, boot_epoch);  ///< every cache; what it says in that life is heard from the beginning
+  void forget(node_id origin, const std::string& cache);  ///< the whole cache, for what that origin may have said
+  void fall_behind(const origin_key&, progress&);
+  void tell(const std::vector<cache_trust::verdict>&);
+  void acknowledge(node_id origin, const wire::invalidation_ack&);
+  void settle_leases();
+  instant verified_as_of(const std::string& cache);
+  bool is_working_member(node_id) const;
+  bool may_serve_caches(node_id n) const { return is_working_member(n) || unseen_leases_.contains(n); }
+  template <class Predicate>
+  void excuse(Predicate);
+  void stop_waiting_for(node_id);
+  void excuse_failed();
+  void repeat_awaited(node_id);
+  bool admit(call_id, const std::string& cache);
+  void tell_verified();
+  void run_timers();
+  const std::vector<node_id>& live();
+  void end_wait(call_id, wire::response);
+  void confirm(waits::iterator, node_id, std::uint64_t upto);
+  bool drop_wait(call_id);
+  std::uint64_t next_seq(const std::string& channel);
+  void tell_own(const wire::publish&, std::uint64_t seq);
+
+  context& ctx_;
+  links& links_;
+  swim::membership& members_;
+  const std::optional<replica>& replica_;
+  cache_trust trust_;
+  cache_leases leases_;
+  lease_grantors grantors_;
+  std::map<std::string, local_cache> caches_;
+  std::map<call_id, std::string> cache_of_;  // the cache of each caller in caches_
+  std::map<std::string, own_ring> own_;
+  std::map<origin_key, progress> progress_;
+  std::set<origin_key> behind_;  // the keys of progress_ that are behind
+  std::map<node_id, life> lives_;
+  waits waits_;
+  // A grantor that only this node has lost may still grant leases. They expire by these times.
+  std::map<node_id, instant> unseen_leases_;
+  std::map<call_id, std::pair<std::string, std::uint64_t>> wait_of_;          // cache and number
+  std::set<std::tuple<instant, std::string, std::uint64_t>> wait_deadlines_;  // deadline, cache and number
+  std::vector<node_id> live_;                                                 // others, as of live_digest_
+  std::optional<std::uint64_t> live_digest_;
+
+  std::map<std::string, std::set<call_id>> listeners_;
+  std::set<call_id> hear_own_;                 // those of them who are told what this node publishes, too
+  std::map<call_id, std::string> channel_of_;  // the channel of each caller in listeners_
+  fan_out to_listeners_;
+  std::list<channel_use> sent_;  // the longest unused first
+  std::map<std::string_view, std::list<channel_use>::iterator> sent_by_name_;
+  std::uint64_t forgotten_seq_ = 0;  // the highest of channels that are not in sent_ any more
+  std::map<std::pair<std::string, node_id>, std::pair<boot_epoch, std::uint64_t>> heard_;  // the last of each sender
+  std::vector<seen> seen_;
+  instant wake_ = never;
+};
+
+}  // namespace coterie::engine

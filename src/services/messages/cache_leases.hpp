@@ -1,0 +1,80 @@
+// The leases of client caches at this node (docs/reference/session-protocol.md, tests/model/cache_leases.cpp). It
+// responds to their polls, and holds back the node's acknowledgement of an invalidation while a client may lack it.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "kernel/context.hpp"
+#include "services/messages/protocol.hpp"
+#include "wire/peer.hpp"
+
+namespace coterie::engine {
+
+class cache_leases {
+ public:
+  struct acknowledgement {
+    node_id origin;
+    wire::invalidation_ack message;
+  };
+  /// Returns the time as of which this node knows all invalidations of a cache, or instant::min().
+  using verification = std::function<instant(const std::string& cache)>;
+
+  /// `was_grantor` means that leases from before the restart may still be valid.
+  cache_leases(context& c, bool was_grantor)
+      : ctx_(c), inherited_until_(was_grantor ? c.now.steady + wire::max_cache_lease : instant::min()) {}
+
+  void poll(call_id, const wire::poll_cache&);
+  bool cancel(call_id);
+  void record(const std::string& cache, const std::optional<std::string>& key, const std::string& mark);
+  /// Returns false if no client can lack a recorded invalidation. Otherwise, settle() returns the acknowledgement
+  /// later.
+  bool hold(const acknowledgement&);
+  /// Responds to the polls that are due, and returns the acknowledgements that may now be sent.
+  std::vector<acknowledgement> settle(const verification&);
+
+  bool has(const std::string& cache) const { return caches_.contains(cache); }
+  instant next_wake() const { return wake_; }
+
+ private:
+  struct lease {
+    std::uint64_t acknowledged = 0;
+    instant expiry;
+  };
+  struct pending_poll {
+    wire::cache_position from;
+    duration max_staleness{};
+    instant arrived, due;
+  };
+  struct held_acknowledgement {
+    acknowledgement what;
+    std::uint64_t position = 0;
+    instant deadline;  // Any lease that lasts longer was granted together with the invalidation.
+  };
+  struct leased_cache {
+    std::uint64_t position = 0;  // This is the number of the last entry of `history`.
+    std::deque<wire::cache_change> history;
+    std::size_t history_bytes = 0;
+    std::map<std::uint64_t, lease> leases;
+    std::map<call_id, pending_poll> polls;
+    std::deque<held_acknowledgement> held;
+    instant wake = never;
+  };
+
+  void touch(leased_cache& c) { wake_ = c.wake = ctx_.now.steady; }
+  void respond(leased_cache&, instant verified);
+  wire::cache_lease grant(leased_cache&, const pending_poll&, instant expiry);
+  void release(leased_cache&, std::vector<acknowledgement>& out);
+
+  context& ctx_;
+  const instant inherited_until_;
+  std::map<std::string, leased_cache> caches_;
+  std::map<call_id, std::string> cache_of_;
+  std::size_t held_count_ = 0;
+  instant wake_ = never;
+};
+
+}  // namespace coterie::engine

@@ -1,0 +1,10 @@
+sources += files(
+  'bus.cpp',
+  'cache_agreement.cpp',
+  'cache_leases.cpp',
+  'cache_trust.cpp',
+  'lease_grantors.cpp',
+  'message_rules.cpp',
+  'questions.cpp',
+  'service.cpp',
+)

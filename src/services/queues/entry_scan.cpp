@@ -1,0 +1,144 @@
+#include "services/queues/entry_scan.hpp"
+
+#include <algorithm>
+
+#include "base/ascii.hpp"
+#include "kernel/rows.hpp"
+#include "services/queues/queues.hpp"
+
+namespace coterie::engine {
+
+namespace {
+constexpr std::size_t chunk_cards = 1'000, scan_page_bytes = 4u << 20;
+
+bool matches_card(const wire::entry_filter& f, const machine::entry_card& c) {
+  return (f.states & bit_of(machine::state_of(c))) != 0 && (!f.failed || !c.error.empty()) &&
+         (f.group.empty() || f.group == c.group);
+}
+
+/// The search text is in lower case.
+bool matches_text(const wire::entry_filter& f, const machine::entry_card& c, const machine::entry_text& t) {
+  if (!f.type.empty() && f.type != t.type) return false;
+  if (f.search.empty()) return true;
+  const auto fields = {&t.type, &t.message, &t.key, &c.group, &c.error, &c.details.worker};
+  return std::ranges::any_of(fields, [&](const auto* text) { return lowered(*text).find(f.search) != text->npos; });
+}
+}  // namespace
+
+entry_scan::entry_scan(query q, instant end_by) : query_(std::move(q)), end_by_(end_by), unread_(query_.filter.range) {
+  query_.filter.search = lowered(query_.filter.search);
+}
+
+wire::entry_range entry_scan::rest_from(std::uint64_t id) const {
+  return query_.descending ? wire::entry_range{unread_.after, id + 1} : wire::entry_range{id - 1, unread_.before};
+}
+
+std::vector<read_id> entry_scan::advance(context& ctx, disk_reader& owner, replica& r) {
+  while (found_.size() < query_.max && found_bytes_ < scan_page_bytes) {
+    const bool is_late = has_progressed_ && ctx.now.steady >= end_by_;
+    if (!candidates_.empty()) {
+      if (lacks_text(candidates_.front())) return is_late ? std::vector<read_id>() : fetch_texts(ctx, owner);
+      consider(std::move(candidates_.front()));
+      candidates_.pop_front();
+      has_progressed_ = true;
+      continue;
+    }
+    const auto* q = queues_in(r.machine()).find(query_.queue);
+    if (q == nullptr) unread_ = {0, 0};
+    if (q == nullptr || unread_.empty() || is_late) break;
+    begin_chunk(ctx, owner, r, *q);
+    if (cards_read_) return {cards_read_};
+    finish_chunk();
+  }
+  return {};
+}
+
+// ---- cards ---------------------------------------------------------------------------------------------------------
+
+void entry_scan::begin_chunk(context& ctx, disk_reader& owner, replica& r, const machine::queue& q) {
+  if (found_.empty()) seen_ = q.record().clock;
+  r.save_state();
+  chunk_ = unread_;
+  const auto& cards = q.lanes().in_memory();
+  for (auto low = cards.upper_bound(chunk_.after), high = cards.lower_bound(chunk_.before); low != high;) {
+    const auto& card = (query_.descending ? --high : low++)->second;
+    if (matches_card(query_.filter, card)) candidates_.push_back({card});
+    if (candidates_.size() < chunk_cards) continue;
+    end_chunk_at(card.id);
+    break;
+  }
+  const auto states = query_.filter.states;
+  if (states == bit_of(machine::entry_state::active)) return;
+  // The lane of the dead letters is also sorted by id.
+  const auto key = [&](std::uint64_t id) {
+    return states == bit_of(machine::entry_state::dead)
+               ? machine::lane_key(query_.queue, {machine::entry_place::aside}, id)
+               : machine::card_key(query_.queue, id);
+  };
+  cards_read_ = ctx.fresh_read(owner);
+  ctx.emit(read{.id = cards_read_,
+                .from = key(chunk_.after + 1),
+                .to = key(chunk_.before),
+                .max_items = chunk_cards,
+                .reverse = query_.descending});
+}
+
+void entry_scan::end_chunk_at(std::uint64_t id) {
+  chunk_ = query_.descending ? wire::entry_range{id - 1, chunk_.before} : wire::entry_range{chunk_.after, id + 1};
+}
+
+void entry_scan::finish_chunk() {
+  std::erase_if(candidates_, [&](const match& m) { return m.card.id <= chunk_.after || m.card.id >= chunk_.before; });
+  const auto precedes = [&](const match& a, const match& b) {
+    return query_.descending ? a.card.id > b.card.id : a.card.id < b.card.id;
+  };
+  std::inplace_merge(candidates_.begin(), std::ranges::find_if(candidates_, &match::is_filed), candidates_.end(),
+                     precedes);
+  unread_ = rest_from(query_.descending ? chunk_.after : chunk_.before);
+  has_progressed_ = has_progressed_ || candidates_.empty();
+}
+
+void entry_scan::on_read(const read_done& r) {
+  if (r.id != cards_read_) {
+    if (const auto missing = texts_.on_read(r); !missing.empty())
+      for (auto& m : candidates_) m.is_gone = m.is_gone || std::ranges::binary_search(missing, m.card.id);
+    return;
+  }
+  cards_read_ = {};
+  for (const auto& row : r.items) {
+    auto filed = record_in<machine::filed_card>(row);
+    if (!filed) continue;
+    if (r.more) end_chunk_at(filed->card.id);
+    if (matches_card(query_.filter, filed->card)) candidates_.push_back({std::move(filed->card), true});
+  }
+  finish_chunk();
+}
+
+// ---- texts ---------------------------------------------------------------------------------------------------------
+
+bool entry_scan::lacks_text(match& m) {
+  if (m.is_gone || (query_.wanted == detail::none && !searches_texts())) return false;
+  if (!m.text) m.text = texts_.take(m.card.id);
+  return !m.text;
+}
+
+std::vector<read_id> entry_scan::fetch_texts(context& ctx, disk_reader& owner) {
+  const auto count = std::min(candidates_.size(), searches_texts() ? chunk_cards : query_.max - found_.size());
+  std::vector<const machine::entry_card*> cards;
+  for (std::size_t i = 0, size = 0; i < count && size < scan_page_bytes; size += candidates_[i++].card.size)
+    if (lacks_text(candidates_[i])) cards.push_back(&candidates_[i].card);
+  return texts_.fetch(ctx, owner, query_.queue, std::move(cards));
+}
+
+void entry_scan::consider(match&& m) {
+  if (m.is_gone || (m.text && !matches_text(query_.filter, m.card, *m.text))) return;
+  if (query_.wanted == detail::all) {
+    found_bytes_ += m.card.size;
+  } else {
+    std::string().swap(m.card.details.result);
+    if (m.text) std::string().swap(m.text->message);
+  }
+  found_.push_back(std::move(m));
+}
+
+}  // namespace coterie::engine

@@ -1,0 +1,4 @@
+sources += files(
+  'service.cpp',
+  'snapshot_calls.cpp',
+)

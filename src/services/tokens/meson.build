@@ -1,0 +1,5 @@
+sources += files(
+  'check.cpp',
+  'service.cpp',
+  'tokens.cpp',
+)
