@@ -18,6 +18,14 @@ void committed_log::after_step(std::size_t i) {
   }
 }
 
+std::function<wall_time()> committed_log::lowest_time_from_now() const {
+  return [this, now = machine_.lived(), first = set_back_to_.size()] {
+    auto lowest = now;
+    for (auto i = first; i < set_back_to_.size(); ++i) lowest = std::min(lowest, set_back_to_[i]);
+    return lowest;
+  };
+}
+
 // Every founder starts from the same record, as entry 1.
 bool committed_log::begin(std::size_t i) {
   const auto& founded = world_.node(i).look().genesis->state().committed;
@@ -50,7 +58,9 @@ void committed_log::execute(const raft::entry& e) {
   for (const auto& c : *commands) {
     const auto* order = get_if<machine::order_job>(&c.body);
     const auto cancelled = order != nullptr && order->what == machine::job_order::cancel ? order->id : std::string();
+    const auto before = machine_.lived();
     const auto came = machine_.apply(e.index, e.term, c);
+    if (machine_.lived() < before) set_back_to_.push_back(machine_.lived());
     const auto writes = machine_.take_writes();
     for (const auto& notify : told)
       notify({e.index, e.term, came, c.body, writes, came.result.ok() && !came.duplicate ? cancelled : ""});

@@ -26,6 +26,9 @@ class committed_log {
   void after_step(std::size_t node);
   /// As of the last command that was told.
   const machine::machine& state() const { return machine_; }
+  /// The time of the log goes back, without a leap, if a node at the first feature level had stamped it too far ahead.
+  /// This returns a function for the lowest value that machine::lived() has from now on.
+  std::function<wall_time()> lowest_time_from_now() const;
 
   std::vector<std::function<void(const item&)>> told;
   /// These are called when the log was compacted before it could be read, so that some commands are unknown.
@@ -37,6 +40,7 @@ class committed_log {
   void execute(const raft::entry&);
   world& world_;
   machine::machine machine_;
+  std::vector<wall_time> set_back_to_;
   log_index last_;  ///< zero before the cluster is formed
 };
 

@@ -76,6 +76,8 @@ foreach bug : ['open_group', 'eager_worker']
 endforeach
 # Steps and ends of the kv store; states are sent in several passes.
 test('sim_values', sim, args: ['--values', '--seeds', '30', '--repeat-every', '10'], suite: 'sim', timeout: 300)
+# The time of the log goes back between a write with a TTL and its entry.
+test('sim_values_time_goes_back', sim, args: ['--values', '--seed', '249', '--once'], suite: 'sim')
 foreach bug : ['late_end', 'half_step', 'forgotten_erase']
   test('sim_finds_' + bug, sim, args: ['--values', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach

@@ -166,7 +166,7 @@ class workload {
   void read_pages(std::size_t node, const wire::page_kv& next, std::vector<wire::kv_info> before,
                   std::function<void(const std::vector<wire::kv_info>&)> then);
   void put_ending(std::size_t node, duration lasts, std::uint64_t x);
-  void read_ending(std::size_t node, const std::string& key, wall_time earliest);
+  void read_ending(std::size_t node, const std::string& key, const std::function<wall_time()>& earliest);
 
   // workload_queues.cpp
   void use_queue(const operation&);

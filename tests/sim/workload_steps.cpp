@@ -109,7 +109,10 @@ void workload::put_ending(std::size_t node, duration span, std::uint64_t x) {
   const auto text = fmt::format("{:.<40}", key);
   const auto lasts = std::chrono::ceil<std::chrono::milliseconds>(span);
   // At the first level the log's time has leaps in it.
-  const auto earliest = log.state().globals().level > first_level ? log.state().lived() + lasts : wall_time();
+  const auto earliest = [lasts, lowest = log.lowest_time_from_now(),
+                         is_known = log.state().globals().level > first_level] {
+    return is_known ? lowest() + lasts : wall_time();
+  };
   const auto op = history_.call(node, "write", key, linearizability::value(text), now());
   history_.call(node, "write", key, linearizability::value(), now());  // some time
   const wire::step_kv put{{{}, {{kv_action::put, key, text, 0, lasts}}}};
@@ -127,7 +130,7 @@ void workload::put_ending(std::size_t node, duration span, std::uint64_t x) {
 }
 
 // Only a change of leader may delay an end.
-void workload::read_ending(std::size_t node, const std::string& key, wall_time earliest) {
+void workload::read_ending(std::size_t node, const std::string& key, const std::function<wall_time()>& earliest) {
   const auto is_over_in = [this, key]() -> term_number {
     const auto leader = world_.leader();
     if (!leader) return {};
@@ -138,7 +141,7 @@ void workload::read_ending(std::size_t node, const std::string& key, wall_time e
     return v.raft->leader_ready() && is_over ? v.raft->current_term() : term_number();
   };
   read_value(node, key, [this, node, key, earliest, is_over_in, term = is_over_in()](const auto& seen, std::uint64_t) {
-    if (seen.is_null() && world_.node(node).look().machine->lived() < earliest)
+    if (seen.is_null() && world_.node(node).look().machine->lived() < earliest())
       world_.watch.violation(key + " is gone before its time");
     if (!seen.is_null() && term && term == is_over_in()) world_.watch.violation(key + " is seen after its end");
   });
