@@ -91,7 +91,7 @@ class locking {
       if (auto* f = get_if<failure>(&a->what)) o.what = *f;
       return s_.record_failed("acquire", key_, nullptr, o);
     }
-    s_.silent(call_, 0);
+    s_.silent(call_, "acquire_lock");
     throw command::command_error(command::timed_out, "no answer");
   }
 

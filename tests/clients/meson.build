@@ -2,7 +2,7 @@
 if is_variable('coterie_command')
   foreach language : ['java', 'python', 'typescript']
     test('client_' + language, files(language + '.py'),
-      suite: 'integration',
+      suite: ['integration', 'slow'],
       env: {'COTERIE': coterie_command.full_path()},
       depends: coterie_command,
       timeout: 900,

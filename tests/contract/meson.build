@@ -34,6 +34,6 @@ foreach group, contract : contracts
   )
   foreach name : contract['cases'] + contract.get('apart', [])
     test('contract_' + name, program, args: ['--filenames-as-tags', '[#@0@]~[.]'.format(name)],
-      suite: group == 'engines' ? ['contract', 'single_threaded'] : 'contract', timeout: 600)
+      suite: ['contract'] + (group == 'engines' ? ['single_threaded'] : []) + (name == 'store_bytes' ? ['slow'] : []), timeout: 600)
   endforeach
 endforeach

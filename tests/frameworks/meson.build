@@ -6,7 +6,7 @@ if is_variable('coterie_command')
     test('long_frameworks_' + language, files(language + '.py'), args: '--long', suite: 'long', kwargs: framework_test)
   endforeach
   django_shop = files('django_shop/run.py')
-  test('django_shop', django_shop, suite: 'integration', kwargs: framework_test)
+  test('django_shop', django_shop, suite: ['integration', 'slow'], kwargs: framework_test)
   test('long_django_shop', django_shop, args: ['--rounds', '3'], suite: 'long', kwargs: framework_test)
   test('long_django_shop_defects', django_shop, args: '--defects', suite: 'long', kwargs: framework_test)
 endif

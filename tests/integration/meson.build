@@ -52,22 +52,23 @@ scripts = [
   'web_details.py',
   'web_page.py',
 ]
+slow_scripts = ['bench.py', 'faults.py', 'keys.py', 'replace.py', 'slow_consumer.py', 'upgrade.py', 'web_page.py']
 if scripts.length() > 0 and is_variable('coterie_command')
   foreach script : scripts
     test('integration_' + fs.stem(script), files(script),
-      suite: 'integration',
+      suite: script in slow_scripts ? ['integration', 'slow'] : 'integration',
       env: {'COTERIE': coterie_command.full_path()},
       depends: script == 'bench.py' ? [coterie_command, coterie_bench] : coterie_command,
       timeout: 300,
-      priority: script in ['api_holds.py', 'bench.py', 'crontab.py', 'faults.py', 'queues.py', 'replace.py', 'slow_consumer.py', 'upgrade.py', 'web_page.py'] ? 1 : 0, # they take longest
+      priority: script in slow_scripts + ['api_holds.py', 'crontab.py', 'queues.py'] ? 1 : 0, # they take longest
     )
   endforeach
   # Its flood saturates the CPUs. Beside other tests, the leader can be preempted for longer than the election timeout.
   test('integration_strangers', files('strangers.py'), suite: 'integration', env: {'COTERIE': coterie_command.full_path()},
     depends: coterie_command, is_parallel: false, priority: -1, timeout: 300)
   if is_variable('pages')
-    test('integration_installed', files('installed.py'), suite: 'integration', env: {'COTERIE': coterie_command.full_path()},
-      depends: [coterie_command, libcoterie, pages], timeout: 600, priority: 1)
+    test('integration_installed', files('installed.py'), suite: ['integration', 'slow'], env: {'COTERIE': coterie_command.full_path()},
+      depends: [coterie_command, coterie_bench, libcoterie, pages], timeout: 600, priority: 1)
     test('long_packages', files('packages.py'), suite: 'long', env: {'COTERIE': coterie_command.full_path()},
       depends: [coterie_command, coterie_bench, libcoterie, pages], timeout: 3600)
   endif
@@ -77,7 +78,7 @@ endif
 # runs alone.
 if is_variable('coterie_command')
   test('integration_balancers', files('balancers.py'),
-    suite: 'integration',
+    suite: ['integration', 'slow'],
     env: {
       'COTERIE': coterie_command.full_path(),
       'WEB_HOST': meson.project_build_root() / 'docs/examples/example_web_host',

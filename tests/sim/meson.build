@@ -59,7 +59,8 @@ test('sim_sites',
 
 # Seeds that failed once, then the same 200 as always; every fifth twice.
 test('sim', sim, args: ['--seed-file', files('seeds.txt'), '--marks', files('marks.txt'), '--repeat-every', '5'],
-  suite: 'sim', timeout: 600, priority: 1)
+  suite: ['sim', 'slow'], timeout: 600, priority: 1)
+test('sim_short', sim, args: ['--first', '201', '--seeds', '20', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 test('long_sweep', find_program('python3'), args: [files('sweep.py'), sim, meson.project_build_root() / 'sweep', '--seeds', '5000'],
   suite: 'long', is_parallel: false, timeout: 0)
 foreach mode, seeds : {'clients': '5000', 'queues': '1000'}
@@ -85,7 +86,8 @@ endforeach
 test('sim_clients', sim, args: ['--clients', '--seeds', '40', '--repeat-every', '10', '--marks', files('client_marks.txt')],
   suite: 'sim', timeout: 300)
 foreach bug : ['repeated_client_write', 'stale_renewal', 'silent_isolation', 'minority_confirmation', 'surviving_session']
-  test('sim_finds_' + bug, sim, args: ['--clients', '--bug', bug, '--once', '--seeds', '200'], suite: 'sim', timeout: 300)
+  test('sim_finds_' + bug, sim, args: ['--clients', '--bug', bug, '--once', '--seeds', '200'],
+    suite: bug == 'silent_isolation' ? ['sim', 'slow'] : 'sim', timeout: 300)
 endforeach
 # Seeds above 1,000 add queue controls and a pipeline of transactions.
 test('sim_controls', sim, args: ['--queues', '--first', '1001', '--seeds', '7', '--repeat-every', '7', '--marks', files('control_marks.txt')],
@@ -95,7 +97,7 @@ foreach bug, seed : {'endless_cancel': '1005', 'hasty_cancel': '1015', 'unfenced
   test('sim_finds_' + bug, sim, args: ['--queues', '--bug', bug, '--once', '--first', seed, '--seeds', '200'], suite: 'sim', timeout: 300)
 endforeach
 # Every point of a durability boundary in every role.
-test('sim_matrix', sim, args: ['--matrix', '--repeat-every', '10'], suite: 'sim', timeout: 300)
+test('sim_matrix', sim, args: ['--matrix', '--repeat-every', '10'], suite: ['sim', 'slow'], timeout: 300)
 foreach bug : ['early_ack', 'lost_fsync']
   test('sim_matrix_finds_' + bug, sim, args: ['--matrix', '--bug', bug, '--once'], suite: 'sim', timeout: 300)
 endforeach
