@@ -49,6 +49,8 @@ struct context {
 
   std::string held_back;  ///< why it takes no work unless an operator wants it to; empty = no such reason
 
+  std::vector<std::string> local_warnings{};  ///< The texts of the latest event of that name.
+
   end_wanted end = end_wanted::none;
   bool low_disk = false;  ///< data is refused until there is room again
   bool failed = false;    ///< nothing is promised any more: the disk failed, or the identity is over

@@ -120,6 +120,14 @@ struct zones_in {
   std::shared_ptr<const calendar::zone_set> zones;
 };
 
+/// The problems that only the driver can see, such as an expiring certificate. It replaces the previous list, and is
+/// sent whenever the list changes. Each text is one sentence that names the file or limit and the remedy. Other nodes
+/// show it too, so it does not name this node, and it contains no figure that changes often.
+struct local_warnings {
+  static constexpr std::size_t max_text_bytes = 300;
+  std::vector<std::string> texts;
+};
+
 /// Without a timeout the node's default counts.
 struct call {
   call_id id;
@@ -138,7 +146,7 @@ struct cancel_call {
 
 using event = std::variant<datagram_in, stream_up, stream_down, frame_in, unreachable_in, datagrams_dropped, wake,
                            written, read_done, disk_failed, disk_space, disk_pace, shared_home_seen, keys_in,
-                           key_file_changed, zones_in, call, cancel_call>;
+                           key_file_changed, zones_in, local_warnings, call, cancel_call>;
 
 // ---- actions -------------------------------------------------------------------------------------------------------
 struct send_datagram {

@@ -139,6 +139,7 @@ wire::status_info reporter::status() const {
   }
   all_.plugins.add_to(s);
   if (const auto& why = all_.activity.waits_for(); !why.empty()) s.warnings.push_back(why);
+  s.warnings.insert(s.warnings.end(), ctx_.local_warnings.begin(), ctx_.local_warnings.end());
   if (ctx_.low_disk) s.warnings.push_back("the disk is nearly full: new data is refused until space is freed");
   if (ctx_.opt->encryption == encryption::none && !ctx_.opt->advertise.is_loopback())
     s.warnings.push_back(

@@ -62,6 +62,7 @@ void node::handle(event& e) {
                  [&](const disk_pace& x) { kv.pace.on_pace(x); },
                  [&](const shared_home_seen& x) { plugins.on_home(x); },
                  [&](const zones_in& x) { zones.on_read(x); },
+                 [&](const local_warnings& x) { ctx.local_warnings = x.texts; },
                  [&](const keys_in& x) { tell_keys(members, x.names, ctx.now); },
                  [&](const key_file_changed& x) { key_changes.on_changed(x); },
                  [&](call& x) { on_call(x); },
