@@ -163,58 +163,58 @@ wire::status_info reporter::status() const {
   return s;
 }
 
+std::optional<wire::member_info> reporter::member(node_id id) const {
+  const auto* seen = all_.members.find(id);
+  const auto* known = all_.replica ? all_.replica->machine().member(id) : nullptr;
+  if (!seen && (!known || known->removed)) return std::nullopt;
+  wire::member_info i;
+  i.id = id;
+  i.role = all_.names.role_of(id);
+  if (!seen) {  // Gossip has not met it since this node started.
+    i.name = known->name;
+    i.state = known->failed ? wire::member_standing::failed : wire::member_standing::unreachable;
+    i.at = known->at;
+    return i;
+  }
+  i.name = seen->info.name;
+  i.state = standing_of(seen->state);
+  if (known && known->removed) i.state = wire::member_standing::left;
+  if (known && known->failed && !is_living(seen->state)) i.state = wire::member_standing::failed;
+  i.version = seen->info.version;
+  i.at = seen->info.at;
+  i.since = seen->since;
+  if (seen->rtt) i.rtt_ms = std::chrono::duration<double, std::milli>(*seen->rtt).count();
+  i.tags = seen->info.tags;
+  i.self = id == ctx_.self;
+  i.keys = keys_of(all_.members, id);
+  i.activity = all_.activities.of(id);
+  i.leader = all_.replica && all_.replica->leader() == id;
+  return i;
+}
+
 wire::member_list reporter::members(bool places) const {
   wire::member_list out;
+  for (const auto& m : all_.members.everybody()) out.members.push_back(*member(m.info.id));
   std::map<node_id, std::uint64_t> matched;
-  if (all_.replica)
+  if (all_.replica) {
+    for (const auto& [id, m] : all_.replica->machine().members())
+      if (!m.removed && !all_.members.find(id)) out.members.push_back(*member(id));
     for (const auto& p : all_.replica->core().progress()) matched[p.id] = p.match.value;
+    matched[ctx_.self] = all_.replica->core().applied().value;
+  }
   const auto tree = all_.replica && places ? all_.tree.tree(*all_.replica) : relay_tree({}, ctx_.opt->relay_fan_out);
   // What is true of this node; of the others what should be, as far as this one knows.
   const auto place = [&](wire::member_info& i) {
-    i.role = all_.names.role_of(i.id);
     if (i.role != wire::member_role::observer) return;
     const auto parent = i.self ? all_.relay.parent() : tree.first_parent(i.id);
     if (!parent) return;
     i.parent = all_.names.of(parent);
     i.depth = i.self ? all_.relay.depth() : tree.depth(i.id);
   };
-  for (const auto& m : all_.members.everybody()) {
-    wire::member_info i;
-    i.name = m.info.name;
-    i.state = standing_of(m.state);
-    i.version = m.info.version;
-    i.id = m.info.id;
-    i.at = m.info.at;
-    i.since = m.since;
-    if (m.rtt) i.rtt_ms = std::chrono::duration<double, std::milli>(*m.rtt).count();
-    i.tags = m.info.tags;
-    i.self = m.info.id == ctx_.self;
-    i.keys = keys_of(all_.members, i.id);
-    i.activity = all_.activities.of(i.id);
+  for (auto& i : out.members) {
+    if (const auto it = matched.find(i.id); it != matched.end()) i.log = it->second;
     place(i);
-    i.leader = all_.replica && all_.replica->leader() == m.info.id;
-    i.log = i.self && all_.replica        ? all_.replica->core().applied().value
-            : matched.contains(m.info.id) ? matched[m.info.id]
-                                          : 0;
-    if (const auto* known = all_.replica ? all_.replica->machine().member(m.info.id) : nullptr) {
-      if (known->removed) i.state = wire::member_standing::left;
-      if (known->failed && !is_living(m.state)) i.state = wire::member_standing::failed;
-    }
-    out.members.push_back(std::move(i));
   }
-  // Members that gossip has not met since this node started.
-  if (all_.replica)
-    for (const auto& [id, m] : all_.replica->machine().members()) {
-      if (m.removed || all_.members.find(id)) continue;
-      wire::member_info i;
-      i.name = m.name;
-      i.state = m.failed ? wire::member_standing::failed : wire::member_standing::unreachable;
-      i.id = id;
-      i.role = all_.names.role_of(id);
-      i.at = m.at;
-      i.log = matched.contains(id) ? matched[id] : 0;
-      out.members.push_back(std::move(i));
-    }
   std::sort(out.members.begin(), out.members.end(),
             [](const auto& a, const auto& b) { return std::tie(a.name, a.id) < std::tie(b.name, b.id); });
   return out;

@@ -53,6 +53,8 @@ class reporter {
   reporter(context& c, event_feed& e, const parts& p) : ctx_(c), events_(e), all_(p) {}
 
   wire::status_info status() const;
+  /// Describes one member, without the fields that need the whole list, such as its place in the relay tree.
+  std::optional<wire::member_info> member(node_id) const;
   wire::member_list members(bool places = true) const;
   result<wire::explanation> explain(const std::string& node) const;
   result<wire::round_trip> round_trip(const wire::get_round_trip&) const;

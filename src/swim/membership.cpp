@@ -399,7 +399,10 @@ void membership::take_out(node_id id, bool replaced) {
   out_.forgotten.push_back(id);
 }
 
-output membership::take() { return std::exchange(out_, {}); }
+output membership::take() {
+  out_.changed = roster_.take_changed();
+  return std::exchange(out_, {});
+}
 
 // ---- what people read ----------------------------------------------------------------------------------------------
 

@@ -102,6 +102,7 @@ struct output {
   std::vector<event> events;
   std::vector<user_datum> user;     ///< newly learnt or newer user data of other nodes
   std::vector<node_id> forgotten;   ///< removed or replaced: what they had still to say is not told any more
+  std::vector<node_id> changed;     ///< whose record was added, changed or erased, with or without an event
   std::vector<node_id> unanswered;  ///< who did not answer the first ping of a probe in time, whatever came of it
   std::vector<echo> echoes;
   std::vector<log_line> log;

@@ -51,6 +51,7 @@ void roster::take_out(record& r) {
 void roster::changed(record& r) {
   take_out(r);
   const node_id id = r.m.info.id;
+  changed_.push_back(id);
   const member_state s = r.m.state;
   r.counted_living = is_living(s);
   r.counted_gone = s == member_state::left || s == member_state::unreachable;
@@ -77,6 +78,7 @@ void roster::changed(record& r) {
 void roster::erase(node_id id) {
   const auto it = records_.find(id);
   if (it == records_.end()) return;
+  changed_.push_back(id);
   take_out(it->second);
   if (it->second.in_ring) {
     --ring_size_;

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "swim/member.hpp"
@@ -103,6 +104,8 @@ class roster {
   void erase(node_id);
   /// Erases the member that left, or else became unreachable, longest ago; false when there is none.
   bool evict_one();
+  /// Returns the ids that were passed to changed() or erase() since the last call. An id may appear more than once.
+  std::vector<node_id> take_changed() { return std::exchange(changed_, {}); }
 
   std::map<node_id, record>& all() { return records_; }
   const std::map<node_id, record>& all() const { return records_; }
@@ -130,7 +133,7 @@ class roster {
   node_id self_;
   std::map<node_id, record> records_;
   std::map<std::string, node_id, std::less<>> names_;
-  std::vector<node_id> ring_;
+  std::vector<node_id> ring_, changed_;
   std::size_t own_rank_ = 0, ring_size_ = 0, living_ = 0, gone_ = 0, unreachable_ = 0;
   bool ring_stale_ = true;
   std::uint64_t view_digest_ = 0, full_digest_ = 0;
