@@ -274,6 +274,9 @@ class [[gnu::visibility("default")]] kv_store {
   /// been applied or may still be applied later.
   std::uint64_t put(std::string_view key, std::string_view value, const kv_options& = {});
   std::uint64_t put(std::string_view key, std::string_view value, const kv_options&, std::error_code&);
+  std::uint64_t put(std::string_view key, std::string_view value, std::error_code & ec) {
+    return put(key, value, {}, ec);
+  }
   /// Sets the key's value, makes it expire after `ttl`, and returns the new revision. A later put() of the key removes
   /// the TTL. Fails with errc::bad_argument unless `ttl` is between 1 ms and ten years.
   std::uint64_t put_with_ttl(std::string_view key, std::string_view value, ms ttl, const kv_options& how = {}) {
@@ -282,6 +285,9 @@ class [[gnu::visibility("default")]] kv_store {
   std::uint64_t put_with_ttl(std::string_view key, std::string_view value, ms ttl, const kv_options& how,
                              std::error_code& ec) {
     return put_for(key, value, ttl, how, ec);
+  }
+  std::uint64_t put_with_ttl(std::string_view key, std::string_view value, ms ttl, std::error_code & ec) {
+    return put_for(key, value, ttl, {}, ec);
   }
   /// Older name of put_with_ttl().
   std::uint64_t put_for(std::string_view key, std::string_view value, ms ttl, const kv_options& = {});
@@ -295,6 +301,7 @@ class [[gnu::visibility("default")]] kv_store {
   /// the stored value is not a 64-bit decimal integer.
   std::int64_t add(std::string_view key, std::int64_t amount = 1, ms ttl = {});
   std::int64_t add(std::string_view key, std::int64_t amount, ms ttl, std::error_code&);
+  std::int64_t add(std::string_view key, std::int64_t amount, std::error_code & ec) { return add(key, amount, {}, ec); }
   /// Sets the value only if the key has the given revision; revision 0 requires that the key does not exist. Returns
   /// the new revision, or nullopt on a revision mismatch. Like put(), it removes the key's TTL. To set a TTL
   /// conditionally, use a kv_transaction with if_revision() and put().
@@ -302,16 +309,25 @@ class [[gnu::visibility("default")]] kv_store {
       std::string_view key, std::uint64_t revision, std::string_view value, const kv_options& = {});
   [[nodiscard("check whether the value was written")]] std::optional<std::uint64_t> compare_and_set(
       std::string_view key, std::uint64_t revision, std::string_view value, const kv_options&, std::error_code&);
+  [[nodiscard("check whether the value was written")]] std::optional<std::uint64_t> compare_and_set(
+      std::string_view key, std::uint64_t revision, std::string_view value, std::error_code & ec) {
+    return compare_and_set(key, revision, value, {}, ec);
+  }
   /// Deletes the key. Returns false if it did not exist. If `only_with` is given, fails with errc::lock_lost unless
   /// that lock is still held.
   bool remove(std::string_view key, const std::optional<held_lock>& only_with = {});
   bool remove(std::string_view key, const std::optional<held_lock>& only_with, std::error_code&);
+  bool remove(std::string_view key, std::error_code & ec) { return remove(key, {}, ec); }
   /// Deletes the key only if it has the given revision. Returns false if the revision differs or the key does not
   /// exist. If `only_with` is given, fails with errc::lock_lost unless that lock is still held.
   [[nodiscard("check whether the key was removed")]] bool compare_and_remove(
       std::string_view key, std::uint64_t revision, const std::optional<held_lock>& only_with = {});
   [[nodiscard("check whether the key was removed")]] bool compare_and_remove(
       std::string_view key, std::uint64_t revision, const std::optional<held_lock>& only_with, std::error_code&);
+  [[nodiscard("check whether the key was removed")]] bool compare_and_remove(
+      std::string_view key, std::uint64_t revision, std::error_code & ec) {
+    return compare_and_remove(key, revision, {}, ec);
+  }
   /// Deletes all keys that start with `prefix`, which must not be empty, and returns how many were deleted. Keys are
   /// deleted in transactions of up to 1,000, so a failed call may have deleted some of them.
   std::uint64_t remove_all(std::string_view prefix);
