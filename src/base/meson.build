@@ -4,10 +4,12 @@ sources = files(
   'address.cpp',
   'assert.cpp',
   'bytes.cpp',
+  'duration_text.cpp',
   'error.cpp',
   'hash.cpp',
   'memory_budget.cpp',
   'secret_text.cpp',
+  'spelling.cpp',
   'time_text.cpp',
 )
 uses = [fmt_dep, tl_expected_dep]

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
-#include <cmath>
 #include <cstdio>
 #include <cstdlib>
 #include <limits>
@@ -18,21 +16,6 @@ namespace coterie::command {
 
 wall_time wall_now() { return std::chrono::floor<milliseconds>(std::chrono::system_clock::now()); }
 std::string clock_of(wall_time t) { return rfc3339(t).substr(11, 8); }
-
-std::optional<milliseconds> parse_duration(std::string_view s) {
-  double v = 0;
-  const auto r = std::from_chars(s.data(), s.data() + s.size(), v);
-  if (r.ec != std::errc{} || std::isnan(v) || v < 0) return std::nullopt;
-  const std::string_view unit = s.substr(static_cast<std::size_t>(r.ptr - s.data()));
-  const double scale = unit == "ms"                   ? 1
-                       : unit.empty() || unit == "s"  ? 1e3
-                       : unit == "m" || unit == "min" ? 6e4
-                       : unit == "h"                  ? 3.6e6
-                       : unit == "d"                  ? 8.64e7
-                                                      : -1;
-  if (scale < 0 || v * scale > 3.2e14) return std::nullopt;
-  return milliseconds(std::llround(v * scale));
-}
 
 bool stdout_is_terminal() { return ::isatty(STDOUT_FILENO) == 1; }
 

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/duration_text.hpp"
 #include "base/time.hpp"
 #include "render/items.hpp"
 #include "shell/errors.hpp"
@@ -29,8 +30,6 @@ using milliseconds = std::chrono::milliseconds;
 wall_time wall_now();
 /// "14:02:06".
 std::string clock_of(wall_time);
-/// "500ms", "5s", "2m", "1h", "2d"; a number alone is seconds.
-std::optional<milliseconds> parse_duration(std::string_view);
 
 enum class colour { none, bold, red, green, yellow, grey };
 /// With escape codes when standard output is a terminal and NO_COLOR is not set.

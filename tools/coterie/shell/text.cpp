@@ -5,8 +5,6 @@
 #include <cerrno>
 #include <cstdlib>
 #include <fstream>
-#include <iterator>
-#include <numeric>
 
 #include <poll.h>
 #include <pwd.h>
@@ -125,13 +123,18 @@ std::string read_standard_input(const char* what, std::size_t max) {
   }
 }
 
-std::string read_text(const std::string& file) {
+std::string read_text(const std::string& file, std::size_t max_bytes) {
   errno = 0;
   std::ifstream in(file, std::ios::binary);
-  std::string all{std::istreambuf_iterator<char>(in), {}};
+  std::string all(max_bytes + 1, '\0');
+  in.read(all.data(), static_cast<std::streamsize>(all.size()));
+  all.resize(static_cast<std::size_t>(in.gcount()));
   if (!in.is_open() || in.bad())
     throw command_error(wrong_usage, fmt::format("cannot read {} ({}): check the path and its permissions", file,
                                                  reason(errno != 0 ? errno : EISDIR)));
+  if (all.size() > max_bytes)
+    throw command_error(wrong_usage,
+                        fmt::format("{} has more than {} KiB: check that it is the right file", file, max_bytes >> 10));
   std::string text;
   text_decoder d;
   d.add(all, text);
@@ -227,29 +230,6 @@ std::string expand_home(const std::string& path) {
     home = user != nullptr ? user->pw_dir : nullptr;
   }
   return home == nullptr ? path : home + path.substr(1);
-}
-
-std::optional<std::string> nearest(std::string_view word, const std::vector<std::string>& known) {
-  std::optional<std::string> best;
-  std::size_t least = std::max<std::size_t>(word.size() / 3, 1) + 1;
-  for (const auto& k : known) {
-    // Changes that make one of the other (Levenshtein), a row at a time.
-    std::vector<std::size_t> row(k.size() + 1);
-    std::iota(row.begin(), row.end(), std::size_t{0});
-    for (std::size_t i = 0; i < word.size(); ++i) {
-      auto diagonal = std::exchange(row[0], i + 1);
-      for (std::size_t j = 0; j < k.size(); ++j) {
-        const auto replaced = diagonal + (word[i] != k[j]);
-        diagonal = row[j + 1];
-        row[j + 1] = std::min({replaced, row[j] + 1, row[j + 1] + 1});
-      }
-    }
-    if (row.back() < least) {
-      least = row.back();
-      best = k;
-    }
-  }
-  return best;
 }
 
 }  // namespace coterie::command

@@ -8,6 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/spelling.hpp"
+
 namespace coterie::command {
 
 /// Makes UTF-8 of what comes in parts: a byte-order mark goes, UTF-16 is converted, with or without such a mark.
@@ -24,8 +26,8 @@ class text_decoder {
   std::string rest_;
 };
 
-/// A whole file as UTF-8. Throws command_error when it can't be read, or is no text.
-std::string read_text(const std::string& file);
+/// A whole file as UTF-8. Throws command_error when it can't be read, is too large, or is no text.
+std::string read_text(const std::string& file, std::size_t max_bytes = 1u << 20);
 /// Returns all of standard input unchanged. Throws an error about the `what` if there are more than `max` bytes.
 std::string read_standard_input(const char* what, std::size_t max);
 
@@ -56,7 +58,5 @@ std::string cut(std::string_view, std::size_t size);
 std::string beginning_of(const std::string&, std::size_t size);
 /// A leading ~ is the user's directory.
 std::string expand_home(const std::string& path);
-/// The one that was probably meant.
-std::optional<std::string> nearest(std::string_view word, const std::vector<std::string>& known);
 
 }  // namespace coterie::command

@@ -144,7 +144,8 @@ CLI::Option* add_duration(CLI::App* app, const std::string& name, std::function<
             const auto d = parse_duration(s);
             if (!d)
               throw CLI::ValidationError(
-                  shown, fmt::format("'{}' is not a duration: use a number with a unit, e.g. 500ms, 5s, 10m or 1h", s));
+                  shown,
+                  fmt::format("'{}' is not a duration: use a number with a unit, e.g. 500ms, 5s, 1m30s or 1h", s));
             set(*d);
           },
           help)
