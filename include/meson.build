@@ -21,7 +21,9 @@ public_headers = files(
   'coterie/locks.hpp',
   'coterie/messages.hpp',
   'coterie/node.hpp',
+  'coterie/node_settings.hpp',
   'coterie/queue.hpp',
   'coterie/serializer.hpp',
+  'coterie/version.h',
 )
 install_headers(public_headers, preserve_path: true)

@@ -14,6 +14,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "coterie/version.h"
+
 #ifdef __cplusplus
 extern "C" {
 #endif
@@ -99,6 +101,15 @@ const coterie_item* coterie_call_item(coterie_call*, size_t index);
 coterie_options* coterie_options_new(void);
 /* Frees the options. A node that was started with them is not affected. */
 void coterie_options_free(coterie_options*);
+/* Replaces the value of any setting, named as in the configuration file. `text` is written as in an environment
+ * variable: "5", "true", "1m30s", "a,b" or "zone=a,rack=1". The setting `key-data` takes the contents of a key file.
+ * Returns COTERIE_BAD_ARGUMENT, and changes nothing, if the name is unknown or the value is invalid. */
+int coterie_options_set(coterie_options*, const char* name, const char* text);
+/* Applies the process's COTERIE_NODE_... environment variables, which replace the values that were set before. Returns
+ * COTERIE_BAD_ARGUMENT, and changes nothing, if a value is invalid or a name is misspelled. */
+int coterie_options_read_environment(coterie_options*);
+/* Passes the node's log lines to `f`, one at a time, on a dedicated thread. A line is valid until `f` returns. */
+int coterie_options_on_log(coterie_options*, void (*f)(void* user, const char* line), void* user);
 /* Sets a string option, named as for `coterie run` (`data`, `bind`, `seeds`, ...). For a list, each call appends one
  * element. `tag` takes KEY=VALUE. Returns COTERIE_BAD_ARGUMENT if the option is unknown or is not a string. */
 int coterie_options_text(coterie_options*, const char* name, const char* text);
@@ -108,8 +119,8 @@ int coterie_options_number(coterie_options*, const char* name, int64_t number);
  * plugin_version() in coterie/files.hpp. */
 int coterie_options_plugin(coterie_options*, const char* name, const char* version, const char* artifact);
 
-/* Starts a node and stores its handle in `*node`, or NULL on failure. The node logs warnings and errors to standard
- * error. */
+/* Starts a node and stores its handle in `*node`, or NULL on failure. By default, the node logs warnings and errors
+ * to standard error. */
 int coterie_node_start(const coterie_options*, coterie_node** node);
 /* Stops and frees the node. Pending calls complete with COTERIE_CLOSED. Calls, leases and subscriptions must still be
  * freed, before or after the node is closed. Inside a callback, this function does nothing and returns

@@ -1,6 +1,7 @@
 // An embedded cluster node, which is the entry point to all services. See docs/how-to/embedding.md.
 #pragma once
 
+#include <concepts>
 #include <filesystem>
 #include <functional>
 #include <map>
@@ -19,12 +20,15 @@
 #include "coterie/kv.hpp"
 #include "coterie/locks.hpp"
 #include "coterie/messages.hpp"
+#include "coterie/node_settings.hpp"
 #include "coterie/queue.hpp"
 
 namespace coterie {
 
-/// The options for node::start(). Addresses have the form HOST or HOST:PORT. The default port is 7400, and port 0
-/// selects any free port. Relative paths are resolved against the working directory when the node starts.
+/// The options for node::start() up to version 0.4.0. Later settings exist only in node_settings, so prefer that class.
+///
+/// Addresses have the form HOST or HOST:PORT. The default port is 7400, and port 0 selects any free port. Relative
+/// paths are resolved against the working directory when the node starts.
 struct node_options {
   std::string name{};               ///< The node's display name. Defaults to the machine's host name.
   std::string cluster = "default";  ///< The cluster name. Only nodes with the same cluster name connect.
@@ -124,7 +128,7 @@ struct node_options {
 };
 
 struct [[gnu::abi_tag("since_0_4")]] start_terms;
-/// Additional options for node::start(). They are separate from node_options to preserve binary compatibility.
+/// The options that versions 0.3.0 and 0.4.0 added to node_options. Prefer node_settings, which has all of them.
 using start_options = start_terms;
 /// Older name of start_options.
 struct [[gnu::abi_tag("since_0_4")]] start_terms {
@@ -233,15 +237,23 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
  public:
   /// Opens the data directory, starts listening and returns the node. The node forms or joins the cluster in the
   /// background; use wait_ready() to wait for that. Throws coterie::error if an address is in use, the data directory
-  /// is in use or corrupt, or an option is invalid (errc::bad_argument).
-  [[gnu::abi_tag("since_0_3")]] static node start(node_options);
+  /// is in use or corrupt, or the settings do not fit together (errc::bad_argument).
+  static node start(const std::same_as<node_settings> auto& settings) { return start_with(settings, nullptr); }
   /// Starts a node and reports errors in the error_code. After an error, the returned node may only be destroyed.
+  static node start(const std::same_as<node_settings> auto& settings, std::error_code& ec) {
+    return start_with(settings, &ec);
+  }
+  /// Validates the settings without starting a node or opening its data directory or ports. Invalid settings cause the
+  /// same errors as in start().
+  static void check(const std::same_as<node_settings> auto& settings) { check_with(settings, nullptr); }
+  static void check(const std::same_as<node_settings> auto& settings, std::error_code& ec) {
+    check_with(settings, &ec);
+  }
+  /// The older forms of start() and check(), which take node_options and start_options.
+  [[gnu::abi_tag("since_0_3")]] static node start(node_options);
   [[gnu::abi_tag("since_0_3")]] static node start(node_options, std::error_code&);
-  /// Starts a node with additional options.
   static node start(node_options, const start_options&);
   static node start(node_options, const start_options&, std::error_code&);
-  /// Validates the options without starting a node or opening its data directory or ports. Invalid options cause the
-  /// same errors as in start().
   static void check(const node_options&, const start_options& = {});
   static void check(const node_options&, const start_options&, std::error_code&);
 
@@ -420,6 +432,10 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
  private:
   struct impl;
   friend struct detail::maker;
+  // The public overloads for node_settings are templates, so that a braced list still means node_options. A null
+  // error_code makes these functions throw.
+  static node start_with(const node_settings&, std::error_code*);
+  static void check_with(const node_settings&, std::error_code*);
   explicit node(std::shared_ptr<detail::node_core>);
   explicit node(std::unique_ptr<impl>) noexcept;
   std::unique_ptr<impl> impl_;

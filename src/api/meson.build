@@ -25,6 +25,7 @@ sources = files(
   'locks.cpp',
   'messages.cpp',
   'node.cpp',
+  'node_settings.cpp',
   'questions.cpp',
   'queue.cpp',
   'queue_control.cpp',

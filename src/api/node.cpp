@@ -131,15 +131,24 @@ node::~node() {
   if (impl_ && impl_->core->abandoned()) std::ignore = impl_.release();
 }
 
+node node::start_with(const node_settings& s, std::error_code* ec) {
+  auto core = detail::node_core::start(detail::settings_state::of(s), false);
+  return node(ec == nullptr ? or_throw(std::move(core)) : or_code(std::move(core), *ec));
+}
+void node::check_with(const node_settings& s, std::error_code* ec) {
+  auto checked = detail::check_options(detail::settings_state::of(s));
+  return ec == nullptr ? or_throw(std::move(checked)) : or_code(std::move(checked), *ec);
+}
+
 node node::start(node_options o) { return start(std::move(o), start_terms{}); }
 node node::start(node_options o, std::error_code& ec) { return start(std::move(o), {}, ec); }
-node node::start(node_options o, const start_terms& t) { return node(or_throw(detail::node_core::start(o, t, false))); }
+node node::start(node_options o, const start_terms& t) { return start(settings::to_public({std::move(o), t})); }
 node node::start(node_options o, const start_terms& t, std::error_code& ec) {
-  return node(or_code(detail::node_core::start(o, t, false), ec));
+  return start(settings::to_public({std::move(o), t}), ec);
 }
-void node::check(const node_options& o, const start_terms& t) { or_throw(detail::check_options(o, t)); }
+void node::check(const node_options& o, const start_terms& t) { check(settings::to_public({o, t})); }
 void node::check(const node_options& o, const start_terms& t, std::error_code& ec) {
-  or_code(detail::check_options(o, t), ec);
+  check(settings::to_public({o, t}), ec);
 }
 
 // Programs that were built with 0.2.0 call node::start by these names.
@@ -148,9 +157,9 @@ namespace detail {
 [[gnu::visibility("default")]] node start_of_0_2(node_options, std::error_code&) asm(
     "_ZN7coterie4node5startENS_12node_optionsERSt10error_code");
 
-node start_of_0_2(node_options o) { return made<node>(or_throw(node_core::start(o, {}, true))); }
+node start_of_0_2(node_options o) { return made<node>(or_throw(node_core::start({std::move(o), {}}, true))); }
 node start_of_0_2(node_options o, std::error_code& ec) {
-  return made<node>(or_code(node_core::start(o, {}, true), ec));
+  return made<node>(or_code(node_core::start({std::move(o), {}}, true), ec));
 }
 }  // namespace detail
 

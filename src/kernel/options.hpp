@@ -60,6 +60,7 @@ struct options {
   address advertise;
   std::vector<address> seeds;
   bool bootstrap_single = false, gossip_only = false;
+  unsigned bootstrap_expect = 0;            ///< The number of nodes that found the cluster; 0 means unset.
   bool start_passive = false;               ///< takes no work until it is activated
   bool rejoin = false;                      ///< gives its cluster up if its seeds are in another one (crossing.hpp)
   std::string gives_up;                     ///< the beginning of that cluster's id, where it has other members

@@ -16,8 +16,8 @@ constexpr auto warned_before = std::chrono::days(30);
 }  // namespace
 
 result<std::shared_ptr<const secure::keyring>> load_keys(const driver_options& o) {
-  if (o.key_file.empty()) return nullptr;
-  return secure::load_keys(o.key_file, o.engine.cluster);
+  if (!o.has_key()) return nullptr;
+  return secure::load_keys(o.key_file, o.key_data, o.engine.cluster);
 }
 
 result<secure::certified> load_certificates(const driver_options& o) {

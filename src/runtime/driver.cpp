@@ -537,8 +537,10 @@ void driver::impl::perform(std::vector<engine::action>& todo) {
       [this](engine::send_frame& a) { network->send(a.id.value, std::move(a.frame), a.bulk); },
       [this](engine::hang_up& a) { network->close(a.id.value); },
       [this](engine::change_key_file& a) {
-        if (key_reader) return key_reader->order(std::move(a));
-        events.push_back(engine::key_file_changed{a.id, wire::key_outcome::refused, "it has no key file"});
+        if (key_reader && !opt.key_data) return key_reader->order(std::move(a));
+        const auto* why =
+            opt.key_data ? "it has no key file: change its COTERIE_NODE_KEY_DATA and restart it" : "it has no key file";
+        events.push_back(engine::key_file_changed{a.id, wire::key_outcome::refused, why});
       },
       [this](engine::answer& a) { answer(a); },
       [this](engine::lease& a) { set_lease(a); },

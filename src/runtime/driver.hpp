@@ -11,6 +11,7 @@
 #include "base/ids.hpp"
 #include "base/log.hpp"
 #include "base/result.hpp"
+#include "base/secret_text.hpp"
 #include "base/time.hpp"
 #include "node/engine.hpp"
 #include "runtime/api_options.hpp"
@@ -27,7 +28,8 @@ struct driver_options {
   std::filesystem::path home;              ///< empty only with engine.gossip_only
   bool insecure = false;                   ///< allows a bind address that is not loopback, without keys
   bool no_busy_wait = false;               ///< the loop sleeps whenever it has nothing to do
-  std::filesystem::path key_file;          ///< empty = nothing is encrypted
+  std::filesystem::path key_file;          ///< without this and key_data, nothing is encrypted
+  std::optional<secret_text> key_data;     ///< the contents of a key file, given instead of key_file
   bool accept_unencrypted = false;         ///< with keys: nodes without are talked to as well
   secure::certificate_files certificates;  ///< for streams; empty = they go by the keys
   bool accept_uncertified = false;         ///< with a certificate: nodes without get in by their key
@@ -37,6 +39,8 @@ struct driver_options {
   std::size_t memory_budget_bytes = 0;  ///< 0 = the default
   bool rejoin = false;
   std::function<void(const log_line&)> log;  ///< any thread, one call at a time; may be empty
+
+  bool has_key() const { return key_data || !key_file.empty(); }
 };
 
 class driver {

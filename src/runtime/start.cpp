@@ -24,7 +24,7 @@ result<void> check_bind(const driver_options& o) {
   const auto hosts = net::resolve_now(o.bind.host);
   if (!hosts) return tl::unexpected(hosts.error());
   const auto open_to_others = [](const auto& a) { return !net::unmapped(a).is_loopback(); };
-  if (!o.insecure && o.key_file.empty() && std::any_of(hosts->begin(), hosts->end(), open_to_others))
+  if (!o.insecure && !o.has_key() && std::any_of(hosts->begin(), hosts->end(), open_to_others))
     return fail(errc::bad_argument,
                 fmt::format("refusing to listen on {} without encryption: give all nodes a key with --key ('coterie "
                             "key generate' creates one), or pass --insecure to run unencrypted",
@@ -157,20 +157,20 @@ result<void> check(driver_options& o) {
   if (auto ok = engine::check_plugins(o.engine.plugins); !ok) return ok;
   std::error_code unknown;
   if (auto ok = check_founding(o.engine, std::filesystem::exists(o.home / "db", unknown)); !ok) return ok;
-  if (o.accept_unencrypted && o.key_file.empty())
+  if (o.accept_unencrypted && !o.has_key())
     return fail(errc::bad_argument, "--accept-unencrypted requires a cluster key: set the key file with --key");
   const auto& c = o.certificates;
   if (c.authorities.empty() != c.certificate.empty() || (c.certificate.empty() && !c.key.empty()))
     return fail(errc::bad_argument,
                 "a certificate and its CA must be configured together: set --certificate and --ca, and also "
                 "--certificate-key if the private key is in a separate file");
-  if (!c.certificate.empty() && o.key_file.empty())
+  if (!c.certificate.empty() && !o.has_key())
     return fail(errc::bad_argument,
                 "certificates protect only TCP connections, so UDP datagrams still need a cluster key: set the key "
                 "file with --key");
   if (o.accept_uncertified && c.certificate.empty())
     return fail(errc::bad_argument, "--accept-uncertified requires a certificate: set --certificate");
-  if (o.control && o.key_file.empty())
+  if (o.control && !o.has_key())
     return fail(errc::bad_argument, "--control requires a cluster key: set the key file with --key");
   if (auto ok = check_api(o); !ok) return ok;
   return check_bind(o);

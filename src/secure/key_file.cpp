@@ -80,6 +80,17 @@ result<std::shared_ptr<const keyring>> load_keys(const std::filesystem::path& pa
   return keys;
 }
 
+result<std::shared_ptr<const keyring>> load_keys(const std::filesystem::path& path,
+                                                 const std::optional<secret_text>& data, std::string_view cluster) {
+  if (!data) return load_keys(path, cluster);
+  if (data->view().empty())
+    return fail(errc::not_found,
+                "the node got its key from COTERIE_NODE_KEY_DATA: set that variable for this command too");
+  auto keys = keyring::parse(data->view(), cluster);
+  if (!keys) return fail(keys.error().code, "key-data (COTERIE_NODE_KEY_DATA): " + keys.error().message);
+  return keys;
+}
+
 result<changed_keys> change_keys(const std::filesystem::path& path, std::string_view cluster, const key_edit& edit) {
   const auto text = read_keys(path);
   if (!text) return tl::unexpected(text.error());

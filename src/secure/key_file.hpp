@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string_view>
 
 #include "base/result.hpp"
@@ -16,6 +17,9 @@ namespace coterie::secure {
 /// Its text. Refuses what read_secrets() refuses, and a file of more than 64 KiB.
 result<secret_text> read_keys(const std::filesystem::path&);
 result<std::shared_ptr<const keyring>> load_keys(const std::filesystem::path&, std::string_view cluster);
+/// Loads a node's keys from `data`, the contents of a key file, if that is given, or else from the file.
+result<std::shared_ptr<const keyring>> load_keys(const std::filesystem::path&, const std::optional<secret_text>& data,
+                                                 std::string_view cluster);
 
 /// From the text of a key file to what it is to be.
 using key_edit = std::function<result<secret_text>(std::string_view)>;

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/address.hpp"
 #include "settings/words.hpp"
 
 namespace coterie::settings {
@@ -47,6 +48,24 @@ std::optional<std::string> refused(const setting& s, const T& value) {
   return std::nullopt;
 }
 
+texts addresses_in(const setting& s, const values& all) {
+  if (!std::holds_alternative<an_address>(s.may)) return {};
+  if (const auto* list = std::get_if<texts values::*>(&s.where)) return all.**list;
+  const auto& one = all.*std::get<std::string values::*>(s.where);
+  return one.empty() ? texts{} : texts{one};
+}
+
+/// Returns true if a line of `text` begins with a key, which is 64 hexadecimal digits or the Base64 of 32 bytes.
+bool contains_key(std::string_view text) {
+  while (!text.empty()) {
+    const auto line = text.substr(0, text.find('\n')), word = line.substr(0, line.find_first_of(" \t\r#"));
+    if (word.size() == 64 && word.find_first_not_of("0123456789abcdefABCDEF") == word.npos) return true;
+    if (word.size() == 44 && word.ends_with('=')) return true;
+    text.remove_prefix(std::min(line.size() + 1, text.size()));
+  }
+  return false;
+}
+
 }  // namespace
 
 std::string allowed(const setting& s) {
@@ -67,11 +86,24 @@ std::string allowed(const setting& s) {
   return either(std::move(each));
 }
 
+result<void> check(const setting& s, const values& all, std::string_view called) {
+  if (const auto wrong = with_value(s, all, [&](const auto& value) { return refused(s, value); }))
+    return fail(errc::bad_argument, fmt::format("{} must be {}, not {}", called, allowed(s), *wrong));
+  for (const auto& text : addresses_in(s, all))
+    if (const auto parsed = address::parse(text); !parsed)
+      return fail(errc::bad_argument, fmt::format("{}: {}", called, parsed.error().message));
+  // Paths appear in messages and in diagnostics, so a key must not get any further.
+  if (s.where == member(&values::key_file) && contains_key(all.key_file.native()))
+    return fail(errc::bad_argument,
+                fmt::format("{}: expected the path of a key file, but got a key itself: pass its file, or put the key "
+                            "in COTERIE_NODE_KEY_DATA, and generate a new key if other users may have seen this one",
+                            called));
+  return {};
+}
+
 result<void> check(const values& all) {
   for (const auto& s : table())
-    if (const auto wrong = with_value(s, all, [&](const auto& value) { return refused(s, value); }))
-      return fail(errc::bad_argument,
-                  fmt::format("{} must be {}, not {}", name_for(reader_of(all), s), allowed(s), *wrong));
+    if (auto ok = check(s, all, name_for(reader_of(all), s)); !ok) return ok;
   return {};
 }
 

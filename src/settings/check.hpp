@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "base/result.hpp"
 #include "settings/table.hpp"
@@ -10,6 +11,8 @@ namespace coterie::settings {
 
 /// bad_argument names the first that is not, and what it may be.
 result<void> check(const values&);
+/// Checks one setting. The error calls it `called`.
+result<void> check(const setting&, const values&, std::string_view called);
 /// For people: "1 to 120 s", "text or json"; empty when it may be anything.
 std::string allowed(const setting&);
 

@@ -1,5 +1,7 @@
 sources = files(
+  'assign.cpp',
   'check.cpp',
+  'environment.cpp',
   'table.cpp',
   'words.cpp',
 )

@@ -20,13 +20,13 @@ constexpr std::string_view resource_heading = "Resource options";
 constexpr setting rows[] = {
     {"name", "node_options::name", &values::name, any, "0.1.0", identity_heading, "NAME",
      "Set the node's name [default: the machine's hostname]", R"("a")", "It must be unique in the cluster."},
-    {"bind", "node_options::bind", &values::bind, any, "0.1.0", identity_heading, "HOST[:PORT]",
+    {"bind", "node_options::bind", &values::bind, an_address{}, "0.1.0", identity_heading, "HOST[:PORT]",
      "Listen for other nodes on this local address [default: 127.0.0.1:7400]", R"("127.0.0.1:7400")",
      "The node uses both TCP and UDP on this port. Other machines cannot reach the default address."},
-    {"advertise", "node_options::advertise", &values::advertise, any, "0.1.0", identity_heading, "HOST[:PORT]",
+    {"advertise", "node_options::advertise", &values::advertise, an_address{}, "0.1.0", identity_heading, "HOST[:PORT]",
      "Tell other nodes to connect to this node at this address [default: the bind address]", R"("127.0.0.1:7400")",
      "Set it if other nodes cannot connect to the bind address, e.g. behind NAT."},
-    {"seeds", "node_options::seeds", &values::seeds, any, "0.1.0", identity_heading, "ADDRESS,...",
+    {"seeds", "node_options::seeds", &values::seeds, an_address{}, "0.1.0", identity_heading, "ADDRESS,...",
      "Contact the nodes at these addresses to form or join the cluster; use the same list on every node",
      R"(["10.0.0.1", "10.0.0.2", "10.0.0.3"])", "A new cluster forms when the seeds have found each other."},
     {"data", "node_options::local_home", &values::local_home, any, "0.1.0", identity_heading, "DIR",
@@ -40,6 +40,10 @@ constexpr setting rows[] = {
     {"bootstrap", "node_options::bootstrap_single", &values::bootstrap_single, one_of{{"single"}}, "0.1.0",
      identity_heading, "MODE", "Form a single-node cluster if the node does not belong to a cluster yet", R"("single")",
      "This is ignored if `seeds` lists other nodes."},
+    {"bootstrap-expect", "", &values::bootstrap_expect, range{0, 32}, "0.5.0", identity_heading, "",
+     "Form a new cluster when exactly this many nodes have found each other through --seeds, which may be one DNS name "
+     "with several addresses; 0 means unset",
+     "3", "Use the same value on all founding nodes, and remove it once the cluster has formed."},
     {"session-ttl", "node_options::session_ttl", &values::session_ttl, range{1'000, 120'000}, "0.1.0", service_heading,
      "",
      "Set the TTL of the node's session (its lease). If the node cannot renew the session for this long, it loses its "
@@ -92,17 +96,17 @@ constexpr setting rows[] = {
     {"insecure", "node_options::insecure", &values::insecure, any, "0.1.0", security_heading, "",
      "Allow the node to listen on a non-loopback address without encryption (that is, without --key)", "",
      "Traffic is then unencrypted, so use this only on a trusted network."},
-    {"control", "node_options::control", &values::control, any, "0.2.0", monitoring_heading, "HOST[:PORT]",
+    {"control", "node_options::control", &values::control, an_address{}, "0.2.0", monitoring_heading, "HOST[:PORT]",
      "Listen for remote CLI connections on this address; the default port is 7410. Clients authenticate with the "
      "cluster key",
      R"("127.0.0.1:7410")", "Connect with `coterie --cluster-key FILE --node HOST`."},
     {"read-socket", "node_options::read_socket", &values::read_socket, any, "0.2.0", monitoring_heading, "PATH",
      "Create a Unix socket through which users in the node's Unix group can run read-only CLI commands",
      R"("/run/coterie/reads.sock")", "The group needs access to the socket's directory."},
-    {"http", "node_options::http", &values::http, any, "0.2.0", monitoring_heading, "HOST:PORT",
+    {"http", "node_options::http", &values::http, an_address{}, "0.2.0", monitoring_heading, "HOST:PORT",
      "Serve the dashboard, health checks, status and metrics on this address, without authentication or TLS",
      R"("127.0.0.1:8400")"},
-    {"api", "start_options::api", &values::api, any, "0.3.0", api_heading, "HOST[:PORT]",
+    {"api", "start_options::api", &values::api, an_address{}, "0.3.0", api_heading, "HOST[:PORT]",
      "Serve the HTTP API on this address to clients that have a token; the default port is 7420", R"("127.0.0.1:7420")",
      "Create tokens with `coterie token add`. The node's own user needs no token on `api.sock` in the data directory."},
     {"api-certificate", "start_options::api_certificate", &values::api_certificate, any, "0.3.0", api_heading, "FILE",
@@ -182,6 +186,16 @@ const setting* find(std::string_view name) noexcept {
   const auto* s = std::find_if(std::begin(rows), std::end(rows),
                                [&](const setting& x) { return x.name == name || released_name(x) == name; });
   return s == std::end(rows) ? nullptr : s;
+}
+
+texts names() {
+  texts all;
+  for (const auto& s : rows) all.emplace_back(s.name);
+  return all;
+}
+
+bool is_for_cli_only(const setting& s) noexcept {
+  return s.name == "log" || s.name == "log-format" || s.name == "job-concurrency";
 }
 
 texts one_of::list() const { return {words.begin(), std::find(words.begin(), words.end(), "")}; }

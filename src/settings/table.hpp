@@ -1,28 +1,35 @@
 // Each setting of a node, once. Options, keys of the TOML file, checks, `coterie config`, the sample file, completions
 // and manual pages all walk this table. Knows no node, and no syntax.
 //
-// A new setting is a member (of start_terms when hosts have it, for the size of node_options is fixed; else of
-// `values`), a row in table.cpp, and a line where it acts: usually api/core/options.cpp.
+// To add a setting, see docs/internals/architecture.md.
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <filesystem>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 #include <vector>
 
+#include "base/secret_text.hpp"
 #include "coterie/node.hpp"
 
 namespace coterie::settings {
 
-/// What hosts can set, and what only `coterie run` has.
+/// The values of all settings. The two base structs are part of the released ABI, so new members go here.
 struct values : node_options, start_terms {
   std::string log_level = "info", log_format = "text";
   unsigned job_places = 16;
+  unsigned bootstrap_expect = 0;
+  /// The contents of a key file, given instead of key_file. It is empty if a node's recorded settings only show that
+  /// the node has such a key.
+  std::optional<secret_text> key_data{};
+  std::vector<std::string> warnings{};  ///< Problems with the settings that do not prevent a start.
 };
 
 using texts = std::vector<std::string>;
@@ -44,12 +51,14 @@ struct or_text {
   std::string_view for_hosts;
   std::string values::*where;
 };
+/// A text, or each text of a list, is HOST or HOST:PORT.
+struct an_address {};
 
 struct setting {
   std::string_view name;       ///< the option without its dashes, and the key in the file
-  std::string_view for_hosts;  ///< as "node_options::seeds"; empty = only the command has it
+  std::string_view for_hosts;  ///< its member in the older structs, e.g. "node_options::seeds", or empty
   member where;
-  std::variant<std::monostate, range, one_of, or_text> may;
+  std::variant<std::monostate, range, one_of, or_text, an_address> may;
   std::string_view since;        ///< the release that brought it
   std::string_view heading;      ///< its section in --help
   std::string_view placeholder;  ///< for its value in --help; empty for flags, numbers and durations
@@ -64,11 +73,33 @@ std::span<const setting> table() noexcept;
 std::string_view released_name(const setting&) noexcept;
 /// Returns the setting with this name or released name, or null.
 const setting* find(std::string_view name) noexcept;
+/// Returns the names of all settings.
+texts names();
+/// Returns true if the setting configures `coterie run` itself, so that it has no effect on an embedded node.
+bool is_for_cli_only(const setting&) noexcept;
 
 /// Calls `f` with that member of `all`.
 template <class Values, class F>
 decltype(auto) with_value(const setting& s, Values& all, F f) {
   return std::visit([&](auto where) { return f(all.*where); }, s.where);
+}
+
+}  // namespace coterie::settings
+
+/// The contents of a node_settings object.
+struct coterie::detail::settings_state {
+  static settings::values& of(node_settings& s) { return s.state_->all; }
+  static const settings::values& of(const node_settings& s) { return s.state_->all; }
+  settings::values all{};
+};
+
+namespace coterie::settings {
+
+/// Returns the public object that holds these values.
+inline node_settings to_public(values all) {
+  node_settings s;
+  detail::settings_state::of(s) = std::move(all);
+  return s;
 }
 
 }  // namespace coterie::settings

@@ -56,7 +56,7 @@ struct run_options : settings::values {
   std::vector<std::string> given;  ///< names of those that the command line sets: the file does not change them
   std::map<std::string, std::string> from;  ///< where one was set, by its name; the others have their defaults
 };
-/// With what the file says, and the command line does not.
+/// Adds the settings from the environment and the file to those of the command line.
 run_options configured(const run_options&);
 int run(const common&, const run_options&);
 /// The settings in force, and where each comes from.

@@ -2,12 +2,15 @@
 #include <limits>
 #include <type_traits>
 
+#include <unistd.h>
+
 #include <fmt/format.h>
 
 #include "api/c/handles.hpp"
 #include "api/edge.hpp"
 #include "coterie/files.hpp"
-#include "settings/table.hpp"
+#include "settings/assign.hpp"
+#include "settings/environment.hpp"
 
 struct coterie_options {
   coterie::settings::values values;
@@ -24,10 +27,9 @@ template <class F>
 int change_setting(coterie_options* o, const char* name, F f) noexcept {
   return guarded([&] {
     need(o != nullptr, "the options handle");
-    const auto* s = settings::find(text_of(name));
-    if (s == nullptr) refuse_setting(name, "is not known: coterie config --sample lists all settings");
-    if (s->for_hosts.empty()) refuse_setting(name, "applies only to the CLI, not to an embedded node");
-    settings::with_value(*s, o->values, f);
+    const auto& s = *runtime::or_throw(settings::find_for_application(text_of(name)));
+    settings::with_value(s, o->values, f);
+    if (s.name == "key") o->values.key_data.reset();
   });
 }
 
@@ -62,6 +64,31 @@ coterie_options* coterie_options_new() {
 }
 
 void coterie_options_free(coterie_options* o) { delete o; }
+
+int coterie_options_set(coterie_options* o, const char* name, const char* text) {
+  using namespace coterie;
+  return c::guarded([&] {
+    c::need(o != nullptr, "the options handle");
+    runtime::or_throw(settings::assign(o->values, c::text_of(name), std::string(c::text_of(text))));
+  });
+}
+
+int coterie_options_read_environment(coterie_options* o) {
+  using namespace coterie;
+  return c::guarded([&] {
+    c::need(o != nullptr, "the options handle");
+    runtime::or_throw(settings::read_environment(o->values, environ, settings::used_by::application));
+  });
+}
+
+int coterie_options_on_log(coterie_options* o, void (*f)(void*, const char*), void* user) {
+  using namespace coterie;
+  return c::guarded([&] {
+    c::need(o != nullptr, "the options handle");
+    c::need(f != nullptr, "the log function");
+    o->values.log = [f, user](const std::string& line) { f(user, line.c_str()); };
+  });
+}
 
 int coterie_options_text(coterie_options* o, const char* name, const char* text) {
   using namespace coterie;
@@ -115,7 +142,7 @@ int coterie_node_start(const coterie_options* o, coterie_node** to) {
     const auto callbacks = std::make_shared<detail::host_calls>(detail::host_calls::options{.name = values.name});
     values.callbacks = [callbacks](std::function<void()> f) { callbacks->call(std::move(f)); };
     values.names_of_the_command = true;
-    *to = new coterie_node{callbacks, node::start(values, values)};
+    *to = new coterie_node{callbacks, node::start(settings::to_public(std::move(values)))};
   });
 }
 

@@ -15,8 +15,8 @@ constexpr ms folder_patience(5'000);  // for the shared home
 constexpr ms idle_patience(5'000);    // for threads that have no work
 }  // namespace
 
-node_core::node_core(const node_options& o, const start_terms& t, bool with_old_headers)
-    : host(std::make_shared<host_calls>(host_calls::options{o.callbacks, o.log, o.name, settings::reader_of(t)})),
+node_core::node_core(const settings::values& o, bool with_old_headers)
+    : host(std::make_shared<host_calls>(host_calls::options{o.callbacks, o.log, o.name, settings::reader_of(o)})),
       calls(*host, with_old_headers),
       life(calls, *host, o.gate_delay),
       owners(calls),
@@ -24,12 +24,12 @@ node_core::node_core(const node_options& o, const start_terms& t, bool with_old_
 
 node_core::~node_core() = default;
 
-result<std::shared_ptr<node_core>> node_core::start(const node_options& o, const start_terms& t,
-                                                    bool with_old_headers) {
-  auto options = driver_options_of(o, t);
+result<std::shared_ptr<node_core>> node_core::start(const settings::values& o, bool with_old_headers) {
+  auto options = driver_options_of(o);
   if (!options) return tl::unexpected(options.error());
-  std::shared_ptr<node_core> c(new node_core(o, t, with_old_headers));
+  std::shared_ptr<node_core> c(new node_core(o, with_old_headers));
   options->log = [to = c->host.get()](const log_line& l) { to->report(l.level, l.text); };
+  for (const auto& warning : o.warnings) c->host->report(log_level::warn, warning);
   auto driver = runtime::driver::start(std::move(*options));
   if (!driver) return tl::unexpected(c->host->worded(driver.error()));
   c->begin(std::move(*driver));

@@ -33,7 +33,7 @@ namespace coterie::detail {
 class node_core : public std::enable_shared_from_this<node_core> {
  public:
   /// `with_old_headers`: the program was built with 0.2.0.
-  static result<std::shared_ptr<node_core>> start(const node_options&, const start_terms&, bool with_old_headers);
+  static result<std::shared_ptr<node_core>> start(const settings::values&, bool with_old_headers);
   ~node_core();
 
   const std::shared_ptr<host_calls> host;
@@ -80,7 +80,7 @@ class node_core : public std::enable_shared_from_this<node_core> {
   bool abandoned() const noexcept { return abandoned_ || !calls.here(); }
 
  private:
-  node_core(const node_options&, const start_terms&, bool with_old_headers);
+  node_core(const settings::values&, bool with_old_headers);
   void begin(std::unique_ptr<runtime::driver>);
   result<void> serve_pages(const std::string& at);
   void finish(ms patience);

@@ -33,8 +33,8 @@ result<runtime::api_options> api_options_of(const start_terms& t) {
 
 }  // namespace
 
-result<runtime::driver_options> driver_options_of(const node_options& o, const start_terms& t) {
-  if (auto ok = settings::check({o, t}); !ok) return tl::unexpected(ok.error());
+result<runtime::driver_options> driver_options_of(const settings::values& o) {
+  if (auto ok = settings::check(o); !ok) return tl::unexpected(ok.error());
   runtime::driver_options d;
   d.engine.messages = {o.max_channel, o.max_body, o.message_profile == "jira", o.messages_per_second};
   d.engine.gate_delay = o.gate_delay;
@@ -61,10 +61,11 @@ result<runtime::driver_options> driver_options_of(const node_options& o, const s
     d.engine.advertise = std::move(*a);
   }
   d.engine.tags = {o.tags.begin(), o.tags.end()};
-  if (t.non_voter) d.engine.tags[engine::non_voter_tag] = "true";
+  if (o.non_voter) d.engine.tags[engine::non_voter_tag] = "true";
   d.engine.session_ttl = o.session_ttl;
   d.engine.call_timeout = o.call_timeout;
   d.engine.bootstrap_single = o.bootstrap_single;
+  d.engine.bootstrap_expect = o.bootstrap_expect;
   d.engine.gossip_only = o.gossip_only;
   d.engine.start_passive = o.start_passive;
   d.engine.plugins = {o.plugins.begin(), o.plugins.end()};
@@ -72,8 +73,9 @@ result<runtime::driver_options> driver_options_of(const node_options& o, const s
   d.home = o.local_home;
   d.rejoin = d.engine.rejoin = o.rejoin;
   d.insecure = o.insecure;
-  d.no_busy_wait = t.no_busy_wait;
+  d.no_busy_wait = o.no_busy_wait;
   d.key_file = o.key_file;
+  d.key_data = o.key_data;
   d.accept_unencrypted = o.accept_unencrypted;
   d.certificates = {o.authority_file, o.certificate_file, o.certificate_key_file};
   d.accept_uncertified = o.accept_uncertified;
@@ -83,11 +85,11 @@ result<runtime::driver_options> driver_options_of(const node_options& o, const s
     d.control = std::move(*a);
   }
   d.read_socket = o.read_socket;
-  auto api = api_options_of(t);
+  auto api = api_options_of(o);
   if (!api) return tl::unexpected(api.error());
   d.api = std::move(*api);
-  d.memory_budget_bytes = t.memory_budget_mib << 20;
-  const auto id = id_to_give_up(t);
+  d.memory_budget_bytes = o.memory_budget_mib << 20;
+  const auto id = id_to_give_up(o);
   if (!id) return tl::unexpected(id.error());
   d.engine.gives_up = *id;
   std::error_code ec;
@@ -95,15 +97,14 @@ result<runtime::driver_options> driver_options_of(const node_options& o, const s
   if (ec) return fail(errc::bad_argument, fmt::format("{}: {}", o.local_home.string(), ec.message()));
   if (!o.shared_home.empty()) d.engine.shared_home = absolute(o.shared_home, ec).string();
   if (ec) return fail(errc::bad_argument, fmt::format("{}: {}", o.shared_home.string(), ec.message()));
-  if (const auto a = address::parse(o.http); !a && !o.http.empty()) return tl::unexpected(a.error());
   return d;
 }
 
-result<void> check_options(const node_options& o, const start_terms& t) {
-  auto d = driver_options_of(o, t);
+result<void> check_options(const settings::values& o) {
+  auto d = driver_options_of(o);
   if (!d) return tl::unexpected(d.error());
   return runtime::dry_start(std::move(*d)).map_error([&](failure f) {
-    return settings::worded(settings::reader_of(t), std::move(f));
+    return settings::worded(settings::reader_of(o), std::move(f));
   });
 }
 

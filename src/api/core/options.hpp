@@ -2,14 +2,14 @@
 // stands in settings/table.cpp.
 #pragma once
 
-#include "coterie/node.hpp"
 #include "runtime/driver.hpp"
+#include "settings/table.hpp"
 
 namespace coterie::detail {
 
 /// Refuses values out of range, and addresses that are none.
-result<runtime::driver_options> driver_options_of(const node_options&, const start_terms&);
+result<runtime::driver_options> driver_options_of(const settings::values&);
 /// Refuses all that a start refuses before it opens the home or a port.
-result<void> check_options(const node_options&, const start_terms&);
+result<void> check_options(const settings::values&);
 
 }  // namespace coterie::detail

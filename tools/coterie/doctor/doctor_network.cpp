@@ -152,9 +152,9 @@ finding certificate(const result<std::shared_ptr<const secure::certificates>>& o
 }
 
 finding encryption(const address& bind, const run_options& o) {
-  if (!o.key_file.empty())
+  if (o.key_data || !o.key_file.empty())
     return {"encryption", o.accept_unencrypted ? verdict::warning : verdict::ok,
-            fmt::format("with the keys in {}{}", o.key_file.string(),
+            fmt::format("with the keys in {}{}", o.key_data ? "COTERIE_NODE_KEY_DATA" : o.key_file.string(),
                         o.accept_unencrypted ? ", but unencrypted traffic is accepted too" : ""),
             o.accept_unencrypted ? "remove --accept-unencrypted once all nodes have the key" : ""};
   if (bind.is_loopback()) return {"encryption", verdict::ok, "none, and only this machine can connect", ""};
@@ -254,8 +254,8 @@ findings check_network(const looked_at& l, ms patience) {
   all.push_back(encryption(*bind, o));
   if (n.seeds.empty()) return all;
   std::shared_ptr<const secure::tls_setup> tls;
-  if (!o.key_file.empty()) {
-    auto loaded = secure::load_keys(o.key_file, o.cluster);
+  if (o.key_data || !o.key_file.empty()) {
+    auto loaded = secure::load_keys(o.key_file, o.key_data, o.cluster);
     if (!loaded) {
       if (!l.node.empty())
         all.push_back({"key file", verdict::wrong, loaded.error().message, ""});  // else settings say it

@@ -1,9 +1,11 @@
-// The options of `coterie run`: what the command line says, and for the rest its TOML file. Wrong ones are named with
-// their line.
+// The settings of `coterie run`. An option overrides an environment variable, which overrides the TOML file. Errors in
+// the file name their line.
 #include <algorithm>
 #include <map>
 #include <string>
 #include <vector>
+
+#include <unistd.h>
 
 #include <fmt/format.h>
 
@@ -11,7 +13,9 @@
 #include "commands.hpp"
 #include "run/settings.hpp"
 #include "run/toml.hpp"
+#include "settings/assign.hpp"
 #include "settings/check.hpp"
+#include "settings/environment.hpp"
 #include "shell/account.hpp"
 #include "shell/output.hpp"
 #include "shell/text.hpp"
@@ -26,9 +30,10 @@ struct entry {
   const std::string& file;
   std::string key;
 
-  [[noreturn]] void wrong(const std::string& what) const {
-    throw command_error(wrong_usage, fmt::format("{}: line {}: {}{}", file, value.source().begin.line, key, what));
+  std::string described() const {
+    return fmt::format("{}: line {}: {}", file, value.source().begin.line, beginning_of(key, 100));
   }
+  [[noreturn]] void wrong(const std::string& what) const { throw command_error(wrong_usage, described() + what); }
   [[noreturn]] void unknown(const std::vector<std::string>& known) const {
     const auto meant = nearest(key.substr(key.rfind('.') + 1), known);
     wrong(" is not a known setting: " +
@@ -53,7 +58,7 @@ bool flag(const entry& e) {
 
 ms duration_in(const entry& e) {
   const auto d = e.value.is_string() ? parse_duration(text(e)) : std::nullopt;
-  if (!d) e.wrong(" must be a duration in quotes, e.g. \"5s\" or \"10m\"");
+  if (!d) e.wrong(" must be a duration in quotes, e.g. \"5s\" or \"1m30s\"");
   return *d;
 }
 
@@ -131,8 +136,8 @@ settings::pairs pairs_in(const entry& e, const settings::setting& s) {
 void take(run_options& o, const entry& e) {
   const auto* s = settings::find(e.key);
   if (s == nullptr) {
-    std::vector<std::string> names{"runner"};
-    for (const auto& known : settings::table()) names.emplace_back(known.name);
+    auto names = settings::names();
+    names.emplace_back("runner");
     e.unknown(names);
   }
   with_value(*s, o,
@@ -145,6 +150,36 @@ void take(run_options& o, const entry& e) {
                  [&](settings::texts& to) { to = texts(e); },
                  [&](settings::pairs& to) { to = pairs_in(e, *s); },
              });
+  if (const auto valid = check(*s, o, e.described()); !valid)
+    throw command_error(failed, valid.error().message, valid.error().code);
+}
+
+void read_config_file(run_options& o) {
+  const auto place = [&](const toml::node& n) { return fmt::format("{}:{}", o.config, n.source().begin.line); };
+  const auto document = parse_toml(read_text(expand_home(o.config)));
+  std::map<std::string, std::string> keys_used;  // by the name of their setting
+  for (const auto& [k, v] : document) {
+    std::string key(k.str());
+    std::replace(key.begin(), key.end(), '_', '-');
+    const entry e{v, o.config, key};
+    const auto setting_name = standard_name(key);
+    if (const auto& first = keys_used.emplace(setting_name, key).first->second; first != key)
+      e.wrong(fmt::format(" and {} are two names for the same setting: keep only {}", first, setting_name));
+    if (key == settings::key_data_name)
+      e.wrong(" cannot be set in a configuration file: set key to the path of a key file");
+    const bool is_overridden = o.from.contains(setting_name) || (key == "key" && o.key_data);
+    if (key == "runner") {
+      if (!v.is_table()) e.wrong(" must be a table, e.g. [runner.backup]");
+      for (const auto& [name, r] : *v.as_table()) {
+        const std::string n(name.str());
+        o.runners[n] = runner_of({r, o.config, "runner." + n});
+        o.from["runner." + n] = place(r);
+      }
+    } else if (!is_overridden) {
+      take(o, e);
+      o.from[setting_name] = place(v);
+    }
+  }
 }
 
 }  // namespace
@@ -152,34 +187,13 @@ void take(run_options& o, const entry& e) {
 run_options configured(const run_options& said) {
   auto o = said;
   for (const auto& name : o.given) o.from[name] = "option";
-  if (!o.config.empty()) {
-    const auto place = [&](const toml::node& n) { return fmt::format("{}:{}", o.config, n.source().begin.line); };
-    try {
-      const auto t = toml::parse(read_text(expand_home(o.config)), o.config);
-      std::map<std::string, std::string> keys_used;  // by the name of their setting
-      for (const auto& [k, v] : t) {
-        std::string key(k.str());
-        std::replace(key.begin(), key.end(), '_', '-');
-        const entry e{v, o.config, key};
-        const auto setting_name = standard_name(key);
-        if (const auto& first = keys_used.emplace(setting_name, key).first->second; first != key)
-          e.wrong(fmt::format(" and {} are two names for the same setting: keep only {}", first, setting_name));
-        if (key == "runner") {
-          if (!v.is_table()) e.wrong(" must be a table, e.g. [runner.backup]");
-          for (const auto& [name, r] : *v.as_table()) {
-            const std::string n(name.str());
-            o.runners[n] = runner_of({r, o.config, "runner." + n});
-            o.from["runner." + n] = place(r);
-          }
-        } else if (std::find(o.given.begin(), o.given.end(), setting_name) == o.given.end()) {
-          take(o, e);
-          o.from[setting_name] = place(v);
-        }
-      }
-    } catch (const toml::parse_error& e) {
-      throw command_error(wrong_usage,
-                          fmt::format("{}: line {}: {}", o.config, e.source().begin.line, e.description()));
-    }
+  const auto from_environment = settings::read_environment(o, environ, settings::used_by::cli, o.given);
+  if (!from_environment) throw command_error(wrong_usage, from_environment.error().message);
+  for (const auto& name : *from_environment) o.from[name] = "$" + settings::variable_of(name);
+  try {
+    if (!o.config.empty()) read_config_file(o);
+  } catch (const toml::parse_error& e) {
+    throw command_error(wrong_usage, fmt::format("{}: line {}: {}", o.config, e.source().begin.line, e.description()));
   }
   for (const auto& s : settings::table())
     if (const auto* file = std::get_if<std::filesystem::path settings::values::*>(&s.where))

@@ -20,6 +20,7 @@
 
 #include "commands.hpp"
 #include "connection/client.hpp"
+#include "settings/environment.hpp"
 
 namespace coterie::command {
 
@@ -141,6 +142,7 @@ void local_cluster::start(local_node& n) {
     fs::create_directories(n.home);
     o.environment.emplace_back("XDG_RUNTIME_DIR", n.home.string());
   }
+  o.not_inherited = settings::all_variables();  // They are meant for another node, and could name real seeds.
   o.input = nothing;
   o.output = o.error = log;
   n.pid = spawn(o, watcher_);

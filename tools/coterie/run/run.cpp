@@ -88,13 +88,12 @@ void add_manifests(node_options& n, node_log& log) {
 node start_node(const run_options& o, node_log& log) {
   if (const auto within = settings::check(o); !within)
     throw command_error(failed, within.error().message, within.error().code);
-  node_options n = o;
+  settings::values n = o;
   n.log = [&log](const std::string& line) { log.pass_on(line); };
   add_manifests(n, log);
-  start_terms terms = o;
-  if (terms.memory_budget_mib == 0) terms.memory_budget_mib = cgroup::memory_budget_mib();
+  if (n.memory_budget_mib == 0) n.memory_budget_mib = cgroup::memory_budget_mib();
   try {
-    return node::start(std::move(n), terms);
+    return node::start(settings::to_public(std::move(n)));
   } catch (const error& e) {
     throw error_of(e);
   }

@@ -16,6 +16,8 @@
 #include <fmt/format.h>
 
 #include "run/runner.hpp"
+#include "settings/assign.hpp"
+#include "settings/environment.hpp"
 #include "shell/output.hpp"
 #include "shell/text.hpp"
 
@@ -61,7 +63,9 @@ class command_run {
       if (!opt_.user.empty()) user = account_to_run_as(opt_.user);
       // Scripts open /dev/stderr anew, which needs the right to do so.
       if (user) std::ignore = ::fchown(out[1], user->user, user->group);
-      pid = spawn({opt_.command, environment(user), nothing, out[1], out[1], false, user, directory(user)}, watcher_);
+      spawn_options child{opt_.command, environment(user), nothing, out[1], out[1], false, user, directory(user)};
+      child.not_inherited = {settings::variable_of(settings::key_data_name)};
+      pid = spawn(child, watcher_);
     } catch (const command_error& e) {
       why = e.what();
     }

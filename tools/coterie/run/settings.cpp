@@ -10,7 +10,9 @@
 
 #include "net/control_place.hpp"
 #include "run/run_notes.hpp"
+#include "settings/assign.hpp"
 #include "settings/check.hpp"
+#include "settings/environment.hpp"
 
 namespace coterie::command {
 
@@ -131,6 +133,11 @@ looked_at look_at_node(const fs::path& socket, ms patience) {
   return l;
 }
 
+/// Returns true if the command is about a node that is named or running, rather than about the given settings.
+bool means_a_node(const common& c, const run_options& said) {
+  return said.given.empty() && (!c.node.empty() || std::getenv("COTERIE_NODE") != nullptr || !running_nodes().empty());
+}
+
 }  // namespace
 
 json value_of(const settings::setting& s, const settings::values& all) {
@@ -164,6 +171,7 @@ json to_json(const run_options& o) {
         {{"name", name}, {"value", std::move(value)}, {"from", from == o.from.end() ? "default" : from->second}});
   };
   for (const auto& s : settings::table()) add(std::string(released_name(s)), value_of(s, o));
+  if (o.key_data) add(std::string(settings::key_data_name), "(hidden)");
   for (const auto& [name, r] : o.runners) add("runner." + name, value_of(r));
   return all;
 }
@@ -175,6 +183,10 @@ run_options options_from(const json& all) {
     const auto& value = s.at("value");
     if (const auto from = s.at("from").get<std::string>(); from != "default") o.from[name] = from;
     if (const auto* known = settings::find(name)) with_value(*known, o, [&](auto& to) { read(value, to); });
+    if (name == settings::key_data_name) {
+      const char* own = std::getenv(settings::variable_of(name).c_str());
+      o.key_data = secret_text(own == nullptr ? "" : own);
+    }
     if (!name.starts_with("runner.")) continue;
     auto& r = o.runners[name.substr(7)];
     r.command = value.at("command").get<std::vector<std::string>>();
@@ -191,16 +203,14 @@ void refuse_what_cannot_run(const run_options& o) {
   if (const auto within = settings::check(o); !within)
     throw command_error(failed, within.error().message, within.error().code);
   try {
-    node::check(o, o);
+    node::check(settings::to_public(o));
   } catch (const error& e) {
     throw error_of(e);
   }
 }
 
 looked_at look_at(const common& c, const run_options& said) {
-  const bool named = !c.node.empty() || std::getenv("COTERIE_NODE") != nullptr;
-  if (said.given.empty() && (named || !running_nodes().empty()))
-    return look_at_node(find_node(c.node, c.timeout), c.timeout);
+  if (means_a_node(c, said)) return look_at_node(find_node(c.node, c.timeout), c.timeout);
   looked_at l;
   l.options = configured(said);
   if (l.options.local_home.empty()) return l;
@@ -212,9 +222,10 @@ looked_at look_at(const common& c, const run_options& said) {
 }
 
 int show_config(const common& c, const run_options& said) {
-  if (said.given.empty()) find_node(c.node, c.timeout);  // says so when none is running
+  const bool of_node = means_a_node(c, said);
   const auto l = look_at(c, said);
-  const bool of_node = said.given.empty() && !l.socket.empty();
+  if (!of_node && l.options.from.empty()) find_node(c.node, c.timeout);  // Reports that no node is running.
+  for (const auto& warning : l.options.warnings) complain(warning);
   if (of_node && !l.noted)
     throw command_error(
         failed,

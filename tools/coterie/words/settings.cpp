@@ -1,20 +1,15 @@
 // Settings as options of the command line: one function for each type. Knows no setting by its name.
 #include "run/settings.hpp"
 
-#include <strings.h>
-
 #include <fmt/format.h>
 
+#include "settings/assign.hpp"
 #include "settings/check.hpp"
 #include "words/grammar.hpp"
 
 namespace coterie::command {
 
 namespace {
-
-bool is_one_of(const std::string& word, std::initializer_list<const char*> all) {
-  return std::any_of(all.begin(), all.end(), [&](const char* w) { return ::strcasecmp(w, word.c_str()) == 0; });
-}
 
 struct option_maker {
   CLI::App* app;
@@ -35,10 +30,9 @@ struct option_maker {
   void operator()(bool& to) const {
     if (std::holds_alternative<settings::one_of>(row.may)) {
       text([&to](const std::string&) { to = true; });
-    } else if (const auto* other = std::get_if<settings::or_text>(&row.may)) {
-      app->add_flag(name, help)->each([&to, &said = all.*other->where](const std::string& word) {
-        to = !is_one_of(word, {"false", "off", "no", "disable", "0", "f", "n", "-"});
-        said = !to || is_one_of(word, {"true", "on", "yes", "enable", "1", "t", "y", "+"}) ? "" : word;
+    } else if (std::holds_alternative<settings::or_text>(row.may)) {
+      app->add_flag(name, help)->each([&values = all, &s = row](const std::string& word) {
+        if (const auto valid = settings::assign(values, s, word, s.name); !valid) raise(valid.error());
       });
     } else {
       app->add_flag(name, to, help);
@@ -75,7 +69,8 @@ struct option_maker {
 void add_settings(CLI::App* app, run_options& to) {
   app->add_option("--config", to.config,
                   "Read the node's settings and job commands from this TOML file. Settings are named like the "
-                  "command-line options. The command line overrides the file")
+                  "command-line options. An environment variable such as COTERIE_NODE_SEEDS overrides the file, and an "
+                  "option overrides both")
       ->type_name("FILE");
   for (const auto& s : settings::table()) {
     with_value(s, to, option_maker{app, s, to});

@@ -1,0 +1,12 @@
+/* The version of the coterie headers, for C and C++. Version 0.4.0 and earlier do not define these macros. */
+#ifndef COTERIE_VERSION_H
+#define COTERIE_VERSION_H
+
+#define COTERIE_VERSION_MAJOR 0
+#define COTERIE_VERSION_MINOR 5
+#define COTERIE_VERSION_PATCH 0
+#define COTERIE_VERSION_STRING "0.5.0"
+/* A number that grows with each release, for use in #if. Version 1.2.3 is 10203. */
+#define COTERIE_VERSION_NUMBER (COTERIE_VERSION_MAJOR * 10000 + COTERIE_VERSION_MINOR * 100 + COTERIE_VERSION_PATCH)
+
+#endif
