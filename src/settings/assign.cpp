@@ -1,11 +1,10 @@
 #include "settings/assign.hpp"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <optional>
 #include <utility>
-
-#include <strings.h>
 
 #include <fmt/format.h>
 
@@ -33,8 +32,9 @@ texts split_at_commas(std::string_view text) {
   return all;
 }
 
-std::optional<bool> truth_of(const std::string& word) {
-  const auto is_word = [&](const char* known) { return ::strcasecmp(known, word.c_str()) == 0; };
+std::optional<bool> truth_of(std::string word) {
+  for (auto& c : word) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  const auto is_word = [&](const char* known) { return word == known; };
   if (std::ranges::any_of(std::array{"true", "on", "yes", "enable", "1", "t", "y", "+"}, is_word)) return true;
   if (std::ranges::any_of(std::array{"false", "off", "no", "disable", "0", "f", "n", "-"}, is_word)) return false;
   return std::nullopt;

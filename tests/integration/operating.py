@@ -68,7 +68,8 @@ def config(folder):
     check("by enough digits", "first 4 digits" in settings("--config", file, "--rejoin=5e"))
     check("the option wins", settings("--config", file, "--bind", "127.0.0.1:7412")["bind"]["from"] == "option")
     for text, said in {'seds = ["a"]': "line 1: seds is not a known setting: did you mean seeds?", 'log-format = "xml"': "log-format must be text or json",
-                       'data = "x"\nmax-voters = 4': "line 2: max-voters must be 1, 3, 5 or 7, not 4", 'bind = "127.0.0.1:x"\ndata = "x"': "line 1: bind: address '127.0.0.1:x': the port is not",
+                       'data = "x"\nmax-voters = 4': "line 2: max-voters must be 1, 3, 5 or 7, not 4",
+                       'bind = "127.0.0.1:x"\ndata = "x"': "line 1: bind: address '127.0.0.1:x': the port is not",
                        'bootstrap = "single"\ndata = "x"\nbind = "0.0.0.0"': "without encryption", 'data = "x"': "no seeds",
                        '[runner.x]\ncommand = ["true"]\ndirectory = "srv"': "line 3: runner.x.directory must begin with / or ~/",
                        'job-places = 0': "line 1: job-places must be 1 to 1000, not 0", 'bootstrap = "single"\ndata = "x"\nkey = "/no/key"': "/no/key",
