@@ -68,7 +68,9 @@ void rethrow(const std::exception_ptr& e) {
 }
 
 void serve(const std::filesystem::path& home) {
-  auto node = coterie::node::start({.name = "a", .bind = "127.0.0.1:0", .local_home = home, .bootstrap_single = true});
+  coterie::node_settings settings;
+  settings.set("name", "a").set("bind", "127.0.0.1:0").set("data", home).set("bootstrap", "single");
+  auto node = coterie::node::start(settings);
   if (!node.wait_ready(20s)) throw std::runtime_error("the node is not ready");
   asio::io_context io;
   const auto on_report = [&](const coterie::kv_change& change) {

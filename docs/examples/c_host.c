@@ -34,10 +34,10 @@ static int send_mail(void* sent, const coterie_item* entry, const coterie_stop* 
 
 int main(int argc, char** argv) {
   coterie_options* options = coterie_options_new();
-  must(coterie_options_text(options, "name", "a"));
-  must(coterie_options_text(options, "bind", "127.0.0.1:0"));
-  must(coterie_options_text(options, "data", argc > 1 ? argv[1] : "shop-home"));
-  must(coterie_options_number(options, "bootstrap", 1));
+  must(coterie_options_set(options, "name", "a"));
+  must(coterie_options_set(options, "bind", "127.0.0.1:0"));
+  must(coterie_options_set(options, "data", argc > 1 ? argv[1] : "shop-home"));
+  must(coterie_options_set(options, "bootstrap", "single"));
   coterie_node* node = NULL;
   must(coterie_node_start(options, &node));
   coterie_options_free(options);

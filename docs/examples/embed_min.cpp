@@ -8,7 +8,9 @@
 int main() {
   const auto home = std::filesystem::temp_directory_path() / "coterie-embed-min";
   std::filesystem::remove_all(home);
-  auto node = coterie::node::start({.bind = "127.0.0.1:0", .local_home = home, .bootstrap_single = true});
+  coterie::node_settings settings;
+  settings.set("bind", "127.0.0.1:0").set("data", home).set("bootstrap", "single");
+  auto node = coterie::node::start(settings);
   if (!node.wait_ready(std::chrono::seconds(20))) return 1;
 
   auto turn = node.locks().get("shop.import");

@@ -199,8 +199,9 @@ bool eventually(F f) {
 
 coterie::node start(const std::filesystem::path& home, const std::string& name, const std::string& address,
                     const std::vector<std::string>& seeds) {
-  return coterie::node::start(
-      {.name = name, .cluster = "search", .seeds = seeds, .bind = address, .local_home = home / name});
+  coterie::node_settings settings;
+  settings.set("name", name).set("cluster", "search").set("seeds", seeds).set("bind", address).set("data", home / name);
+  return coterie::node::start(settings);
 }
 
 void show(std::vector<std::unique_ptr<search_node>>& nodes, job_log& log) {

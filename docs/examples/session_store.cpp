@@ -65,13 +65,13 @@ void expect(bool holds, const std::string& what) {
 std::vector<coterie::node> start_nodes(const std::filesystem::path& home) {
   std::vector<coterie::node> nodes;
   for (const auto* name : {"a", "b", "c"}) {
-    coterie::node_options o;
-    o.name = name;
-    o.bind = "127.0.0.1:0";
-    o.local_home = home / name;
-    o.bootstrap_single = nodes.empty();
-    if (!nodes.empty()) o.seeds = {nodes.front().address()};
-    nodes.push_back(coterie::node::start(std::move(o)));
+    coterie::node_settings settings;
+    settings.set("name", name).set("bind", "127.0.0.1:0").set("data", home / name);
+    if (nodes.empty())
+      settings.set("bootstrap", "single");
+    else
+      settings.set("seeds", nodes.front().address());
+    nodes.push_back(coterie::node::start(settings));
     expect(nodes.back().wait_ready(30s), std::string("node ") + name + " is ready");
   }
   return nodes;

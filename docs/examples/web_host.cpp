@@ -262,13 +262,12 @@ int main(int count, char** words) try {
   sigaddset(&ends, SIGINT);
   pthread_sigmask(SIG_BLOCK, &ends, nullptr);
 
-  auto node = coterie::node::start({.name = words[1],
-                                    .cluster = "web",
-                                    .seeds = {words + 4, words + count},
-                                    .bind = words[2],
-                                    .local_home = words[3],
-                                    .log = [](const std::string& line) { std::cerr << line << std::endl; },
-                                    .insecure = true});  // No encryption: use only on a trusted network.
+  coterie::node_settings settings;
+  settings.set("name", words[1]).set("cluster", "web").set("bind", words[2]).set("data", words[3]);
+  settings.set("seeds", std::vector<std::string>(words + 4, words + count));
+  settings.set("insecure", true);  // No encryption: use only on a trusted network.
+  settings.on_log([](const std::string& line) { std::cerr << line << std::endl; });
+  auto node = coterie::node::start(settings);
   site web(node);
   web.open(words[2]);
 

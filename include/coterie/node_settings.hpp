@@ -58,7 +58,7 @@ class [[gnu::visibility("default")]] node_settings {
                                       : assign(name, static_cast<std::int64_t>(number));
   }
   /// Sets a duration.
-  node_settings& set(std::string_view name, ms duration) { return assign(name, duration); }
+  node_settings& set(std::string_view name, ms time) { return assign(name, time); }
   /// Sets a list, such as `seeds`.
   template <std::convertible_to<std::string_view> Text>
   node_settings& set(std::string_view name, std::initializer_list<Text> list) {

@@ -1,4 +1,5 @@
 // coterie.h, as a program in another language calls it.
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <memory>
@@ -191,6 +192,20 @@ TEST_CASE("a follower that frees its subscription gets nothing more of its page"
   CHECK(w.heard.size() == 0);
 }
 
+TEST_CASE("a C function receives the log") {
+  const c_options o(coterie_options_new());
+  mailbox<std::string> lines;
+  const auto log = [](void* to, const char* line) { static_cast<mailbox<std::string>*>(to)->put(line); };
+  REQUIRE(coterie_options_on_log(o.get(), log, &lines) == COTERIE_OK);
+  REQUIRE(coterie_options_set(o.get(), "bind", "127.0.0.1:0") == COTERIE_OK);
+  REQUIRE(coterie_options_set(o.get(), "gossip-only", "true") == COTERIE_OK);
+  REQUIRE(coterie_options_set(o.get(), "key-data", std::string(64, 'a').c_str()) == COTERIE_OK);
+  coterie_node* started = nullptr;
+  REQUIRE(coterie_node_start(o.get(), &started) == COTERIE_OK);
+  const c_node n(started);
+  CHECK(eventually([&] { return lines.size() > 0; }));
+}
+
 TEST_CASE("what is wrong is a code and a text in C") {
   const c_options o(coterie_options_new());
   CHECK((coterie_options_text(o.get(), "seed", "x") == COTERIE_BAD_ARGUMENT && is_told("'seed' is not known")));
@@ -199,6 +214,11 @@ TEST_CASE("what is wrong is a code and a text in C") {
   CHECK((coterie_options_text(o.get(), "tag", "zone") == COTERIE_BAD_ARGUMENT && is_told("KEY=VALUE")));
   CHECK((coterie_options_number(o.get(), "data", 5) == COTERIE_BAD_ARGUMENT && is_told("is not a number")));
   CHECK((coterie_options_number(o.get(), "bootstrap", 2) == COTERIE_BAD_ARGUMENT && is_told("cannot be 2")));
+  CHECK((coterie_options_set(o.get(), "max-voters", "4") == COTERIE_BAD_ARGUMENT && is_told("1, 3, 5 or 7, not 4")));
+  CHECK(coterie_options_set(o.get(), "session-ttl", "1m30s") == COTERIE_OK);
+  ::setenv("COTERIE_NODE_SEED", "a", 1);
+  CHECK((coterie_options_read_environment(o.get()) == COTERIE_BAD_ARGUMENT && is_told("COTERIE_NODE_SEEDS?")));
+  ::unsetenv("COTERIE_NODE_SEED");
   coterie_node* none = nullptr;
   CHECK((coterie_node_start(o.get(), &none) == COTERIE_BAD_ARGUMENT && is_told("--data")));
   CHECK((end_of(coterie_kv_get(none, "k")) == COTERIE_BAD_ARGUMENT && is_told("the node is NULL")));

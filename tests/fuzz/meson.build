@@ -4,7 +4,7 @@ targets = {
   'crontab': [crontab_dep, calendar_dep],
   'decode': node_dep,
   'home': node_dep,
-  'text': [calendar_dep, base_dep],
+  'text': [calendar_dep, settings_dep, base_dep],
   'zone': zones_dep,
 }
 fuzz_targets = []

@@ -1,21 +1,26 @@
-// What people write: cron expressions, addresses, ids. The first byte chooses, the rest is the text.
+// What people write: cron expressions, addresses, ids, durations and environment variables. The first byte chooses,
+// and the rest is the text.
 //
 // With libFuzzer this is a target. Without (COTERIE_STANDALONE) it is a program: `fuzz_text N FOLDER` damages the files
 // of the folder N times at random.
+#include <array>
 #include <cstdlib>
 
 #include "base/address.hpp"
+#include "base/duration_text.hpp"
 #include "base/ids.hpp"
 #include "calendar/expression.hpp"
 #include "calendar/schedule.hpp"
 #include "fuzz/standalone.hpp"
+#include "settings/check.hpp"
+#include "settings/environment.hpp"
 
 using namespace coterie;
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
   const std::string_view text(reinterpret_cast<const char*>(data) + 1, size - 1);
-  switch (data[0] % 3) {
+  switch (data[0] % 5) {
     case 0: {
       const auto e = calendar::expression::parse(text);
       if (!e) {
@@ -37,6 +42,19 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         if (!again || *again != *a) std::abort();
       }
       break;
+    case 3:
+      if (const auto d = parse_duration(text); d && parse_duration(std::to_string(d->count()) + "ms") != d)
+        std::abort();
+      break;
+    case 4: {
+      // Whether the variable is accepted or not, the settings remain valid.
+      const std::string variable(text);
+      const std::array<const char*, 2> environment{variable.c_str(), nullptr};
+      settings::values all;
+      const auto applied = settings::read_environment(all, environment.data(), settings::used_by::cli);
+      if (!settings::check(all) || (applied && applied->size() > 1)) std::abort();
+      break;
+    }
     default:
       if (const auto id = node_id::parse(text); id && node_id::parse(id->str()) != id) std::abort();
   }

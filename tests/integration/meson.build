@@ -20,6 +20,7 @@ scripts = [
   'deep_tree.py',
   'dev_once.py',
   'elections.py',
+  'environment.py',
   'faults.py',
   'growing.py',
   'guest.py',

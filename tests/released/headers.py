@@ -82,6 +82,8 @@ subscription released_patterns(queue& q) {
   [[maybe_unused]] auto [type, message, key, group, priority, delay, expires] = queue_item();
   [[maybe_unused]] auto [options, length, due, behind, later, taken, aside, bytes, places, oldest, rate,
                          added, done, failed, expired, warning, here] = q.info();
+  node::check({});
+  node::check({"a", "cluster"}, {});
   const std::function<work_result()> succeed = work_result::done;
   return q.work([succeed](const auto& entry, auto, const auto&) {
     static_assert(std::is_same_v<decltype(entry), const queue_entry&>);

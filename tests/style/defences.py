@@ -31,7 +31,7 @@ def unit(layer: str, *cases: str) -> tuple[str, list[str]]:
 COMMAND = "tools/coterie/coterie"
 DEFENCES = [
     # Who gets in
-    Defence("a node without a key is for loopback", "src/runtime/start.cpp", "!o.insecure && o.key_file.empty() &&", "false &&",
+    Defence("a node without a key is for loopback", "src/runtime/start.cpp", "!o.insecure && !o.has_key() &&", "false &&",
             *unit("runtime", "start refuses what can't work*")),
     Defence("a key file is for its owner", "src/secure/safe_file.cpp", "(about.st_mode & 077) == 0 || is_handed_over(about)", "true",
             *unit("secure", "a key file is for its owner*")),

@@ -1,3 +1,4 @@
 sources = files(
+  'assign_test.cpp',
   'table_test.cpp',
 )

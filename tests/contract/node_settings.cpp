@@ -1,0 +1,68 @@
+// Starting a node with coterie::node_settings.
+#include "coterie/node_settings.hpp"
+
+#include <atomic>
+#include <cstdlib>
+#include <fstream>
+#include <thread>
+
+#include "hosts.hpp"
+
+using namespace coterie;
+using namespace coterie::test;
+
+static_assert(sizeof(node_settings) == sizeof(void*));
+static_assert(COTERIE_VERSION_NUMBER >= 500);
+
+TEST_CASE("node_settings starts a node that shares a key with one from node_options") {
+  const temporary_directory home;
+  const std::string key(64, 'a');
+  std::ofstream(home.path() / "key") << key << '\n';
+  std::filesystem::permissions(home.path() / "key", std::filesystem::perms::owner_read);
+  auto a = start_node("a", home, {}, {.key_file = home.path() / "key"});
+  REQUIRE(a.wait_ready(patience));
+
+  mailbox<std::string> lines;
+  std::atomic<int> executed = 0;
+  node_settings settings;
+  settings.set("name", "replaced").set("bind", "127.0.0.1:0").set("data", home.path() / "b");
+  settings.set("seeds", {a.address()}).set("tag", {{"zone", "b"}}).set("key-data", key);
+  settings.set("session-ttl", 90s).set("standbys", 2).set("no-busy-wait", true);
+  settings.on_log([&](const std::string& line) { lines.put(line); });
+  settings.run_callbacks_on([&](const std::function<void()>& f) {
+    ++executed;
+    std::thread(f).detach();
+  });
+  ::setenv("COTERIE_NODE_NAME", "b", 1);
+  settings.read_environment();
+  ::unsetenv("COTERIE_NODE_NAME");
+
+  auto b = node::start(settings);
+  REQUIRE(b.wait_ready(patience));
+  CHECK(b.name() == "b");
+  CHECK(b.members().at(1).tags.at("zone") == "b");
+  CHECK(eventually([&] { return lines.size() > 0; }));
+  const auto states = b.on_state([](node_state) {});
+  CHECK(eventually([&] { return executed > 0; }));
+  std::error_code ec;
+  b.kv().put("k", "v", ec);
+  CHECK((!ec && a.kv().remove("k", ec) && !ec));
+}
+
+TEST_CASE("node_settings refuses what coterie run refuses") {
+  node_settings s;
+  CHECK(thrown([&] { s.set("seds", {"a", "b"}); }).says("'seds' is not known: did you mean seeds?"));
+  CHECK(thrown([&] { s.set("max-voters", 4); }).says("max-voters must be 1, 3, 5 or 7, not 4"));
+  CHECK(thrown([&] { s.set("session-ttl", 5); }).says("session-ttl must be a duration"));
+  CHECK(thrown([&] { s.set("bind", "a:b"); }).code == errc::bad_argument);
+  CHECK(thrown([&] { node::check(s); }).says("a node needs a data directory"));
+
+  auto copy = s;
+  copy.set("gossip-only", true);
+  std::error_code ec;
+  node::check(copy, ec);
+  CHECK_FALSE(ec);
+  CHECK(thrown([&] { node::check(copy.set("key-data", "secret")); }).says("line 1 is not a valid key"));
+  const auto none = node::start(s, ec);
+  CHECK(ec == errc::bad_argument);
+}
