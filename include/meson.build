@@ -19,6 +19,7 @@ public_headers = files(
   'coterie/journal.hpp',
   'coterie/kv.hpp',
   'coterie/locks.hpp',
+  'coterie/membership.hpp',
   'coterie/messages.hpp',
   'coterie/node.hpp',
   'coterie/node_settings.hpp',

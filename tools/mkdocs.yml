@@ -26,6 +26,7 @@ nav:
       - Transactions: services/transactions.md
       - Caches: services/caches.md
       - Publish/subscribe: services/pub-sub.md
+      - Membership: services/membership.md
       - Client sessions: services/client-sessions.md
       - Overload: services/overload.md
       - Failure modes: services/failure-modes.md

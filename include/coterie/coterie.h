@@ -165,6 +165,58 @@ void coterie_subscription_free(coterie_subscription*);
  * checks without blocking. A token that was passed to a callback is valid until that callback returns. */
 int coterie_stop_requested(const coterie_stop*, int64_t wait);
 
+/* ---- Membership
+ *
+ * docs/services/membership.md describes the states, roles and events. Later versions may add values. */
+
+enum coterie_member_state {
+  COTERIE_STATE_UNKNOWN = 0,
+  COTERIE_STATE_ALIVE = 1,
+  COTERIE_STATE_SUSPECT = 2,
+  COTERIE_STATE_STOPPING = 3,
+  COTERIE_STATE_UNREACHABLE = 4,
+  COTERIE_STATE_FAILED = 5,
+  COTERIE_STATE_LEFT = 6
+};
+enum coterie_member_role {
+  COTERIE_ROLE_NONE = 0, /* This node has no replicated log. */
+  COTERIE_ROLE_VOTER = 1,
+  COTERIE_ROLE_STANDBY = 2,
+  COTERIE_ROLE_OBSERVER = 3
+};
+enum coterie_member_event {
+  COTERIE_MEMBER_SNAPSHOT = 0,
+  COTERIE_MEMBER_JOINED = 1,
+  COTERIE_MEMBER_LEFT = 2,
+  COTERIE_MEMBER_FAILED = 3,
+  COTERIE_MEMBER_RECOVERED = 4,
+  COTERIE_MEMBER_TAGS_CHANGED = 5,
+  COTERIE_MEMBER_UPDATED = 6,
+  COTERIE_MEMBER_LEADER_ELECTED = 7,
+  COTERIE_MEMBER_LEADER_LOST = 8
+};
+/* A cluster member, as seen from this node. Later versions may append fields. */
+typedef struct coterie_member {
+  const char* name;
+  const char* id;      /* The node id, as 32 hexadecimal digits. */
+  const char* address; /* HOST:PORT */
+  const char* version;
+  int state; /* A coterie_member_state. */
+  int role;  /* A coterie_member_role. */
+  int is_leader;
+  int is_self;
+  int is_passive;
+  const coterie_item* tags; /* Each has a `name` and a `value`. They are sorted by name. */
+  size_t tag_count;
+} coterie_member;
+/* Receives a coterie_member_event on the node's callback thread. A snapshot has all members that have not left, and
+ * replaces everything that earlier events have reported. Any other event has the one member that changed. The members
+ * are valid until the listener returns. */
+typedef void (*coterie_member_listener)(void* user, int event, const coterie_member* const* members, size_t count);
+/* Calls the listener with a snapshot and then with every change, in order and without a gap. If the listener falls
+ * 1,024 events behind, a new snapshot replaces them. Needs no quorum. */
+int coterie_node_watch_members(coterie_node*, coterie_member_listener, void* user, coterie_subscription**);
+
 /* ---- Key-value store
  *
  * In each item, `name` is the key, `value` is its value and `number` is its revision. A `ttl` of 0 means no expiry. */

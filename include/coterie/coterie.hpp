@@ -15,6 +15,7 @@
 #include "coterie/journal.hpp"        // IWYU pragma: export
 #include "coterie/kv.hpp"             // IWYU pragma: export
 #include "coterie/locks.hpp"          // IWYU pragma: export
+#include "coterie/membership.hpp"     // IWYU pragma: export
 #include "coterie/messages.hpp"       // IWYU pragma: export
 #include "coterie/node.hpp"           // IWYU pragma: export
 #include "coterie/node_settings.hpp"  // IWYU pragma: export

@@ -19,6 +19,7 @@
 #include "coterie/journal.hpp"
 #include "coterie/kv.hpp"
 #include "coterie/locks.hpp"
+#include "coterie/membership.hpp"
 #include "coterie/messages.hpp"
 #include "coterie/node_settings.hpp"
 #include "coterie/queue.hpp"
@@ -213,23 +214,6 @@ enum class passive_until {
   restart,    ///< The node is active again after its next start. Use this for a graceful shutdown.
 };
 
-/// A cluster member, as seen from this node.
-struct member {
-  std::string name;
-  /// The node id, as 32 hexadecimal digits. It is stored in the node's data directory and survives restarts.
-  std::string id;
-  std::string address;  ///< The member's address, as HOST:PORT.
-  std::string state;    ///< One of "alive", "suspect", "stopping", "unreachable", "failed" and "left".
-  /// The member's consensus role: "voter", "standby" or "observer". Empty while the local node has no replicated log.
-  std::string role;
-  std::string version;
-  wall_time since;               ///< When the member entered its current state.
-  std::optional<double> rtt_ms;  ///< The round-trip time to the member in milliseconds, if known.
-  std::map<std::string, std::string> tags;
-  bool leader = false, self = false;
-  bool passive = false;  ///< True if the member is passive: it acquires no locks and runs no jobs or queue handlers.
-};
-
 /// A cluster member that runs inside this process. It owns threads for networking, disk I/O, callbacks, leases and
 /// jobs. Service handles may outlive the node; their calls then fail with errc::closed. Do not destroy a node inside
 /// one of its own callbacks or job runs. Move-only. All functions are thread-safe.
@@ -360,6 +344,10 @@ class [[gnu::visibility("default"), nodiscard("discarding the node stops it")]] 
   /// Returns all members that this node knows, sorted by name. Needs no quorum.
   std::vector<member> members() const;
   std::vector<member> members(std::error_code&) const;
+  /// Calls the function with a snapshot of the members and then with every change, in order and without a gap. If the
+  /// function falls 1,024 events behind, a new snapshot replaces them. Needs no quorum, and may be called from a
+  /// callback. Fails with errc::closed or errc::limit. See docs/services/membership.md.
+  subscription watch_members(std::function<void(const member_event&)>, executor = {}) const;
   /// Updates this node's tags, which all members can see. Tags in `set` are added or overwritten, and tags named in
   /// `remove` are deleted if they exist. A restart resets the tags to node_options::tags. Fails with errc::limit if the
   /// tags exceed 512 bytes in total, and with errc::bad_argument for an empty key.

@@ -4,6 +4,7 @@
 
 #include "api/core/options.hpp"
 #include "api/core/under_way.hpp"
+#include "api/membership.hpp"
 #include "api/queue_types.hpp"
 #include "base/assert.hpp"
 #include "machine/check.hpp"
@@ -71,26 +72,11 @@ struct node::impl {
 
 namespace {
 
-member from_wire(wire::member_info&& m) {
-  return {std::move(m.name),
-          m.id.str(),
-          m.at.str(),
-          std::string(to_string(m.state)),
-          std::string(to_string(m.role)),
-          std::move(m.version),
-          m.since,
-          m.rtt_ms,
-          {m.tags.begin(), m.tags.end()},
-          m.leader,
-          m.self,
-          m.activity == wire::member_activity::passive};
-}
-
 detail::errand<std::vector<member>> all_members() {
   return detail::asking<std::vector<member>>(wire::get_members{}, [](wire::member_list list) {
     std::vector<member> r;
     r.reserve(list.members.size());
-    for (auto& m : list.members) r.push_back(from_wire(std::move(m)));
+    for (auto& m : list.members) r.push_back(detail::member_from(std::move(m)));
     return r;
   });
 }
@@ -224,6 +210,9 @@ bool node::wait_ready(ms timeout) const { return impl_->core->life.wait_ready(ti
 std::vector<member> node::members() const { return or_throw(impl_->core->calls.wait_for(all_members())); }
 std::vector<member> node::members(std::error_code& ec) const {
   return or_code(impl_->core->calls.wait_for(all_members()), ec);
+}
+subscription node::watch_members(std::function<void(const member_event&)> f, executor e) const {
+  return detail::watch_members(impl_->core, std::move(f), std::move(e));
 }
 void node::set_tags(const std::map<std::string, std::string>& set, const std::vector<std::string>& remove) {
   or_throw(impl_->core->calls.wait_for(change_tags(set, remove)));

@@ -330,10 +330,24 @@ constexpr auto all_shapes = std::to_array<shape>({
      "lead_zone:string?"},
     {"directories", "Absolute paths on the node's machine. A directory that is not configured is null.",
      "data:string? shared:string?"},
-    {"member", "A member, as this node sees it.",
+    {"broken_link",
+     "A faulty link to the member `to`. `tcp` and `udp` say whether that protocol works, and `one_way` means that the "
+     "opposite direction works.",
+     "to:string tcp:boolean udp:boolean one_way:boolean text:string"},
+    {"member",
+     "A member, as this node sees it. `lag` is the number of committed log entries that it lacks, and `broken_links` "
+     "lists the faulty links from it to live members. The changes of a watch and nodes before 0.5.0 omit both.",
      "name:string id:string address:string state:string role:string since:time? rtt_ms:number? tags:object "
-     "version:string leader:boolean self:boolean passive:boolean log:integer parent:string? depth:integer"},
+     "version:string leader:boolean self:boolean passive:boolean log:integer parent:string? depth:integer "
+     "lag?:integer? broken_links?:[broken_link]"},
     {"member_list", "All members.", "items:[member] next:string?"},
+    {"members_line",
+     "All members that have not left. It is the first line of a watch, is sent again after a slow client has missed "
+     "changes, and replaces all earlier lines.",
+     "type:(members) items:[member]"},
+    {"member_line", "A member after a change. Treat an unknown `change` like `updated`.",
+     "type:(member) change:(joined|left|failed|recovered|tags_changed|updated|leader_elected|leader_lost) "
+     "member:member"},
     {"event_list", "The recent events that this node retains. docs/reference/events.md describes their kinds.",
      "items:[object] next:integer?"},
     {"event_line", "The next event. Event indexes are local to this node and restart when it restarts.",

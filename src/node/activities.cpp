@@ -41,8 +41,10 @@ void activities::look(node_id id) {
                     {{"node", all_.names.of(id)}, {"id", id.str()}});
 }
 
+bool activities::is_about_activity(const swim::user_datum& d) { return d.key == passive_datum; }
+
 void activities::on_datum(const swim::user_datum& d) {
-  if (d.key == passive_datum) look(d.origin);
+  if (is_about_activity(d)) look(d.origin);
 }
 
 void activities::on_installed() {

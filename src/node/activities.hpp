@@ -33,6 +33,7 @@ class activities {
 
   /// Something was heard of it, in the log or by gossip.
   void look(node_id);
+  static bool is_about_activity(const swim::user_datum&);
   void on_datum(const swim::user_datum&);
   void on_forgotten(node_id id) { passive_.erase(id); }
   /// A state came as a whole.

@@ -62,6 +62,7 @@ void node::on_happening(const machine::happening& h) {
   }
   if (const auto* x = get_if<machine::session_ended>(&h)) ending.on_session_ended(x->node);
   if (is_kernels) report.announce(h);
+  if (is_kernels) member_feed.on_happening(h);
   each_service(*this, [&]<class Service>(Service& service) {
     if (h.is_in<typename lists_of<typename Service::state>::happenings>()) service.announce(h);
   });

@@ -75,6 +75,7 @@ void node::on_cluster_call(const admitted_call& c, const wire::request& request)
                  member_waits.begin(id, x.count, deadline);
                  for (const auto done : member_waits.take_done()) ctx.reply(done, report.members());
                },
+               [&](const wire::watch_members&) { member_feed.follow(id); },
                [&](const wire::follow_events& x) { events.follow(id, x); },
                [&](const wire::follow_quorum&) { quorum.follow(id, timeout); },
                [&](const wire::explain_member& x) { answer_with(report.explain(x.node)); },

@@ -10,6 +10,7 @@ sources = files(
   'codec_response.cpp',
   'ending.cpp',
   'engine.cpp',
+  'member_feed.cpp',
   'new_cluster.cpp',
   'overview.cpp',
   'peers.cpp',

@@ -11,6 +11,7 @@
 #include "node/activities.hpp"
 #include "node/activity.hpp"
 #include "node/ending.hpp"
+#include "node/member_feed.hpp"
 #include "node/overview.hpp"
 #include "node/report.hpp"
 #include "node/services.hpp"
@@ -45,8 +46,10 @@ struct node_parts {
                   {base.members, base.genesis, base.replica, base.healer, base.session, base.joining, base.relay,
                    base.tree, base.levels, base.names, plugins, activity, activities, base.zones, base.other_clusters,
                    base.clones, base.reads, services.journals.sharing}};
+  coterie::engine::member_feed member_feed{base.ctx, {base.replica, activities, report}};
 };
-COTERIE_COMPONENTS(node_parts, base, services, overview, key_changes, plugins, activity, activities, ending, report)
+COTERIE_COMPONENTS(node_parts, base, services, overview, key_changes, plugins, activity, activities, ending, report,
+                   member_feed)
 
 struct node : kernel, service_list, node_parts {
   node(const options&, recovered_state, const times& now, std::uint64_t seed);

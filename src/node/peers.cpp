@@ -275,6 +275,7 @@ bool node::settle_members() {
           has || !requires { &Part::on_forgotten; }, "on_forgotten() takes a node_id");
       if constexpr (has) part.on_forgotten(id);
     });
+  for (const auto id : out.changed) member_feed.mark(id);
   for (const auto& e : out.echoes) distances.on_echo(e);
   for (const auto id : out.unanswered)
     if (unanswered.size() < max_unanswered) unanswered.insert(id);

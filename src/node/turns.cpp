@@ -184,6 +184,7 @@ void node::settle() {
   each_service(*this, [](auto& service) { service.end_turn(); });
   report.watch_phase();
   activity.on_told();
+  member_feed.publish();
 }
 
 // One round of passing on what the parts have to say; false when all is quiet.

@@ -109,6 +109,14 @@ struct member_list {
   static constexpr std::size_t payload_size() { return 0; }
 };
 
+/// A snapshot has all members that have not left, sorted by name. Any other event has the one member that changed.
+struct membership_event {
+  membership_change change = membership_change::snapshot;
+  std::vector<member_info> members;
+
+  std::size_t payload_size() const { return members.size() * described_item; }
+};
+
 struct transition {
   wall_time when;
   std::string what, evidence;  ///< joined, suspect, alive, unreachable, stopping, left, updated; and by the log: added,
@@ -183,7 +191,7 @@ struct keys_changed {
 };
 
 using cluster_responses = type_list<status_info, replaceable_info, member_list, explanation, round_trip, event_out,
-                                    plugins_info, directories, keys_changed>;
+                                    plugins_info, directories, keys_changed, membership_event>;
 template <listed_in<cluster_responses> T>
 struct response_list<T> : cluster_responses {};
 
@@ -204,6 +212,14 @@ struct get_members {
   using response_type = member_list;
   static constexpr operation traits() {
     return {access_mode::read, prerequisite::none, first_level, admitted::while_stopping};
+  }
+};
+
+/// Responds with `done`, and then streams a membership_event with a snapshot and one for each later change.
+struct watch_members {
+  using response_type = done;
+  static constexpr operation traits() {
+    return {access_mode::read, prerequisite::none, first_level, admitted::normally};
   }
 };
 
@@ -428,7 +444,7 @@ using cluster_requests =
     type_list<get_status, get_members, wait_members, follow_events, explain_member, get_round_trip, init_without,
               discard_record, set_tags, leave_cluster, remove_node, transfer_leadership, get_replaceable,
               set_read_lease, set_lead_zone, hold_level, get_plugins, get_directories, activate_node, passivate_node,
-              stop_node, change_keys, follow_quorum>;
+              stop_node, change_keys, follow_quorum, watch_members>;
 template <listed_in<cluster_requests> T>
 struct request_list<T> : cluster_requests {};
 

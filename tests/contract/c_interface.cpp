@@ -68,6 +68,28 @@ struct two_languages {
 
 }  // namespace
 
+TEST_CASE("a membership watch from C") {
+  two_languages w;
+  const auto hear = [](void* user, int event, const coterie_member* const* members, std::size_t count) {
+    if (event != COTERIE_MEMBER_SNAPSHOT && event != COTERIE_MEMBER_TAGS_CHANGED) return;
+    std::string text;
+    for (std::size_t i = 0; i < count; ++i) {
+      const auto& m = *members[i];
+      text += m.name;
+      if (m.is_self != 0) text += " self";
+      if (m.is_leader != 0 && m.role == COTERIE_ROLE_VOTER && m.state == COTERIE_STATE_ALIVE) text += " leads";
+      for (std::size_t t = 0; t < m.tag_count; ++t) text += " " + shown(&m.tags[t]);
+      text += ";";
+    }
+    static_cast<two_languages*>(user)->heard.put(text);
+  };
+  CHECK(coterie_node_watch_members(w.n, nullptr, nullptr, w.place()) == COTERIE_BAD_ARGUMENT);
+  REQUIRE(coterie_node_watch_members(w.n, hear, &w, w.place()) == COTERIE_OK);
+  CHECK(w.heard.take() == "a leads;c self zone=b;");
+  w.other.n.set_tags({{"rack", "7"}});
+  CHECK(w.heard.take() == "a leads rack=7;");
+}
+
 TEST_CASE("values, journals and messages from C") {
   two_languages w;
   CHECK(w.other.n.members().at(1).tags.at("zone") == "b");

@@ -293,6 +293,8 @@ def the_cluster(nodes, a, b):
     check("a token is shown once", made.pop("token").startswith("cot_web_") and a("GET", "tokens").body["items"] == [made], made)
     check("events come", any(x["event"]["kind"] == "token.added" for x in iter(events.line, None)))
     same("it is removed", [a("DELETE", "tokens/web").status for _ in range(2)], [204, 404])
+    members = a("GET", "members", watch=True)
+    same("a watch of members starts with all of them", [m["name"] for m in members.line()["items"]], list("abc"))
     held, worker = b("POST", "locks/busy"), b("POST", "work/queues/idle")
     held.line(), worker.line()
     threading.Thread(target=lambda: (same("a hold hears that its node becomes passive", held.line()["type"], "ending"), held.close())).start()
@@ -303,14 +305,17 @@ def the_cluster(nodes, a, b):
     check("the lead is moved", eventually(lambda: a("PATCH", "cluster", {"leader": "b"}).status == 200, 30) and eventually(lambda: nodes.leader() == "b"))
     nodes.stop("c")
     check("a member that is gone is removed", eventually(lambda: a("DELETE", "members/c").status == 204, 30))
+    for change, name in (("tags_changed", "b"), ("left", "c")):
+        check(f"the watch reports {change}", any([x["change"], x["member"]["name"]] == [change, name] for x in iter(members.line, None)))
+    members.close()
     same("a code is explained", a("GET", "errors/indeterminate").body["repeat"], "same_key")
 
 
 def described(a):
     document = a("GET", "openapi.json").body
     same("each route was called", door.described.uncalled(), [])
-    same("each shape was seen, but that of a node which is cut off",
-         set(document["components"]["schemas"]) - door.described.shapes_seen - {"verified_line"}, set())
+    same("each shape was seen, except those that need a network fault",
+         set(document["components"]["schemas"]) - door.described.shapes_seen - {"verified_line", "broken_link"}, set())
     schemas, paths = document["components"]["schemas"], document["paths"]
     same("revisions have 64 bits", schemas["value"]["properties"]["revision"], {"type": "integer", "format": "int64"})
     same("a job's parameters may have any keys", schemas["job_order"]["properties"]["params"]["additionalProperties"], True)

@@ -1,4 +1,6 @@
 // The node, its cluster, the tokens, and what the API says of itself.
+#include <utility>
+
 #include <fmt/format.h>
 
 #include "gateway/exchange.hpp"
@@ -27,6 +29,35 @@ class event_lines final : public activity {
   }
 };
 
+/// A slow client's watch is cancelled, and starts again with a snapshot when the client has caught up.
+class member_lines final : public activity {
+ public:
+  explicit member_lines(exchange& of) : activity(of) { watch(); }
+
+ private:
+  void watch() {
+    call_ = x.follow(wire::watch_members{}, [this](const wire::response& r, bool) {
+      if (const auto* f = get_if<failure>(&r)) return x.fail(*f);
+      if (const auto* e = get_if<wire::membership_event>(&r)) on_event(*e);
+    });
+  }
+
+  void on_event(const wire::membership_event& e) {
+    if (e.change == wire::membership_change::snapshot)
+      return x.say({{"type", "members"}, {"items", render::to_json(wire::member_list{e.members})}});
+    if (x.is_slow()) return x.cancel(std::exchange(call_, 0));
+    auto member = render::to_json(e.members.front());
+    for (const auto* measurement : {"lag", "broken_links"}) member.erase(measurement);  // Only a list has them.
+    x.say({{"type", "member"}, {"change", std::string(to_string(e.change))}, {"member", std::move(member)}});
+  }
+
+  void on_drained() override {
+    if (call_ == 0) watch();
+  }
+
+  call_number call_ = 0;
+};
+
 void show_status(exchange& x) {
   x.ask(wire::get_status{}, [&x](wire::status_info s) {
     if (!x.who.names.empty()) s.warnings.clear();  // they name jobs and queues
@@ -49,6 +80,7 @@ void carry_out(exchange& x, std::vector<node_order> orders) {
 }
 
 void list_members(exchange& x) {
+  if (x.query.flag("watch")) return void(x.start<member_lines>());
   x.ask(wire::get_members{}, [&x](const wire::member_list& l) { x.reply(page_of(render::to_json(l))); });
 }
 
@@ -157,7 +189,8 @@ std::span<const route> cluster_routes() {
       {.method = "GET", .path = "directories", .needs = role::read, .serve = show_directories,
        .help = "Get the paths of this node's data directory and shared directory.", .answer = "directories"},
       {.method = "GET", .path = "members", .needs = role::read, .serve = list_members,
-       .help = "List the members of the cluster.", .answer = "member_list"},
+       .help = "List or watch the members of the cluster.", .options = "watch", .answer = "member_list",
+       .lines = "members_line member_line"},
       {.method = "GET", .path = "events", .needs = role::read, .serve = list_events,
        .help = "List or watch this node's recent events.", .options = "after watch", .answer = "event_list",
        .lines = "event_line", .sees_all = true},

@@ -385,6 +385,7 @@ struct Request $C.variant("wire") {
     releaseQueueKey @201 :QueueReleaseKey;
     setProgress @202 :SetProgress;
     followQuorum @205 :Void;
+    watchMembers @206 :Void;
   }
 }
 
@@ -755,5 +756,9 @@ struct Response $C.variant("wire") {
     scheduleTimes @137 :List(Int64) $C.member("times");
     entryPage @138 :EntryPage;
     entriesChanged @139 :EntriesChanged;
+    membershipEvent :group {  # watchMembers, each after the first
+      change @140 :UInt8 $C.last("leader_lost");
+      members @141 :List(Member);
+    }
   }
 }

@@ -101,7 +101,7 @@ class api_mail {
   static bool is_pushed(const wire::response& r) {
     return holds_alternative<wire::kv_out>(r) || holds_alternative<wire::message_out>(r) ||
            holds_alternative<wire::question_out>(r) || holds_alternative<wire::invalidation_out>(r) ||
-           holds_alternative<wire::event_out>(r);
+           holds_alternative<wire::event_out>(r) || holds_alternative<wire::membership_event>(r);
   }
 
   const std::shared_ptr<memory_budget> budget_;

@@ -225,7 +225,12 @@ final class Management {
       holds(admin.createToken(token).startsWith("cot_managed_") && admin.tokens().contains(token));
       admin.revokeToken("managed");
       holds(!admin.tokens().contains(token));
-      admin.changeNodeTags(Map.of("rack", "7"), List.of());
+      var changes = new LinkedBlockingQueue<MemberEvent>();
+      try (var watch = a.watchMembers().listen(changes::add)) {
+        same(next(changes).members().get(0).typedState(), Member.State.ALIVE);
+        admin.changeNodeTags(Map.of("rack", "7"), List.of());
+        eventually(() -> next(changes).kind() == MemberEvent.Kind.TAGS_CHANGED);
+      }
       eventually(() -> a.members().stream().anyMatch(one -> "7".equals(one.tags().get("rack"))));
       admin.changeNodeTags(Map.of(), List.of("rack"));
       eventually(() -> a.members().stream().noneMatch(one -> one.tags().containsKey("rack")));

@@ -184,6 +184,25 @@ final class Mocks {
   }
 
   private static void watching() {
+    mocked("a watch of members starts again with a snapshot, and needs 0.5.0", (node, client) -> {
+      var seen = new LinkedBlockingQueue<MemberEvent>();
+      var watch = beside(() -> client.watchMembers().listen(seen::add));
+      var empty = "'type':'members','items':[]";
+      node.next().stream(empty, "'type':'member','change':'new','member':{'role':'voter','lag':3,"
+          + "'broken_links':[{'to':'b','tcp':true,'one_way':true,'text':'t'}]}").cut();
+      node.next().stream(empty).cut();
+      node.next().refuse(400, "bad_argument", "no", "", "unknown parameter or field watch");
+      var snapshot = next(seen);
+      var change = next(seen);
+      same(change.kind(), MemberEvent.Kind.UPDATED);
+      same(change.member().typedRole(), Member.Role.VOTER);
+      same(change.member().lag().getAsLong(), 3L);
+      same(change.member().brokenLinks().get(0),
+          new Member.BrokenLink("b", true, false, true, "t"));
+      same(next(seen), snapshot);
+      eventually(() -> done(watch).failure().isPresent());
+      holds(done(watch).failure().get().getMessage().contains("upgrade all nodes to 0.5.0"));
+    });
     mocked("half a revision is held back, and the watch goes on from before it", (node, client) -> {
       var seen = new LinkedBlockingQueue<String>();
       beside(() -> client.values().watch("").listen(e -> seen.add(e.kind() + e.key())));

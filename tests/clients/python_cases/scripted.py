@@ -83,6 +83,30 @@ def case_late_lines_do_not_count_from_their_arrival(folder):
     equal(timeline.sure_until({"at_ms": 20_000, "valid_ms": 4000}, 120.0), 124.0)
 
 
+def case_a_watch_of_members_starts_again_with_a_snapshot_and_needs_a_new_node(folder):
+    link = {"to": "b", "tcp": True, "udp": False, "one_way": True, "text": "UDP is blocked"}
+    member = {"name": "a", "state": "failed", "role": "voter", "lag": 3, "broken_links": [link]}
+    first = lines({"type": "members", "items": [{"name": "a", "state": "new", "role": ""}]},
+                  {"type": "member", "change": "failed", "member": member})
+    old = answer(400, {"code": "bad_argument", "detail": "unknown parameter or field 'watch'"})
+    steps = STREAM + first, STREAM + lines({"type": "members", "items": []}), old
+
+    async def main(path):
+        async with coterie.aio.connect(path) as cluster, cluster.watch_members() as watch:
+            (one,) = (await watch.take()).members
+            equal((one.typed_state, one.typed_role, one.lag, one.broken_links),
+                  (coterie.MemberState.UNKNOWN, coterie.MemberRole.NONE, None, None))
+            change = await watch.take()
+            equal((change.kind, change.member.typed_state, change.member.broken_links),
+                  ("failed", coterie.MemberState.FAILED, [coterie.BrokenLink(**link)]))
+            equal(await watch.take(), coterie.MemberSnapshot([]))
+            await watch.take()
+
+    with script(folder, *steps) as node:
+        error = raises(coterie.Unavailable, asyncio.run, main(node.path))
+        assert "watching members: upgrade all nodes to 0.5.0" in str(error), error
+
+
 def case_a_validity_that_is_over_stays_so(folder):
     async def main():
         over = validity.Validity(time.monotonic(), lambda: None)

@@ -295,6 +295,11 @@ def case_administration(nodes):
         assert admin.add_token("ops", "read", prefixes=["ops."]).startswith("cot_ops_")
         equal(list(admin.tokens()), [coterie.Token("ops", "read", ["ops."], None)])
         admin.remove_token("ops")
+        with cluster.watch_members() as members:
+            equal([member.name for member in take(members).members], ["a", "b", "c"])
+            admin.set_node_tags({"rack": "6"})
+            changed = next(e.member for e in members if getattr(e, "kind", "") == "tags_changed")
+            equal((changed.name, changed.tags["rack"]), ("b", "6"))
         for rack in ("7", None):
             admin.set_node_tags({"rack": rack})
             until(lambda: {m.name: m.tags.get("rack") for m in cluster.members()}["b"] == rack)

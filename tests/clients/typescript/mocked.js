@@ -49,6 +49,24 @@ const silence = test("a stream that is silent is dead", async (use) => {
   assert.equal((await aborted(hold.lost)).code, "lock_lost");
 });
 
+await test("a feed of members starts again with a snapshot, and needs a new node", async (use) => {
+  const member = { name: "a", broken_links: [{ one_way: true }] };
+  const old = (response) => {
+    response.writeHead(400, { "Content-Type": "application/problem+json" });
+    const detail = "unknown parameter or field 'watch'";
+    response.end(JSON.stringify({ status: 400, code: "bad_argument", repeat: "no", detail }));
+  };
+  const empty = { type: "members", items: [] };
+  const first = linesAndCut(empty, { type: "member", change: "joined", member });
+  const feed = (await mock(use, first, linesAndCut(empty), old)).cluster.watchMembers();
+  assert.deepEqual(await take(feed, 3), [
+    { type: "snapshot", members: [] },
+    { type: "joined", member: { name: "a", brokenLinks: [{ oneWay: true }] } },
+    { type: "snapshot", members: [] },
+  ]);
+  await assert.rejects(feed.next(), /watchMembers: upgrade all nodes to 0\.5\.0/);
+});
+
 await test("a change without an answer is not repeated", async (use) => {
   const gateway = (response) => response.writeHead(502).end();
   for (const reply of [cut, gateway, problem(504, "indeterminate", "same_key")]) {

@@ -416,7 +416,10 @@ await test("administration", async () => {
   assert.match((await admin.addToken("made", { role: "read" })).token, /^cot_made_/);
   assert.equal((await admin.tokens()).find((one) => one.id === "made").role, "read");
   await admin.removeToken("made");
+  const members = cluster.watchMembers();
+  assert.equal((await members.next()).value.members[0].name, "s");
   await admin.updateNode({ tags: { rackName: "7" } });
+  for await (const event of members) if (event.type === "tags_changed") break;
   await eventually(async () => (await cluster.members())[0].tags.rackName === "7");
   assert.equal((await admin.updateCluster({ holdLevel: false })).node, "s");
   await assert.rejects(admin.removeMember("nobody"), { code: "not_found" });

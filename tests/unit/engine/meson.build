@@ -29,6 +29,7 @@ sources = files(
   'lock_calls_test.cpp',
   'lock_kept_test.cpp',
   'log_time_test.cpp',
+  'member_feed_test.cpp',
   'pace_test.cpp',
   'proofs_test.cpp',
   'queue_work_test.cpp',

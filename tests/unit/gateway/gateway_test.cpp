@@ -171,6 +171,25 @@ TEST_CASE("api: a slow client's watch ends behind a whole revision, and goes on 
   CHECK(s.asked<wire::watch_kv>().after == 5);
 }
 
+TEST_CASE("api: a slow client's membership watch starts again with a snapshot") {
+  stage s;
+  player c(s, asking("GET /v1/members?watch=true"));
+  const wire::membership_event snapshot, joined{wire::membership_change::joined, {wire::member_info()}};
+  s.answer<wire::watch_members>(wire::done{});
+  s.answer<wire::watch_members>(snapshot);
+  s.answer<wire::watch_members>(joined);
+  CHECK(c.has(R"("change":"joined")"));
+  c.got.clear();
+  c.behind = 2u << 20;
+  s.answer<wire::watch_members>(joined);
+  CHECK(c.got.empty());
+  REQUIRE(s.cancelled == std::vector{s.last<wire::watch_members>()});
+  c.behind = 0;
+  c.talk->on_drained();
+  s.answer<wire::watch_members>(snapshot);
+  CHECK(c.has(R"({"type":"members","items":[]})"));
+}
+
 TEST_CASE("api: a slow cache forgets everything, and again when it has caught up") {
   stage s;
   player c(s, asking("GET /v1/caches/a"));

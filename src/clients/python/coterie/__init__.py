@@ -15,22 +15,24 @@ from .errors import (
     BadArgument, Busy, Closed, Error, Exists, Indeterminate, Limit, LockLost, NotAllowed, NotFound,
     OtherRevision, Timeout, Unavailable)
 from .records import (
-    Add, Answer, Append, Asked, CacheStats, Change, Committed, Complete, Consumer, DueRun, Enqueue,
-    Entries, Entry, EntryFilter, EntryState, EntryStatus, Event, Gap, Guard, Holder, IfCurrent,
-    InstanceInfo, InstanceState, Invalidated, Invalidation, Job, Leader, Listed, LockInfo, Member,
-    Message, Missed, NewEntry, NewTask, Page, PastRun, Put, QueueControls, QueueEntry, QueueInfo,
+    Add, Answer, Append, Asked, BrokenLink, CacheStats, Change, Committed, Complete, Consumer,
+    DueRun, Enqueue, Entries, Entry, EntryFilter, EntryState, EntryStatus, Event, Gap, Guard,
+    Holder, IfCurrent, InstanceInfo, InstanceState, Invalidated, Invalidation, Job, Leader, Listed,
+    LockInfo, Member, MemberChange, MemberEvent, MemberRole, MemberSnapshot, MemberState, Message,
+    Missed, NewEntry, NewTask, Page, PastRun, Put, QueueControls, QueueEntry, QueueInfo,
     QueueOptions, Remove, RemovePrefix, Removed, Reset, RunOutput, Scheduled, Status, Step, Token,
     Touch, Value, Verified, WorkerInfo)
 
 __version__ = "0.5.0"
 __all__ = [
-    "Add", "Admin", "Answer", "Append", "Asked", "BadArgument", "Batch", "Busy", "Cache",
-    "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster", "Committed",
+    "Add", "Admin", "Answer", "Append", "Asked", "BadArgument", "Batch", "BrokenLink", "Busy",
+    "Cache", "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster", "Committed",
     "Complete", "Consumer", "DueRun", "Enqueue", "Entries", "Entry", "EntryFilter", "EntryState",
     "EntryStatus", "Error", "Event", "Exists", "Gap", "Guard", "Hold", "Holder", "IfCurrent",
     "Indeterminate", "Instance", "InstanceInfo", "InstanceState", "Invalidated", "Invalidation",
     "Job", "Jobs", "Journal", "Leader", "Limit", "Listed", "LoadingCache", "LocalJob", "LockInfo",
-    "LockLost", "Member", "Message", "Missed", "NewEntry", "NewTask", "NotAllowed", "NotFound",
+    "LockLost", "Member", "MemberChange", "MemberEvent", "MemberRole", "MemberSnapshot",
+    "MemberState", "Message", "Missed", "NewEntry", "NewTask", "NotAllowed", "NotFound",
     "OtherRevision", "Page", "PastRun", "Put", "Question", "Queue", "QueueControls", "QueueEntry",
     "QueueInfo", "QueueOptions", "Remove", "RemovePrefix", "Removed", "Reset", "Run", "RunOutput",
     "Scheduled", "Status", "Step", "Subscription", "Task", "Timeout", "Token", "Touch",

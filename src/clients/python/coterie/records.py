@@ -705,11 +705,49 @@ class Status:
     counters: dict[str, Any]
 
 
+class MemberState(str, Enum):
+    """The state of a member. UNKNOWN stands for a state that only a later version knows."""
+
+    UNKNOWN = "unknown"
+    ALIVE = "alive"
+    SUSPECT = "suspect"
+    STOPPING = "stopping"
+    UNREACHABLE = "unreachable"
+    FAILED = "failed"
+    LEFT = "left"
+
+
+class MemberRole(str, Enum):
+    """A member's role in consensus. It is NONE if the reporting node has no replicated log."""
+
+    NONE = ""
+    VOTER = "voter"
+    STANDBY = "standby"
+    OBSERVER = "observer"
+
+
+@dataclass(frozen=True)
+class BrokenLink:
+    """A faulty link from one member to the live member `to`.
+
+    `tcp` and `udp` say whether that protocol works, `one_way` means that the opposite direction
+    works, and `text` describes the fault for people.
+    """
+
+    to: str
+    tcp: bool
+    udp: bool
+    one_way: bool
+    text: str
+
+
 @dataclass(frozen=True)
 class Member:
     """A node that is a member of the cluster.
 
     `address` is its address for node-to-node traffic, not the HTTP API address that clients use.
+    `lag` is the number of committed log entries that it lacks, if known, and `broken_links` lists
+    the faulty links from it. Both are None in a MemberChange, and with nodes before 0.5.0.
     """
 
     name: str
@@ -723,6 +761,40 @@ class Member:
     version: str
     leader: bool
     passive: bool
+    lag: Optional[int] = None
+    broken_links: Optional[list[BrokenLink]] = None
+
+    @property
+    def typed_state(self) -> MemberState:
+        """`state` as an enum member."""
+        return next((one for one in MemberState if one.value == self.state), MemberState.UNKNOWN)
+
+    @property
+    def typed_role(self) -> MemberRole:
+        """`role` as an enum member."""
+        return next((one for one in MemberRole if one.value == self.role), MemberRole.NONE)
+
+
+@dataclass(frozen=True)
+class MemberSnapshot:
+    """A watch event with all members that have not left. It replaces what earlier events said."""
+
+    members: list[Member]
+
+
+@dataclass(frozen=True)
+class MemberChange:
+    """A watch event with one member as it is after a change.
+
+    Later versions may add kinds. Treat an unknown one like "updated".
+    """
+
+    kind: Literal["joined", "left", "failed", "recovered", "tags_changed", "updated",
+                  "leader_elected", "leader_lost"]
+    member: Member
+
+
+MemberEvent = Union[MemberSnapshot, MemberChange]
 
 
 @dataclass(frozen=True)

@@ -17,6 +17,7 @@ import { Journal } from "./journals.js";
 import { CachedReference, EXPIRY, LoadingCache } from "./loading-cache.js";
 import type { ExpiryOptions, LoadingCacheOptions } from "./loading-cache.js";
 import { acquire, Election, Locks, type LockOptions } from "./locks.js";
+import { memberSource, type Member, type MemberEvent } from "./members.js";
 import { Channel } from "./messages.js";
 import { CALL, FEED, rejectUnknown, WAIT, warnUnknown } from "./options.js";
 import { QueueAdds } from "./queue-adds.js";
@@ -50,28 +51,6 @@ export interface ConnectOptions extends SessionOptions {
   timeoutMs?: number | undefined;
   /** Abort this signal to cancel `connect`. Aborting has no effect once the client is connected. */
   signal?: AbortSignal | undefined;
-}
-
-/**
- * A node that is a member of the cluster. `address` is its address for node-to-node traffic, not
- * the HTTP API address that clients use.
- */
-export interface Member {
-  name: string;
-  id: string;
-  address: string;
-  state: string;
-  role: string;
-  since: string | null;
-  rttMs: number | null;
-  tags: Record<string, string>;
-  version: string;
-  leader: boolean;
-  self: boolean;
-  passive: boolean;
-  log: number;
-  parent: string | null;
-  depth: number;
 }
 
 async function credentialsOf(options: ConnectOptions, env: Environment): Promise<Credentials> {
@@ -300,6 +279,16 @@ export class Cluster implements AsyncDisposable {
     warnUnknown("members", options, CALL);
     const request = { method: "GET", path: "members" } as const;
     return (await this.#transport.json<{ items: Member[] }>(request, options)).items;
+  }
+
+  /**
+   * Yields a snapshot of the members and then every change. The feed prefers a node with a quorum
+   * but needs none, and yields a new snapshot whenever it reconnects. It fails with the error code
+   * `bad_argument` at a node before 0.5.0.
+   */
+  watchMembers(options: FeedOptions = {}): Feed<MemberEvent> {
+    rejectUnknown("watchMembers", options, FEED);
+    return Feed.open(this.#transport, options, memberSource);
   }
 
   /**

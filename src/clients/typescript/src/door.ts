@@ -212,20 +212,24 @@ function socketAt(path: string): string {
   }
 }
 
-/** Returns whether a node before 0.4.0 has refused a route, method or field that it lacks. */
-function isUnsupported({ code, message }: CoterieError): boolean {
+/** Returns whether a node before `since` has refused a route, method or field that it lacks. */
+function isUnsupported({ code, message }: CoterieError, since: Request["since"]): boolean {
+  // The second wording is that of 0.4.0 and later, which have all features of that version.
+  const lacksField = /^'\w+' is not known here/.test(message) ||
+    (since !== undefined && message.startsWith("unknown parameter or field"));
   return code === "other_method" ||
     (code === "not_found" && message.startsWith("there is no such route")) ||
-    (code === "bad_argument" && /^'\w+' is not known here/.test(message));
+    (code === "bad_argument" && lacksField);
 }
 
-function refusalOf({ status, headers, body }: Response, { feature }: Request): Error {
+function refusalOf({ status, headers, body }: Response, { feature, since }: Request): Error {
   if (headers.get("content-type")?.startsWith("application/problem+json")) {
     const seconds = headers.get("retry-after");
     const retryAfterMs = seconds === undefined ? undefined : 1_000 * (Number(seconds) || 1);
     const error = errorOf(fromJson(body) as Problem, retryAfterMs);
-    if (feature && isUnsupported(error)) {
-      const message = `the node does not support ${feature}: upgrade all nodes to 0.4.0`;
+    if (feature && isUnsupported(error, since)) {
+      const version = since ?? "0.4.0";
+      const message = `the node does not support ${feature}: upgrade all nodes to ${version}`;
       return new CoterieError("bad_argument", message, { status, cause: error });
     }
     if (headers.has("coterie-index")) markCommitted(error);

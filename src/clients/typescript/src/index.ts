@@ -5,7 +5,7 @@ export { CoterieError, Reject, Retry } from "./errors.js";
 
 export type * from "./admin.js";
 export type { Cache, CacheEvent, InvalidateOptions } from "./caches.js";
-export type { Cluster, ConnectOptions, Member } from "./cluster.js";
+export type { Cluster, ConnectOptions } from "./cluster.js";
 export type { DataFolder, SharedFolder } from "./directories.js";
 export type { ErrorCode, Repeat } from "./errors.js";
 export type { Feed } from "./feed.js";
@@ -17,6 +17,7 @@ export type * from "./journals.js";
 export type * from "./loading-cache.js";
 export type { LocalJob, Schedule } from "./local-job.js";
 export type * from "./locks.js";
+export type * from "./members.js";
 export type * from "./messages.js";
 export type * from "./queue-types.js";
 export type * from "./queues.js";

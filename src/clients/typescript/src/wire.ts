@@ -17,8 +17,10 @@ export interface Request {
   newQuery?: Request["query"];
   /** Returns the body with delays in place of absolute times. It is set if there are any. */
   withDelays?: (() => string) | undefined;
-  /** Names the feature for the error message, if nodes before 0.4.0 refuse this request. */
+  /** Names the feature for the error message, if nodes before `since` refuse this request. */
   feature?: string | undefined;
+  /** The first version that has the feature. Defaults to 0.4.0. */
+  since?: "0.5.0";
   /** How long the node is expected to delay its response. */
   waitMs?: number;
   method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";

@@ -178,6 +178,7 @@ class Cluster(Facade[aio.Cluster]):
     watch_events = watching(aio.Cluster.watch_events)
     status = call(aio.Cluster.status)
     members = call(aio.Cluster.members)
+    watch_members = watching(aio.Cluster.watch_members)
 
     def queue(self, name: str) -> Queue:
         """Returns a handle for the named work queue, without contacting a node."""

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from typing import TypeVar, Union
 
-from ..errors import Indeterminate
+from ..errors import BadArgument, Indeterminate
 from ..records import Change, Entry, Gap, Invalidated, Invalidation, Leader, Listed, Message
 from ..records import Event, InstanceInfo, Missed, Removed, Reset, Value, Verified
+from ..records import Member, MemberChange, MemberEvent, MemberSnapshot
 from .client import Client
-from .feed import Feed, ReplicatedFeed
+from .features import requires
+from .feed import Ending, Feed, ReplicatedFeed
 from .http import Connection, Request
+from .nodes import Node
 from .shapes import Json, parse
 
 T = TypeVar("T")
@@ -116,6 +119,24 @@ class InstanceWatch(_Watch[list[InstanceInfo]], ReplicatedFeed[list[InstanceInfo
             return []
         self._latest = line["items"]
         return [[parse(InstanceInfo, item) for item in line["items"]]]
+
+
+class MemberWatch(_Watch[MemberEvent], ReplicatedFeed[MemberEvent]):
+    """Each connection starts with a snapshot, so the stream needs no position."""
+
+    def _meaning(self, line: Json) -> list[MemberEvent]:
+        if line.get("type") == "members":
+            return [MemberSnapshot([parse(Member, item) for item in line["items"]])]
+        if line.get("type") == "member":
+            return [MemberChange(line["change"], parse(Member, line["member"]))]
+        return []
+
+    async def _read(self, node: Node, request: Request, limit: float | None) -> Ending:
+        ending = await super()._read(node, request, limit)
+        if isinstance(ending.error, BadArgument):
+            with requires("watching members", since="0.5.0"):
+                raise ending.error
+        return ending
 
 
 def event_of(members: Json) -> Event:

@@ -15,8 +15,9 @@ from .._core.options import session_options
 from .._core.owner import Owner, Service
 from .._core.session_locks import acquire
 from .._core.shapes import Json, as_bytes, ms, parse
-from .._core.watches import EventWatch, InstanceWatch, LeaderWatch, event_of
-from ..records import Event, InstanceInfo, Leader, LockInfo, Member, Missed, QueueInfo, Status
+from .._core.watches import EventWatch, InstanceWatch, LeaderWatch, MemberWatch, event_of
+from ..records import Event, InstanceInfo, Leader, LockInfo, Member, MemberEvent, Missed, QueueInfo
+from ..records import Status
 from ._admin import Admin
 from ._caches import MAX_ENTRIES, CachedReference, K, LoadingCache, V
 from ._holds import Hold, Opening
@@ -205,6 +206,14 @@ class Cluster(Service):
     async def members(self) -> list[Member]:
         """Returns the cluster's members, as seen by the node that handles the call."""
         return [one async for one in self._client.items(Member, Request("GET", "members"))]
+
+    def watch_members(self) -> Watch[MemberEvent]:
+        """Returns a watch that yields a MemberSnapshot, and then a MemberChange for every change.
+
+        It prefers a node with a quorum but needs none, and yields a new snapshot whenever it
+        reconnects. It raises Unavailable at a node before 0.5.0.
+        """
+        return Watch(MemberWatch(self._client, Request("GET", "members", query={"watch": True})))
 
     async def data_directory(self, folder: DataFolder | None = None) -> Path:
         """Returns the first node's data directory, or creates and returns a folder in it.

@@ -235,6 +235,15 @@ public final class Coterie implements AutoCloseable {
   }
 
   /**
+   * Returns a watch that reports a snapshot of the members and then every change. It prefers a node
+   * with a quorum but needs none, and reports a new snapshot whenever it reconnects. It fails with
+   * the code {@code bad_argument} at a node before 0.5.0.
+   */
+  public Watch<MemberEvent> watchMembers() {
+    return new Watch<>(client, MemberSource::new);
+  }
+
+  /**
    * Shuts down the client and blocks until its sockets and threads are closed. Workers and
    * listeners stop first. Locks that are still held are then signalled as lost, and closing the
    * session frees them. Pending calls fail.

@@ -266,7 +266,8 @@ public final class Exchange implements Link.User {
       failure = Failure.ofProblem(problem,
           problem.has("retry_after") ? problem.number("retry_after") : 0).asInterruption();
     } else if (answer.status() >= 300) {
-      failure = Failure.ofAnswer(node, answer).forFeature(request.feature());
+      failure = Failure.ofAnswer(node, answer)
+          .forFeature(request.feature(), request.featureVersion());
     }
     if (reusable && link.hasSentAll() && link.isUsable()) {
       transport.pool().put(node, link);

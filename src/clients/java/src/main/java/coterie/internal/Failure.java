@@ -16,6 +16,8 @@ import javax.net.ssl.SSLException;
  * @param committed whether the error is the logged outcome of a session's write
  */
 public record Failure(CoterieException error, Kind kind, long pause, boolean committed) {
+  static final String SESSIONS_VERSION = "0.4.0";
+
   /** What is known of the attempt. */
   public enum Kind {
     /** Nothing was done, and it may work later. */
@@ -60,8 +62,12 @@ public record Failure(CoterieException error, Kind kind, long pause, boolean com
 
   /** Returns the error for a feature that nodes before 0.4.0 lack. `cause` may be null. */
   public static CoterieException unsupported(String feature, Throwable cause) {
-    return new CoterieException("bad_argument",
-        "the node does not support " + feature + ": upgrade all nodes to 0.4.0 or later", cause);
+    return unsupported(feature, SESSIONS_VERSION, cause);
+  }
+
+  private static CoterieException unsupported(String feature, String version, Throwable cause) {
+    return new CoterieException("bad_argument", "the node does not support " + feature
+        + ": upgrade all nodes to " + version + " or later", cause);
   }
 
   static Failure ofCut(Address node, IOException why, boolean hasLeft) {
@@ -119,14 +125,17 @@ public record Failure(CoterieException error, Kind kind, long pause, boolean com
   }
 
   /** Returns a final failure if the node or cluster lacks this feature, which may be null. */
-  Failure forFeature(String feature) {
+  Failure forFeature(String feature, String version) {
     if (feature == null) {
       return this;
     }
     var message = error.getMessage();
+    // The second wording is that of 0.4.0 and later, which have all features of that version.
+    boolean lacksField = message.contains("' is not known here")
+        || !version.equals(SESSIONS_VERSION) && message.startsWith("unknown parameter or field");
     if (is("other_method") || is("not_found") && message.startsWith("there is no such route")
-        || is("bad_argument") && message.contains("' is not known here")) {
-      return new Failure(unsupported(feature, error), Kind.FINAL, 0);
+        || is("bad_argument") && lacksField) {
+      return new Failure(unsupported(feature, version, error), Kind.FINAL, 0);
     }
     boolean awaitsUpgrade = is("unavailable") && message.contains("until all nodes run a version");
     return awaitsUpgrade ? new Failure(error, Kind.FINAL, 0) : this;

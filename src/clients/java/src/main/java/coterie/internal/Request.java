@@ -28,6 +28,7 @@ public final class Request {
   private String instance;
   private String sessionFeature;
   private String feature;
+  private String featureVersion;
   private Address node;
   private Duration timeout;
   private Duration takes = Duration.ZERO;
@@ -158,7 +159,13 @@ public final class Request {
 
   /** Names a feature that nodes before 0.4.0 lack, for the error if one refuses this request. */
   public Request requiring(String name) {
+    return requiring(name, Failure.SESSIONS_VERSION);
+  }
+
+  /** Does the same for a feature that nodes before the given version lack. */
+  public Request requiring(String name, String version) {
     feature = name;
+    featureVersion = version;
     return this;
   }
 
@@ -220,6 +227,7 @@ public final class Request {
     copy.body = body;
     copy.automaticKey = automaticKey;
     copy.feature = feature;
+    copy.featureVersion = featureVersion;
     copy.requiresQuorum = requiresQuorum;
     return copy;
   }
@@ -268,6 +276,10 @@ public final class Request {
 
   String feature() {
     return feature;
+  }
+
+  String featureVersion() {
+    return featureVersion;
   }
 
   boolean onlyReads() {

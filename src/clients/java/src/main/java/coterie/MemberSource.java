@@ -1,0 +1,29 @@
+package coterie;
+
+import coterie.MemberEvent.Kind;
+import coterie.internal.Json;
+import coterie.internal.Request;
+import java.util.List;
+import java.util.function.Consumer;
+
+/** Reads a membership watch. Each connection starts with a snapshot, so it needs no position. */
+final class MemberSource implements Source<MemberEvent> {
+  @Override
+  public Request request() {
+    return Request.get("members").option("watch", true).requiring("watching members", "0.5.0")
+        .followingState();
+  }
+
+  @Override
+  public void onLine(Json line, Consumer<MemberEvent> out) {
+    switch (line.text("type")) {
+      case "members" ->
+          out.accept(new MemberEvent(Kind.SNAPSHOT, line.objects("items", Member::of)));
+      case "member" -> {
+        var kind = Member.constant(Kind.values(), line.text("change"), Kind.UPDATED);
+        out.accept(new MemberEvent(kind, List.of(Member.of(line.object("member")))));
+      }
+      default -> { }
+    }
+  }
+}
