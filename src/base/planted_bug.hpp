@@ -56,9 +56,10 @@ enum class planted_bug : std::uint8_t {
   endless_cancel,        ///< machine: cancelling an active entry removes its handler timeout
   paused_schedule,       ///< machine: an outage postpones an entry's not_before time
   moving_past,           ///< machine: an entry does not record when its events happened, so an outage moves them
+  unchecked_founders,    ///< swim: an expected founder promises a ballot of other nodes than it sees
 };
 
-inline constexpr std::array<std::string_view, 46> planted_bug_names{"none",
+inline constexpr std::array<std::string_view, 47> planted_bug_names{"none",
                                                                     "double_vote",
                                                                     "commit_old_term",
                                                                     "early_ack",
@@ -103,6 +104,7 @@ inline constexpr std::array<std::string_view, 46> planted_bug_names{"none",
                                                                     "cursor_from_zero",
                                                                     "endless_cancel",
                                                                     "paused_schedule",
-                                                                    "moving_past"};
+                                                                    "moving_past",
+                                                                    "unchecked_founders"};
 
 }  // namespace coterie

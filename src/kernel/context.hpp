@@ -10,6 +10,7 @@
 #include "base/counters.hpp"
 #include "base/histogram.hpp"
 #include "base/random.hpp"
+#include "kernel/members/seed_addresses.hpp"
 #include "kernel/options.hpp"
 #include "kernel/seam.hpp"
 
@@ -36,6 +37,7 @@ struct context {
   log_index recovered_end;  ///< where the log ended at this start
   log_index former_grants;  ///< the highest number of one in a cluster that it gave up
   cluster_id cluster;       ///< zero until formed
+  seed_addresses seeds;
   times now;
   std::vector<action>* out = nullptr;
   rng random;

@@ -14,10 +14,11 @@ options completed(options o, bool has_cluster) {
   o.genesis.seeds = o.seeds;
   o.genesis.advertise = o.advertise;
   o.genesis.bootstrap_single = o.bootstrap_single;
+  o.genesis.expect = o.bootstrap_expect;
   o.genesis.has_cluster = has_cluster;
   if (!o.gossip_only)
     if (const auto list = swim::genesis::validate(o.genesis)) o.swim.seeds = swim::genesis::digest_of(*list);
-  o.raft.bug = o.swim.bug = o.limits.bug = o.bug;
+  o.raft.bug = o.swim.bug = o.genesis.bug = o.limits.bug = o.bug;
   o.raft.clock_rate_error = o.clock_rate_error;
   if (o.gossip_only)
     o.refuse_on_plugin_mismatch = o.start_passive = false;  // all that it has, each node has at any time
@@ -30,6 +31,7 @@ context make_context(const options& o, const recovered_state& r, const times& no
   c.self = r.self;
   c.boot = r.boot;
   c.cluster = r.acceptor.id;
+  c.seeds = seed_addresses(o.seeds);
   c.now = now;
   c.random = rng(seed);
   c.start = c.random.next();

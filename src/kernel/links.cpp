@@ -293,4 +293,8 @@ void links::close_to(node_id who) {
   for (const auto id : ids) hang_up(id);
 }
 
+void links::close_to(const address& to) {
+  if (const auto id = dialled_to(to); id && owner(*id)) hang_up(*id);
+}
+
 }  // namespace coterie::engine

@@ -78,6 +78,8 @@ class links {
   /// Streams still without a hello after 5 s, to be closed (a stranger that says nothing).
   void chore();
   void close_to(node_id);
+  /// Closes the stream that was dialled to this address, if its hello has arrived.
+  void close_to(const address&);
 
  private:
   struct stream {

@@ -39,6 +39,7 @@ sources = files(
   'members/names.cpp',
   'members/other_clusters.cpp',
   'members/plugins.cpp',
+  'members/seed_addresses.cpp',
   'members/session.cpp',
   'members/zone_watch.cpp',
   'requests/barriers.cpp',

@@ -52,6 +52,12 @@ struct stream_down {
   std::string reason;
 };
 
+/// A seed's host name has resolved for the first time, or to other addresses than before.
+struct seed_resolved {
+  address seed;
+  std::vector<address> several;  ///< Its addresses if it can lead to several nodes, and empty otherwise.
+};
+
 /// The body of one peer frame, checksum verified.
 struct frame_in {
   stream_id id;
@@ -144,9 +150,9 @@ struct cancel_call {
   bool unanswered = false;
 };
 
-using event = std::variant<datagram_in, stream_up, stream_down, frame_in, unreachable_in, datagrams_dropped, wake,
-                           written, read_done, disk_failed, disk_space, disk_pace, shared_home_seen, keys_in,
-                           key_file_changed, zones_in, local_warnings, call, cancel_call>;
+using event = std::variant<datagram_in, stream_up, stream_down, seed_resolved, frame_in, unreachable_in,
+                           datagrams_dropped, wake, written, read_done, disk_failed, disk_space, disk_pace,
+                           shared_home_seen, keys_in, key_file_changed, zones_in, local_warnings, call, cancel_call>;
 
 // ---- actions -------------------------------------------------------------------------------------------------------
 struct send_datagram {

@@ -28,6 +28,13 @@ std::optional<asio::ip::address> usable_from(const asio::ip::address& bound, con
 
 address to_address(const asio::ip::address& a, std::uint16_t port) { return {unmapped(a).to_string(), port}; }
 
+std::vector<std::string> texts_of(const std::vector<asio::ip::address>& hosts) {
+  std::vector<std::string> texts;
+  texts.reserve(hosts.size());
+  for (const auto& host : hosts) texts.push_back(host.to_string());
+  return texts;
+}
+
 result<std::vector<asio::ip::address>> resolve_now(const std::string& host) {
   if (const auto a = numeric(host)) return std::vector{*a};
   asio::io_context io;

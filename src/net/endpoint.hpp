@@ -26,6 +26,8 @@ std::optional<asio::ip::address> usable_from(const asio::ip::address& bound, con
 address to_address(const asio::ip::address&, std::uint16_t port);
 inline address to_address(const asio::ip::tcp::endpoint& e) { return to_address(e.address(), e.port()); }
 inline address to_address(const asio::ip::udp::endpoint& e) { return to_address(e.address(), e.port()); }
+/// Returns the numeric text of each address.
+std::vector<std::string> texts_of(const std::vector<asio::ip::address>&);
 
 /// All addresses of a host. Blocks as long as the resolver does. errc::bad_argument when there is none.
 result<std::vector<asio::ip::address>> resolve_now(const std::string& host);

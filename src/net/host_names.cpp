@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <functional>
 #include <set>
 
 #include <sys/socket.h>
@@ -13,6 +14,8 @@
 namespace coterie::net {
 
 namespace {
+constexpr std::size_t max_seed_addresses = 64;  // Both addresses of the largest number of founders.
+
 /// A sandbox can also forbid the family. A lack of descriptors or memory says nothing about it.
 bool has_ipv6() {
   const int fd = ::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -50,6 +53,19 @@ std::vector<std::string> ambiguous_addresses(const std::string& host, const std:
   for (const auto& a : distinct)
     if (std::ranges::count(distinct, a.is_v4(), &asio::ip::address::is_v4) > 1) ambiguous.push_back(a.to_string());
   return ambiguous;
+}
+
+std::vector<address> expand_seed(const address& seed, const std::vector<std::string>& resolved,
+                                 const std::string& bound) {
+  auto hosts = ambiguous_addresses(seed.host, resolved, bound);
+  const auto is_ipv6 = [](const std::string& host) { return host.find(':') != std::string::npos; };
+  if (is_ipv6(bound) && bound != "::" && std::ranges::any_of(hosts, is_ipv6))
+    std::erase_if(hosts, std::not_fn(is_ipv6));
+  hosts.resize(std::min(hosts.size(), max_seed_addresses));
+  std::vector<address> addresses;
+  addresses.reserve(hosts.size());
+  for (auto& host : hosts) addresses.push_back({std::move(host), seed.port});
+  return addresses;
 }
 
 }  // namespace coterie::net

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/address.hpp"
 #include "base/result.hpp"
 
 namespace coterie::net {
@@ -20,5 +21,10 @@ result<std::string> host_to_bind(const std::string& host);
 /// name: 127.0.1.1, link-local IPv6 addresses, and loopback addresses beside other ones.
 std::vector<std::string> ambiguous_addresses(const std::string& host, const std::vector<std::string>& resolved,
                                              const std::string& bound);
+
+/// Returns the ambiguous_addresses() of a seed at which a node bound to `bound` looks for other nodes, at most 64. A
+/// node that is bound to one IPv6 address prefers IPv6, because peers that are configured alike do not listen on IPv4.
+std::vector<address> expand_seed(const address& seed, const std::vector<std::string>& resolved,
+                                 const std::string& bound);
 
 }  // namespace coterie::net

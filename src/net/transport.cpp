@@ -154,6 +154,7 @@ struct transport::impl : std::enable_shared_from_this<transport::impl> {
   void on_frame(std::uint64_t id, bytes);
   void on_end(std::uint64_t id, const stream_end&);
   void remove(std::unordered_map<std::uint64_t, open_stream>::iterator);
+  void resolve_seeds();
   void send_datagram(const address&, byte_view);
   void on_unreachable(const udp::endpoint&);
   void note_stranger(const std::string& host, std::string what);
@@ -180,7 +181,8 @@ struct transport::impl : std::enable_shared_from_this<transport::impl> {
   std::unordered_map<std::uint64_t, std::shared_ptr<attempt>> dials_;
   std::deque<std::pair<clock::time_point, std::uint64_t>> silent_;                    // by age
   std::deque<std::pair<clock::time_point, std::shared_ptr<frame_stream>>> draining_;  // by deadline
-  std::map<udp::endpoint, address> aliases_;  // names that datagrams were sent to
+  std::map<udp::endpoint, address> aliases_;          // names that datagrams were sent to
+  std::map<address, std::vector<address>> expanded_;  // what seed_resolved last reported
   std::size_t silent_count_ = 0;
   std::uint64_t last_accepted_ = 0;
   counters stats_;
@@ -416,15 +418,12 @@ void transport::impl::dialled(const std::shared_ptr<attempt>& a) {
   a->timer.cancel();
   dials_.erase(a->id);
   streams_[a->id] = {.stream = a->stream, .to = a->to};
-  std::vector<std::string> resolved;
-  resolved.reserve(a->hosts.size());
-  for (const auto& host : a->hosts) resolved.push_back(host.to_string());
   on_.up(a->id, {.dialled = true,
                  .remote = a->to,
                  .encrypted = a->stream->encrypted(),
                  .names = a->stream->names(),
                  .channel = a->stream->channel(),
-                 .ambiguous = ambiguous_addresses(a->to.host, resolved, bound_.host)});
+                 .ambiguous = ambiguous_addresses(a->to.host, texts_of(a->hosts), bound_.host)});
 }
 
 /// Who ends a handshake without a word may know of no encryption, or has just died.
@@ -451,6 +450,18 @@ void transport::impl::give_up(const std::shared_ptr<attempt>& a, const std::stri
   dials_.erase(a->id);
   stats_.add(refused ? "net.dial_refused" : "net.dial_failed");
   on_.down(a->id, refused, reason);
+}
+
+void transport::impl::resolve_seeds() {
+  for (const auto& seed : opt_.seeds) {
+    if (numeric(seed.host)) continue;
+    resolver_->resolve(seed.host, [self = shared_from_this(), seed](const resolver::addresses& found) {
+      if (found.empty() || self->stopped_) return;
+      const auto several = expand_seed(seed, texts_of(found), self->bound_.host);
+      const auto [it, first] = self->expanded_.try_emplace(seed, several);
+      if (first || std::exchange(it->second, several) != several) self->on_.seed_resolved(seed, several);
+    });
+  }
 }
 
 // ---- datagrams ----------------------------------------------------------------------------------------------------
@@ -547,6 +558,7 @@ void transport::impl::sweep() {
     if (stopped_) return;
   }
   for (; !draining_.empty() && draining_.front().first <= now; draining_.pop_front()) draining_.front().second->abort();
+  resolve_seeds();
   sweep_timer_.expires_after(std::min<clock::duration>(sweep_period, opt_.silent_timeout));
   sweep_timer_.async_wait([self = shared_from_this()](const std::error_code& ec) {
     if (!ec && !self->stopped_) self->sweep();

@@ -35,6 +35,7 @@ struct transport_options {
   std::shared_ptr<const secure::keyring> keys{};     ///< with them all is encrypted, and others are refused
   secure::certified certificates{};                  ///< beside keys: streams go by them
   bool plain_too = false;                            ///< others are not refused, and are talked to as they talk
+  std::vector<address> seeds{};  ///< Their host names are resolved again whenever the resolver's answer expires.
 };
 
 class transport {
@@ -61,6 +62,8 @@ class transport {
     std::function<void(std::uint32_t count)> dropped;
     /// Somebody has no key in common with this node: told once a minute for each host and reason, in a sentence.
     std::function<void(const std::string&)> stranger{};
+    /// A seed's name has resolved for the first time, or its expand_seed() has changed.
+    std::function<void(const address& seed, const std::vector<address>& several)> seed_resolved{};
   };
 
   /// Binds. Failures say what to do: port in use, address not of this machine, name not known.

@@ -69,6 +69,7 @@ struct node : kernel, service_list, node_parts {
 
   // ---- peers.cpp: what other nodes say, and the cluster that comes of it ----
   void on_stream_down(const stream_down&);
+  void on_seed_resolved(const seed_resolved&);
   void on_frame(const frame_in&);
   void on_datagram(const datagram_in&);
   void on_refused(const address&);

@@ -27,6 +27,12 @@ void node::on_stream_down(const stream_down& e) {
   if (!down.refused) links.keep({down.who});
 }
 
+void node::on_seed_resolved(const seed_resolved& e) {
+  ctx.seeds.on_resolved(e.seed, e.several);
+  if (!genesis) return;
+  for (const auto& added : genesis->on_addresses(ctx.seeds.all(), ctx.now.steady)) links.close_to(added);
+}
+
 void node::on_refused(const address& to) {
   for (const auto& m : members.everybody())
     if (m.info.at == to && m.info.id != ctx.self) return members.on_refused(m.info.id, ctx.now);
@@ -302,14 +308,14 @@ void node::dial_members() {
   const auto answers = [&](const address& s) {
     return std::ranges::any_of(known, [&](const swim::member& m) { return m.info.at == s && is_living(m.state); });
   };
-  for (const auto& s : opt.seeds)
+  for (const auto& s : ctx.seeds.all())
     if (s != opt.advertise && !hellos.is_self(s) && (alone || !links.up(s)) && (any || !answers(s))) links.dial(s, 1s);
   if (genesis && !replica && !healer) return;
   std::vector<node_id> wanted;
   const bool mesh = known.size() <= mesh_size && !opt.gossip_only;
   // Without a mesh a node still dials unreachable seeds: by them the halves of a partition find each other again.
   const auto lost_seed = [&](const swim::member& m) {
-    return m.state == swim::member_state::unreachable && std::ranges::count(opt.seeds, m.info.at) > 0;
+    return m.state == swim::member_state::unreachable && ctx.seeds.contains(m.info.at);
   };
   for (const auto& m : known)
     if (m.state != swim::member_state::left && (mesh || lost_seed(m))) wanted.push_back(m.info.id);

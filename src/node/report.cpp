@@ -127,8 +127,16 @@ wire::status_info reporter::status() const {
     if (auto far = all_.session.warning(); !far.empty()) s.warnings.push_back(std::move(far));
     const auto is_self = [&](const address& a) { return a == ctx_.opt->advertise; };
     const auto is_other = [&](const auto& m) { return m.first != ctx_.self && !m.second.removed; };
-    if (ctx_.opt->bootstrap_single && std::ranges::all_of(ctx_.opt->seeds, is_self) &&
-        std::ranges::any_of(all_.replica->machine().members(), is_other))
+    // A name with several addresses may later resolve to this node alone.
+    const bool one_name = ctx_.opt->seeds.size() == 1 && ctx_.seeds.all().size() > 1;
+    if (ctx_.opt->bootstrap_expect != 0)
+      s.warnings.push_back(fmt::format(
+          "this node still has --bootstrap-expect {0} although its cluster has formed, so {0} empty nodes that see "
+          "only "
+          "each other could create a second cluster: remove that setting{1} from all nodes, and keep the seeds",
+          ctx_.opt->bootstrap_expect, ctx_.opt->bootstrap_single ? " and --bootstrap single" : ""));
+    else if (ctx_.opt->bootstrap_single && (one_name || std::ranges::all_of(ctx_.opt->seeds, is_self)) &&
+             std::ranges::any_of(all_.replica->machine().members(), is_other))
       s.warnings.push_back(
           "this node still has --bootstrap single although its cluster has other members, so it could create a second "
           "cluster if it loses its data: remove that setting, and list the members as seeds");

@@ -51,6 +51,7 @@ void node::handle(event& e) {
                    hellos.greet(x.id);
                  },
                  [&](const stream_down& x) { on_stream_down(x); },
+                 [&](const seed_resolved& x) { on_seed_resolved(x); },
                  [&](const frame_in& x) { on_frame(x); },
                  [&](const unreachable_in& x) { on_refused(x.to); },
                  [&](const datagrams_dropped& x) { members.on_dropped(x.count, ctx.now); },

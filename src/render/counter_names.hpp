@@ -205,6 +205,8 @@ inline constexpr std::array known_counters = std::to_array<counter_info>({
      "Bootstrap ballots ignored because two seeds have the same name or advertised address, or because a seed's name "
      "has several addresses",
      "genesis"},
+    {"ballots of other founders",
+     "Bootstrap ballots ignored because this node did not see exactly their nodes (`bootstrap-expect`)", "genesis"},
     {"ballots overtaken", "Bootstrap ballots of this node that a higher ballot superseded", "genesis"},
     {"ballots started", "Bootstrap ballots that this node started", "genesis"},
     {"ballots that do not name us", "Bootstrap ballots ignored because they did not include this node", "genesis"},

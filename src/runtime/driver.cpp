@@ -204,10 +204,13 @@ result<void> driver::impl::start() {
   self = home->state.self;
   opt.engine.swim.notary = secure::notary_of(std::exchange(home->state.node_key, {}));
 
-  auto opened = net::transport::open(
-      io,
-      {.bind = opt.bind, .keys = proof.keys, .certificates = proof.certificates, .plain_too = opt.accept_unencrypted},
-      network_handlers());
+  auto opened = net::transport::open(io,
+                                     {.bind = opt.bind,
+                                      .keys = proof.keys,
+                                      .certificates = proof.certificates,
+                                      .plain_too = opt.accept_unencrypted,
+                                      .seeds = opt.engine.seeds},
+                                     network_handlers());
   if (!opened) return tl::unexpected(opened.error());
   network = std::move(*opened);
   bound = network->bound();
@@ -510,6 +513,10 @@ net::transport::handlers driver::impl::network_handlers() {
       .unreachable = [this](const address& to) { events.push_back(engine::unreachable_in{to}); },
       .dropped = [this](std::uint32_t count) { events.push_back(engine::datagrams_dropped{count}); },
       .stranger = [this](const std::string& who) { log(log_level::warn, who); },
+      .seed_resolved =
+          [this](const address& seed, const std::vector<address>& several) {
+            events.push_back(engine::seed_resolved{seed, several});
+          },
   };
 }
 

@@ -11,6 +11,7 @@
 #include "base/assert.hpp"
 #include "base/big_endian.hpp"
 #include "net/endpoint.hpp"
+#include "net/host_names.hpp"
 #include "runtime/credentials.hpp"
 #include "secure/algorithms.hpp"
 #include "secure/node_key.hpp"
@@ -70,6 +71,7 @@ result<void> check_founding(const engine::options& o, bool has_cluster) {
   g.name = o.name;
   g.seeds = o.seeds;
   g.bootstrap_single = o.bootstrap_single;
+  g.expect = o.bootstrap_expect;
   g.has_cluster = has_cluster;
   const auto list = swim::genesis::validate(g);
   return list ? result<void>() : tl::unexpected(list.error());
@@ -81,12 +83,16 @@ std::string host_name() {
   return name.data();
 }
 
+/// Returns whether the seed stands for this node and no other.
 bool leads_here(const address& seed, const driver_options& o) {
+  if (o.engine.bootstrap_expect != 0) return false;
   const auto& own = o.engine.advertise ? o.engine.advertise : o.bind;
   if (seed.port != (own.port != 0 ? own.port : o.bind.port)) return false;
   if (seed.host == own.host) return true;
   const auto there = net::resolve_now(seed.host), here = net::resolve_now(own.host);
-  return there && here && std::ranges::find_first_of(*there, *here) != there->end();
+  if (!there || !here || std::ranges::find_first_of(*there, *here) == there->end()) return false;
+  return net::ambiguous_addresses(seed.host, net::texts_of(*there), net::host_to_bind(o.bind.host).value_or(""))
+      .empty();
 }
 
 /// Moves what the store has to `given-up/ID`, for people to look at or to recover. What tells that it has to be done

@@ -39,7 +39,7 @@ constexpr setting rows[] = {
      "Set the cluster's name", "", "Nodes with different cluster names do not join each other."},
     {"bootstrap", "node_options::bootstrap_single", &values::bootstrap_single, one_of{{"single"}}, "0.1.0",
      identity_heading, "MODE", "Form a single-node cluster if the node does not belong to a cluster yet", R"("single")",
-     "This is ignored if `seeds` lists other nodes."},
+     "This is ignored if `seeds` lists other nodes, or if `bootstrap-expect` is set."},
     {"bootstrap-expect", "", &values::bootstrap_expect, range{0, 32}, "0.5.0", identity_heading, "",
      "Form a new cluster when exactly this many nodes have found each other through --seeds, which may be one DNS name "
      "with several addresses; 0 means unset",

@@ -53,6 +53,7 @@ hello genesis::own_hello() const {
   h.protocol_max = protocol_max;
   h.seeds = list_;
   h.digest = digest_;
+  h.expect = opt_.expect;
   h.id = self_;
   h.epoch = epoch_;
   h.advertise = opt_.advertise;
@@ -66,9 +67,11 @@ hello genesis::own_hello() const {
 // ---- hellos ---------------------------------------------------------------------------------------------------------
 
 genesis::slot* genesis::slot_at(const address& a) {
-  const auto it = std::lower_bound(list_.begin(), list_.end(), a);
-  return it != list_.end() && *it == a ? &slots_[static_cast<std::size_t>(it - list_.begin())] : nullptr;
+  const auto it = std::ranges::find(slots_, a, &slot::at);
+  return it == slots_.end() ? nullptr : &*it;
 }
+
+node_id genesis::occupant(const slot& s) const { return s.own ? self_ : s.answer ? s.answer->id : node_id{}; }
 
 const genesis::slot* genesis::slot_of(node_id id) const {
   const auto it =
@@ -114,7 +117,7 @@ bool genesis::leads_here(const hello& h) const {
 }
 
 /// Step 2: whose cluster ids count. A node that has an id ignores all others.
-result<void> genesis::check_cluster(const hello& h, slot* at) {
+result<void> genesis::check_cluster(const hello& h, slot* at, bool is_seed) {
   if (!h.cluster_known || h.cluster_known == state_.id) return {};
   if (state_.id) {
     if (at) at->acknowledged = true;  // it has a cluster, and needs no word of this one
@@ -123,7 +126,7 @@ result<void> genesis::check_cluster(const hello& h, slot* at) {
                                           "so check that the seed list names the intended one",
                                           h.cluster_known.str(), state_.id.str()));
   }
-  if (!at && !slot_of(h.id) && !leads_here(h)) {
+  if (!is_seed && !slot_of(h.id) && !leads_here(h)) {
     stats_.add("other cluster ids");
     return fail(errc::bad_argument,
                 "is in a cluster with another seed list: check that both nodes are configured with the same seeds");
@@ -143,11 +146,31 @@ void genesis::on_resolved(const address& dialled, std::vector<std::string> ambig
   if (slot* const s = slot_at(dialled)) s->ambiguous = std::move(ambiguous);
 }
 
+std::vector<address> genesis::on_addresses(const std::vector<address>& addresses, instant now) {
+  addresses_.clear();
+  for (const address& a : addresses) addresses_.insert(normal(a));
+  if (opt_.expect == 0 || state_.id) return {};
+  std::vector<slot> slots;
+  std::vector<address> added;
+  for (const address& a : addresses_) {
+    slot& s = slots.emplace_back();
+    if (const slot* known = slot_at(a)) {
+      s = *known;
+    } else {
+      s.at = added.emplace_back(a);
+      s.next_dial = now;
+    }
+  }
+  slots_ = std::move(slots);
+  tick(now);
+  return added;
+}
+
 result<void> genesis::on_hello(const hello& h, const std::optional<address>& dialled, instant now) {
   if (!fatal_.empty()) return fail(errc::closed, fatal_);
   slot* const at = dialled ? slot_at(*dialled) : nullptr;
   auto ok = check(h);
-  if (ok) ok = check_cluster(h, at);
+  if (ok) ok = check_cluster(h, at, at || (dialled && addresses_.contains(*dialled)));
   // Step 3. The refused seed is dialled and resolved again, so a corrected name or a new cluster there is noticed.
   if (ok && at && !at->ambiguous.empty() && !state_.id && !h.cluster_known)
     ok = fail(errc::bad_argument, "was reached through a name with several addresses");
@@ -270,18 +293,22 @@ void genesis::advance(instant now) {
 
 /// Seeds that name others switch `bootstrap` off; whether a single one does, its answer tells.
 bool genesis::may_found_alone() const {
-  return opt_.bootstrap_single && !found_ && !state_.committed && !state_.accepted &&
+  return opt_.bootstrap_single && opt_.expect == 0 && !found_ && !state_.committed && !state_.accepted &&
          (slots_.empty() || (slots_.size() == 1 && slots_.front().own));
 }
 
-/// Founders do, as long as their settings name the list that they founded by.
-bool genesis::announces() const { return formed_ && state_.committed->lists(self_) && same_list(*state_.committed); }
+/// Founders do, as long as their settings name the list that they founded by. Expected founders learn of
+/// the commit from hellos instead.
+bool genesis::announces() const {
+  return formed_ && state_.committed->lists(self_) && maps_to_slots(*state_.committed);
+}
 
 /// Step 3. A change of any answer, or of the life it comes from, starts stable_margin again.
 void genesis::review(instant now) {
   auto list = whole_list();
   if (list == standing_) return;
   standing_ = std::move(list);
+  if (opt_.expect != 0 && attempt_ && !attempt_->proposed) attempt_.reset();
   standing_since_ = now;
   failures_ = 0;
 }
@@ -290,24 +317,24 @@ bool genesis::whole_list_answers() const {
   return std::all_of(slots_.begin(), slots_.end(), [](const slot& s) { return s.dropped || s.answers(); });
 }
 
-/// Empty unless eligible but for the margin: a seed, everybody answers, distinct ids, equal digests, no cluster id.
+/// Returns the founders in the order of a ballot, or none unless this node is eligible but for the margin: it is a
+/// seed, all slots respond with equal settings and no cluster id, and they lead to the right number of nodes.
 std::vector<std::pair<node_id, boot_epoch>> genesis::whole_list() const {
   if (state_.id || found_ || slots_.size() < 2 || !whole_list_answers()) return {};
   std::vector<std::pair<node_id, boot_epoch>> list;
-  std::vector<node_id> ids;
-  bool seed = false;
+  std::map<node_id, boot_epoch> distinct;
+  std::size_t dropped = 0;
   for (const slot& s : slots_) {
     if (s.dropped) {
       list.emplace_back();
+      ++dropped;
       continue;
     }
-    if (s.answer && s.answer->digest != digest_) return {};
-    seed = seed || s.own;
-    list.emplace_back(s.own ? self_ : s.answer->id, s.own ? epoch_ : s.answer->epoch);
-    ids.push_back(list.back().first);
+    if (s.answer && !is_configured_alike(*s.answer)) return {};
+    distinct.insert(list.emplace_back(occupant(s), s.own ? epoch_ : s.answer->epoch));
   }
-  std::sort(ids.begin(), ids.end());
-  if (!seed || std::adjacent_find(ids.begin(), ids.end()) != ids.end() || !twins().empty()) return {};
+  if (!distinct.contains(self_) || distinct.size() + dropped != founders() || !twins().empty()) return {};
+  if (opt_.expect != 0) list.assign(distinct.begin(), distinct.end());
   return list;
 }
 
@@ -430,21 +457,21 @@ void genesis::release(held h, instant now) {
 void genesis::when_formed(instant now) {
   formed_ = true;
   const genesis_record& r = *state_.committed;
-  const bool founder = r.lists(self_);
+  const bool is_founder = r.lists(self_);
   for (std::size_t i = 0; i < slots_.size(); ++i) {
     slot& s = slots_[i];
     s.next_dial = now;
     s.pause = 0s;
-    if (same_list(r)) {
+    if (maps_to_slots(r)) {
       s.own = s.own || r.seeds[i].id == self_;
       s.acknowledged = !r.seeds[i].id;
     }
     if (s.answer && s.answer->cluster_known == state_.id) s.acknowledged = true;
   }
-  const auto founders = std::ranges::count_if(r.seeds, [](const seed_slot& s) { return static_cast<bool>(s.id); });
+  const auto listed = std::ranges::count_if(r.seeds, [](const seed_slot& s) { return static_cast<bool>(s.id); });
   say(log_level::info, fmt::format("cluster {} is {} by {} seeds, {} of them voters", state_.id.short_str(),
-                                   founder ? "formed" : "found; it was formed", founders, r.voters.size()));
-  emit(gen_formed{r, founder});
+                                   is_founder ? "formed" : "found; it was formed", listed, r.voters.size()));
+  emit(gen_formed{r, is_founder});
 }
 
 void genesis::emit(gen_action a) { actions_.push_back(std::move(a)); }
@@ -473,6 +500,11 @@ result<void> genesis::init_without(const std::vector<address>& seeds, instant no
     return fail(errc::exists,
                 fmt::format("this node is already in cluster {}: seeds can be excluded only before the cluster forms",
                             state_.id.short_str()));
+  }
+  if (opt_.expect != 0) {
+    return fail(errc::bad_argument,
+                "seeds cannot be excluded with --bootstrap-expect: remove the missing nodes from the seed name, and "
+                "start replacements or restart all nodes with a lower count");
   }
   if (std::none_of(slots_.begin(), slots_.end(), [](const slot& s) { return s.own; })) {
     return fail(errc::unavailable,

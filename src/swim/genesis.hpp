@@ -20,6 +20,7 @@
 #include "base/ids.hpp"
 #include "base/level.hpp"
 #include "base/log.hpp"
+#include "base/planted_bug.hpp"
 #include "base/random.hpp"
 #include "base/result.hpp"
 #include "base/time.hpp"
@@ -48,7 +49,7 @@ struct seed_slot {
 /// R, the genesis record. cluster_id = XXH3-128 of its canonical bytes.
 struct genesis_record {
   std::string cluster;
-  std::uint64_t digest = 0;  ///< digest of the sorted seed list
+  std::uint64_t digest = 0;  ///< The digest of the sorted seed list, plus the expected number of founders.
   std::uint64_t nonce = 0;
   std::vector<seed_slot> seeds;
   std::vector<node_id> voters;    ///< the first 5, 3 or 1 of the non-empty slots
@@ -96,6 +97,8 @@ struct hello {
   bool unused = false;     ///< the sender was always alone in it, and nobody's data or locks were ever there
   bool placeless = false;  ///< the sender has no place in it yet
   bool asks = false;       ///< the sender looks for another one, to give this one up
+
+  std::uint32_t expect = 0;  ///< The sender's genesis_options::expect. Versions before 0.5.0 send none.
 };
 struct genesis_prepare {
   ballot b;
@@ -148,6 +151,11 @@ struct genesis_options {
   duration settle = 300ms;           ///< a found cluster is joined this late, or as soon as the whole list has answered
   std::vector<std::size_t> without;  ///< slots dropped by the operator (`cluster init --without`), empty by default
   std::size_t max_held = 4096;  ///< outputs waiting for a persist; beyond it messages are lost, as on a broken stream
+
+  /// The number of founders, or 0 if each seed is one founder. With a number, the founders are the nodes at all
+  /// addresses of the seeds, and bootstrap_single is ignored (docs/internals/membership.md 2.1).
+  std::uint32_t expect = 0;
+  planted_bug bug = planted_bug::none;
 };
 
 // ---- actions --------------------------------------------------------------------------------------------------------
@@ -182,7 +190,7 @@ class genesis {
   genesis(node_id self, boot_epoch, const genesis_options&, acceptor_state, instant now, std::uint64_t seed);
 
   /// The sorted seed list with default ports added, or what is wrong with the options: duplicates, empty without
-  /// bootstrap_single, more than 32 seeds, too many slots in `without`.
+  /// bootstrap_single, more than 32 seeds, too many slots in `without`, an impossible `expect`.
   static result<std::vector<address>> validate(const genesis_options&);
   static std::uint64_t digest_of(const std::vector<address>& sorted);
   /// Whether the sender of this hello could be in a cluster of that name at all, with or without genesis; else why not.
@@ -192,6 +200,9 @@ class genesis {
   /// A stream to `dialled` is open. `ambiguous` lists the addresses of its host name if that can lead to several nodes,
   /// and is empty otherwise. A node joins an existing cluster through such a seed, but takes no part in forming one.
   void on_resolved(const address& dialled, std::vector<std::string> ambiguous);
+  /// The seeds now lead to these addresses. With `expect`, each of them is a slot. Returns the addresses of the new
+  /// slots: the driver must close any stream that it has dialled there, because a slot needs a hello of its own.
+  std::vector<address> on_addresses(const std::vector<address>&, instant now);
   /// A hello arrived on a stream that was dialled to the seed address `dialled`, or that was accepted (nullopt). A
   /// hello from this node itself, through a loopback stream, marks its own slot. On a failure refuse the stream:
   /// another cluster name or id, no common protocol, a malformed hello, or an ambiguous seed without a cluster.
@@ -277,10 +288,12 @@ class genesis {
 
   // genesis.cpp: hellos, time, outputs
   result<void> check(const hello&) const;
-  result<void> check_cluster(const hello&, slot* at);
+  result<void> check_cluster(const hello&, slot* at, bool is_seed);
   bool leads_here(const hello&) const;
   slot* slot_at(const address&);
   const slot* slot_of(node_id) const;
+  node_id occupant(const slot&) const;  ///< Zero if the slot does not respond.
+  bool is_configured_alike(const hello& h) const { return h.digest == digest_ && h.expect == opt_.expect; }
   result<void> bind(const hello&, slot* at, instant now);
   void found(const hello&, const std::string& where, instant now);
   void hint(instant now);
@@ -304,12 +317,19 @@ class genesis {
   void when_formed(instant now);
 
   // genesis_ballot.cpp: proposer, acceptor, learner
-  std::size_t majority() const { return slots_.size() / 2 + 1; }
+  std::size_t founders() const { return opt_.expect != 0 ? opt_.expect : slots_.size(); }
+  /// The quorum of phase 2. Two sets of expected founders may share only one node, so all of a set must accept.
+  std::size_t quorum() const { return opt_.expect != 0 ? opt_.expect : slots_.size() / 2 + 1; }
+  std::uint64_t record_digest() const { return digest_ + opt_.expect; }
   int rank() const;
   instant start_at() const;
   bool names_us(const ballot&, const std::vector<node_id>& ids) const;
   bool fits(const genesis_record&) const;
   bool same_list(const genesis_record&) const;
+  /// Whether each seed of the record belongs to the slot with the same index.
+  bool maps_to_slots(const genesis_record& r) const { return opt_.expect == 0 && same_list(r); }
+  bool sees_exactly(const std::vector<node_id>&) const;
+  seed_slot founder(node_id) const;
   void start_ballot();
   void propose(instant now);
   genesis_record fresh_record(const attempt&);
@@ -331,6 +351,8 @@ class genesis {
 
   // genesis_status.cpp
   std::string forming_situation() const;
+  std::string counting_situation() const;
+  std::string silent_seeds() const;
   std::string conflict() const;
   std::string twins() const;
   std::string ambiguous_seed() const;
@@ -349,7 +371,8 @@ class genesis {
   bool formed_ = false;
   std::string fatal_;
 
-  std::vector<slot> slots_;  ///< by list_
+  std::set<address> addresses_;  ///< As last passed to on_addresses().
+  std::vector<slot> slots_;      ///< One for each entry of list_, or with `expect` for each of addresses_.
   instant next_hint_ = instant::min();
   std::vector<std::pair<node_id, boot_epoch>> standing_;  ///< the whole list's answer; empty: not eligible
   instant standing_since_{};

@@ -40,13 +40,13 @@ void genesis::failed() {
 
 /// Rule `bound`: a seed answers a ballot only if that names its present id for its slot.
 bool genesis::names_us(const ballot& b, const std::vector<node_id>& ids) const {
-  if (!b || b.round > max_round || b.proposer == self_ || ids.size() != slots_.size()) return false;
+  if (!b || b.round > max_round || b.proposer == self_ || ids.size() != founders()) return false;
   if (!contains(ids, self_) || !contains(ids, b.proposer)) return false;
   std::vector<node_id> sorted = ids;
   std::sort(sorted.begin(), sorted.end());
   const auto first = std::find_if(sorted.begin(), sorted.end(), [](node_id id) { return static_cast<bool>(id); });
   const auto dropped = static_cast<std::size_t>(first - sorted.begin());
-  return dropped + majority() <= slots_.size() && std::adjacent_find(first, sorted.end()) == sorted.end();
+  return dropped + quorum() <= founders() && std::adjacent_find(first, sorted.end()) == sorted.end();
 }
 
 /// Whether the record is of this seed list. Only such a record may be accepted, because majorities are of the list.
@@ -55,24 +55,31 @@ bool genesis::fits(const genesis_record& r) const {
 }
 
 bool genesis::same_list(const genesis_record& r) const {
-  return r.digest == digest_ && r.seeds.size() == slots_.size();
+  return r.digest == record_digest() && r.seeds.size() == founders();
+}
+
+/// Rule `same_set`: an expected founder's promise reports that it sees the same nodes as the proposer.
+bool genesis::sees_exactly(const std::vector<node_id>& ids) const {
+  if (opt_.bug == planted_bug::unchecked_founders) return true;
+  return std::ranges::equal(standing_, ids, [](const auto& seen, node_id id) { return seen.first == id; });
 }
 
 // ---- proposer -------------------------------------------------------------------------------------------------------
+
+/// Describes a node of standing_ for the record.
+seed_slot genesis::founder(node_id id) const {
+  const slot& s = *std::ranges::find_if(slots_, [&](const slot& x) { return !x.dropped && occupant(x) == id; });
+  const address& advertised = s.own ? opt_.advertise : s.answer->advertise;
+  return {id, s.own ? opt_.name : s.answer->name, advertised ? advertised : s.at, {}};
+}
 
 /// Step 4. own_first: Prepare leaves when our own promise is durable.
 void genesis::start_ballot() {
   attempt a;
   a.b = {std::max(state_.promised.round, round_seen_) + 1, self_};
-  for (const slot& s : slots_) {
-    seed_slot named;
-    if (s.own && !s.dropped) {
-      named = {self_, opt_.name, opt_.advertise ? opt_.advertise : s.at, {}};
-    } else if (!s.dropped) {
-      named = {s.answer->id, s.answer->name, s.answer->advertise ? s.answer->advertise : s.at, {}};
-    }
-    a.ids.push_back(named.id);
-    a.slots.push_back(std::move(named));
+  for (const auto& [id, epoch] : standing_) {
+    a.ids.push_back(id);
+    a.slots.push_back(id ? founder(id) : seed_slot{});
   }
   stats_.add("ballots started");
   say(log_level::debug, fmt::format("genesis: ballot {} prepared", a.b.round));
@@ -107,7 +114,7 @@ void genesis::give_up(instant now, const std::string& why) {
   // A proposer that fails repeatedly waits longer, so that others can propose. One that can't finish a record waits
   // longest.
   quiet_until_ = now + std::min(failures_ - 1, 3) * opt_.ballot_timeout;
-  if (blocked_) quiet_until_ += opt_.rank_delay * static_cast<int>(slots_.size()) + 2 * opt_.ballot_timeout;
+  if (blocked_) quiet_until_ += opt_.rank_delay * static_cast<int>(founders()) + 2 * opt_.ballot_timeout;
   jitter_ = rng_.between(0s, opt_.rank_delay / 2);
 }
 
@@ -123,7 +130,7 @@ void genesis::yield_to(const ballot& b, instant now) {
 genesis_record genesis::fresh_record(const attempt& a) {
   genesis_record r;
   r.cluster = opt_.cluster;
-  r.digest = digest_;
+  r.digest = record_digest();
   r.nonce = rng_.next();
   r.seeds = a.slots;
   std::vector<node_id> present;
@@ -149,7 +156,7 @@ void genesis::propose(instant now) {
   const auto listed = static_cast<std::size_t>(
       std::count_if(attempt_->ids.begin(), attempt_->ids.end(), [&](node_id id) { return r.lists(id); }));
   blocked_.reset();
-  if (!fits(r) || !r.lists(self_) || listed < majority()) {
+  if (!fits(r) || !r.lists(self_) || listed < quorum()) {
     blocked_ = r;
     return give_up(now, "an accepted record must be finished, but not by this node");
   }
@@ -197,6 +204,7 @@ void genesis::receive(const genesis_prepare& m, instant now) {
   if (found_) return stats_.add("messages after genesis was dropped");
   if (!names_us(m.b, m.ids)) return stats_.add("ballots that do not name us");
   if (!twins().empty() || !ambiguous_seed().empty()) return stats_.add("ballots of founders that exclude each other");
+  if (opt_.expect != 0 && !sees_exactly(m.ids)) return stats_.add("ballots of other founders");
   round_seen_ = std::max(round_seen_, m.b.round);
   if (m.b < state_.promised) return send(m.b.proposer, genesis_reject{m.b, self_, state_.promised});
   if (m.b == state_.accepted_ballot) return stats_.add("messages repeated");  // nothing new to tell
@@ -242,13 +250,13 @@ void genesis::receive(const genesis_accepted& m) {
   count(m.b, m.from, m.record_id, m.record);
 }
 
-/// Phase-2 quorum: a majority of all slots, counted per ballot. A ballot names one id per slot, so ids count slots.
+/// The phase-2 quorum is counted per ballot. A ballot names one id per slot, so ids count slots.
 void genesis::count(const ballot& b, node_id from, cluster_id id, const genesis_record& r) {
   if (state_.committed || found_) return;
   const auto [it, fresh] = tallies_.try_emplace(b, tally{id, {}});
   if (it->second.id != id) return stats_.add("messages malformed");
   it->second.from.insert(from);
-  if (it->second.from.size() >= majority()) return commit(r);
+  if (it->second.from.size() >= quorum()) return commit(r);
   if (fresh && tallies_.size() > max_tallies) {
     stats_.add("tallies dropped");
     tallies_.erase(tallies_.begin());
@@ -277,7 +285,7 @@ void genesis::receive(const genesis_commit& m) {
     return send(m.from, genesis_commit_ack{self_});
   }
   if (m.record.cluster != opt_.cluster || m.record.seeds.size() > max_seeds || m.record.voters.empty() ||
-      (m.record.digest != digest_ && !m.record.lists(self_))) {
+      (m.record.digest != record_digest() && !m.record.lists(self_))) {
     return stats_.add("commits of another list");
   }
   if (found_ && found_->id != id) {
@@ -292,8 +300,8 @@ void genesis::receive(const genesis_commit_ack& m) {
   if (!state_.committed) return stats_.add("messages malformed");
   const genesis_record& r = *state_.committed;
   for (std::size_t i = 0; i < slots_.size(); ++i) {
-    const node_id occupant = slots_[i].answer ? slots_[i].answer->id : same_list(r) ? r.seeds[i].id : node_id{};
-    if (occupant && occupant == m.from) slots_[i].acknowledged = true;
+    const node_id there = slots_[i].answer ? slots_[i].answer->id : maps_to_slots(r) ? r.seeds[i].id : node_id{};
+    if (there && there == m.from) slots_[i].acknowledged = true;
   }
 }
 

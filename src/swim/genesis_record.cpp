@@ -73,6 +73,17 @@ result<std::vector<address>> genesis::validate(const genesis_options& o) {
   }
   if (o.seeds.size() > max_seeds)
     return fail(errc::limit, fmt::format("the seed list has more than {} seeds: list fewer addresses", max_seeds));
+  if (o.expect == 1 || o.expect > max_seeds) {
+    return fail(errc::bad_argument,
+                fmt::format("--bootstrap-expect {} is not between 2 and {}: set it to the number of founding nodes, or "
+                            "use --bootstrap single instead for a cluster of one node",
+                            o.expect, max_seeds));
+  }
+  if (o.seeds.empty() && o.expect != 0 && !o.has_cluster) {
+    return fail(
+        errc::bad_argument,
+        "--bootstrap-expect requires seeds: set --seeds to a DNS name with the addresses of the founding nodes");
+  }
   if (o.seeds.empty() && !o.bootstrap_single && !o.has_cluster) {
     return fail(errc::bad_argument,
                 "no seeds are configured: give the seed list (the addresses of the initial nodes), or use --bootstrap "

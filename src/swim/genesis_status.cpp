@@ -1,6 +1,8 @@
 // What genesis is waiting for, as one sentence for people. Decides nothing.
 #include <algorithm>
 
+#include <fmt/ranges.h>
+
 #include "swim/genesis.hpp"
 
 namespace coterie::swim {
@@ -21,7 +23,7 @@ std::string genesis::show(const std::vector<address>& list) {
 
 std::vector<address> genesis::waiting_for() const {
   std::vector<address> out;
-  if (state_.committed && (!state_.committed->lists(self_) || !same_list(*state_.committed))) return out;
+  if (state_.committed && (!state_.committed->lists(self_) || !maps_to_slots(*state_.committed))) return out;
   for (const slot& s : slots_) {
     if (state_.committed ? !s.own && !s.acknowledged : !s.dropped && !s.answers()) out.push_back(s.at);
   }
@@ -39,17 +41,9 @@ std::string genesis::situation() const {
 
 std::string genesis::forming_situation() const {
   if (found_) return fmt::format("found cluster {} at {}, joining it", found_->id.short_str(), found_->where);
+  if (opt_.expect != 0) return counting_situation();
   if (auto text = conflict(); !text.empty()) return text + held_record();
-  const auto missing = waiting_for();
-  if (!missing.empty()) {
-    const auto wanted = std::count_if(slots_.begin(), slots_.end(), [](const slot& s) { return !s.dropped; });
-    std::string text = fmt::format("{} of {} seeds are responding, waiting for {}",
-                                   wanted - static_cast<std::ptrdiff_t>(missing.size()), wanted, show(missing));
-    for (const slot& s : slots_) {
-      if (!s.answers() && !s.refusal.empty()) text += fmt::format("; {} {}", s.at.str(), s.refusal);
-    }
-    return text + held_record();
-  }
+  if (auto text = silent_seeds(); !text.empty()) return text + held_record();
   if (auto text = dead_record(); !text.empty()) return text;
   if (opt_.bootstrap_single && slots_.size() < 2 && state_.accepted) {
     return fmt::format(
@@ -71,12 +65,57 @@ std::string genesis::forming_situation() const {
                      join(silent, [](node_id id) { return id.short_str(); }));
 }
 
+std::string genesis::silent_seeds() const {
+  const auto missing = waiting_for();
+  if (missing.empty()) return {};
+  const auto wanted = std::count_if(slots_.begin(), slots_.end(), [](const slot& s) { return !s.dropped; });
+  std::string text = fmt::format("{} of {} seeds are responding, waiting for {}",
+                                 wanted - static_cast<std::ptrdiff_t>(missing.size()), wanted, show(missing));
+  for (const slot& s : slots_) {
+    if (!s.answers() && !s.refusal.empty()) text += fmt::format("; {} {}", s.at.str(), s.refusal);
+  }
+  return text;
+}
+
+/// Explains why the expected founders have not formed a cluster.
+std::string genesis::counting_situation() const {
+  std::map<node_id, std::string> nodes;
+  for (const slot& s : slots_) {
+    if (s.answer && !is_configured_alike(*s.answer)) {
+      return fmt::format(
+          "{} at {} cannot be a founding node: start it with version 0.5.0 or later, --seeds {} and --bootstrap-expect "
+          "{}, or keep it out of the seeds until the cluster has formed",
+          s.answer->name, s.at.str(), show(list_), opt_.expect);
+    }
+    if (s.answers()) nodes.try_emplace(occupant(s), s.own ? opt_.name : s.answer->name);
+  }
+  std::multiset<std::string> names;
+  for (const auto& [id, name] : nodes) names.insert(name);
+  const auto seen =
+      fmt::format("--bootstrap-expect is {}, and the seeds ({}) lead to {} node{}{}{}", opt_.expect, show(list_),
+                  nodes.size(), nodes.size() == 1 ? "" : "s", nodes.empty() ? "" : ": ", fmt::join(names, ", "));
+  if (nodes.size() > opt_.expect) {
+    return fmt::format(
+        "{}; no cluster forms from a subset, so stop the extra nodes and remove them from DNS until it has formed, or "
+        "restart all nodes with --bootstrap-expect {}",
+        seen, nodes.size());
+  }
+  if (auto text = twins(); !text.empty()) return text;
+  if (auto text = silent_seeds(); !text.empty())
+    return fmt::format("{}; {}; start a node at each address, or correct the DNS records", seen, text);
+  if (nodes.size() < opt_.expect) return seen + "; start the other nodes, and add their addresses to DNS";
+  if (!nodes.contains(self_)) return seen + "; this node is not one of them, and waits for them to form a cluster";
+  if (auto text = dead_record(); !text.empty()) return text;
+  return seen + "; waiting until each of them reports the same nodes: if this lasts, run coterie status on the others";
+}
+
 /// Founders that could not live in one cluster, and what each needs.
 std::string genesis::twins() const {
   std::map<std::string_view, const slot*> names;
   std::map<address, const slot*> places;
+  std::set<node_id> ids;
   for (const slot& s : slots_) {
-    if (s.dropped || !s.answers()) continue;
+    if (s.dropped || !s.answers() || !ids.insert(occupant(s)).second) continue;
     const auto [named, first] = names.try_emplace(s.own ? opt_.name : s.answer->name, &s);
     if (!first) {
       return fmt::format("refused: seeds {} and {} are both called '{}': start each node with a --name of its own",
@@ -97,8 +136,8 @@ std::string genesis::ambiguous_seed() const {
   for (const slot& s : slots_) {
     if (s.dropped || s.ambiguous.empty()) continue;
     return fmt::format(
-        "refused: seed {} resolves to several addresses ({}), so it could form several clusters: list each founding "
-        "node in --seeds by its IP address, or by a name that has only that address",
+        "refused: seed {} resolves to several addresses ({}), so it could form several clusters: set "
+        "--bootstrap-expect to the number of founding nodes, or list each of them in --seeds by its own address",
         s.at.str(), join(s.ambiguous, [](const std::string& a) { return a; }));
   }
   return {};
@@ -110,7 +149,7 @@ std::string genesis::conflict() const {
   std::map<node_id, address> seen;
   for (const slot& s : slots_) {
     if (!s.answers()) continue;
-    const node_id id = s.own ? self_ : s.answer->id;
+    const node_id id = occupant(s);
     const auto [it, fresh] = seen.try_emplace(id, s.at);
     if (!fresh) {
       return fmt::format("refused: seeds {} and {} are one process (node {}): list each node once", it->second.str(),
@@ -119,7 +158,12 @@ std::string genesis::conflict() const {
   }
   if (auto text = twins(); !text.empty()) return text;
   for (const slot& s : slots_) {
-    if (s.dropped || !s.answer || s.answer->digest == digest_) continue;
+    if (s.dropped || !s.answer || is_configured_alike(*s.answer)) continue;
+    if (s.answer->expect != 0) {
+      return fmt::format(
+          "seed {} has --bootstrap-expect {}, but this node does not: set it on all founding nodes or none", s.at.str(),
+          s.answer->expect);
+    }
     return fmt::format("seed lists differ: here [{}], at {} [{}]: make them equal", show(list_), s.at.str(),
                        show(s.answer->seeds));
   }
@@ -137,19 +181,17 @@ std::string genesis::dead_record() const {
   if (!r) return {};
   if (!same_list(*r)) {
     return fmt::format(
-        "record {} was accepted for another seed list: restore that list, or erase it with `cluster "
-        "init --discard {}`",
+        "record {} was accepted for another seed list or --bootstrap-expect: restore those settings, or erase it with "
+        "`cluster init --discard {}`",
         r->id().short_str(), r->id().str());
   }
   std::vector<node_id> dead;
-  for (std::size_t i = 0; i < slots_.size(); ++i) {
-    const node_id id = r->seeds[i].id;
-    const node_id now = slots_[i].own ? self_ : slots_[i].answer ? slots_[i].answer->id : node_id{};
-    if (id && id != now) dead.push_back(id);
+  for (const seed_slot& s : r->seeds) {
+    if (s.id && s.id != self_ && !slot_of(s.id)) dead.push_back(s.id);
   }
   const auto listed = static_cast<std::size_t>(
       std::count_if(r->seeds.begin(), r->seeds.end(), [](const seed_slot& s) { return static_cast<bool>(s.id); }));
-  if (listed >= dead.size() + majority()) return {};
+  if (listed >= dead.size() + quorum()) return {};
   return fmt::format(
       "record {} was accepted, but too many of the nodes it lists are gone ({}): bring them back, or "
       "erase it with `cluster init --discard {}`",

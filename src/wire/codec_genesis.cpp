@@ -137,6 +137,7 @@ void put(Hello::Builder b, const swim::hello& v) {
   b.setUnused(v.unused);
   b.setPlaceless(v.placeless);
   b.setAsks(v.asks);
+  b.setExpect(v.expect);
 }
 
 swim::hello get(Hello::Reader r) {
@@ -160,6 +161,7 @@ swim::hello get(Hello::Reader r) {
   v.unused = r.getUnused();
   v.placeless = r.getPlaceless();
   v.asks = r.getAsks();
+  v.expect = r.getExpect();
   return v;
 }
 

@@ -66,6 +66,63 @@ def seed_names(folder: pathlib.Path) -> None:
         c.end()
 
 
+def expected_founders(folder: pathlib.Path) -> None:
+    """Each node has its own hosts file, which lists its own address first as glibc does."""
+    c = cluster(folder, "")
+    c.seeds = "nodes.test:7400"
+    os.environ["RESOLV_MULTI"] = "on"
+    subprocess.run([COTERIE, "key", "generate", folder / "key"], check=True, capture_output=True)
+
+    def place(network: int) -> None:
+        for number, name in enumerate("abcd", 1):
+            c.hosts[name], c.ports[name] = f"127.0.{network}.{number}", 7400
+
+    def resolve(at: str, to: str) -> None:
+        for name in at:
+            order = sorted(to, key=name.__ne__)
+            (folder / f"{name}.hosts").write_text("".join(f"{c.hosts[other]} nodes.test\n" for other in order))
+
+    def start(names: str, *more: str) -> None:
+        for name in names:
+            c.inside = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(folder / f"{name}.hosts")]
+            c.start(name, "--key", str(folder / "key"), *more)
+
+    def warns(name: str, text: str) -> None:
+        check(f"{name} warns: {text}", eventually(lambda: text in str(status(c, name).get("warnings")), PATIENCE), status(c, name))
+
+    def one_cluster(what: str, names: str) -> None:
+        check(what, c.all_ready(names, PATIENCE) and len({status(c, n)["cluster_id"] for n in names}) == 1, [status(c, n) for n in names])
+
+    try:
+        place(2)
+        resolve("a", "a")
+        resolve("bcd", "abcd")
+        start("abcd", "--bootstrap-expect", "3", "--bootstrap", "single")
+        warns("a", "lead to 1 node: a; start the other nodes")
+        warns("b", "lead to 4 nodes: a, b, c, d; no cluster forms from a subset")
+
+        c.kill("d")
+        resolve("abc", "abc")
+        one_cluster("three nodes form one cluster when their answers agree", "abc")
+        warns("a", "remove that setting and --bootstrap single")
+
+        for name in "abc":
+            c.kill(name)
+        place(3)
+        resolve("abc", "abc")
+        start("ab")
+        start("c", "--bootstrap", "single")
+        one_cluster("they find each other at new addresses without the count", "abc")
+        check("the warning is gone", "--bootstrap" not in str(status(c, "a")["warnings"]), status(c, "a"))
+        warns("c", "still has --bootstrap single")
+
+        resolve("d", "abcd")
+        start("d")
+        one_cluster("a node without the count joins through the name", "abcd")
+    finally:
+        c.end()
+
+
 def disable_ipv6() -> bool:
     """Makes socket(AF_INET6) fail in this process and its children, as it does under ipv6.disable=1."""
     socket_call = {"x86_64": 41, "aarch64": 198}.get(platform.machine())
@@ -112,7 +169,7 @@ def main() -> None:
             sys.exit(77)
         os.execvp("unshare", [*NAMESPACES, sys.executable, __file__, "inside"])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    for part in (seed_names, without_ipv6):
+    for part in (seed_names, expected_founders, without_ipv6):
         with tempfile.TemporaryDirectory(prefix="coterie-addresses-") as folder:
             part(pathlib.Path(folder))
     finish()

@@ -225,7 +225,7 @@ def as_service(root):
     for file in secrets:
         file.chmod(0o600)
         shutil.chown(file, (root.path / "run" / unit["Service"]["RuntimeDirectory"]).stat().st_uid)
-    s = service(root, unit, "--seeds", "127.0.0.1:7400")
+    s = service(root, unit, "--seeds", "127.0.0.1:7400", "--bootstrap-expect", "0")
     check("and with every setting opened", s.hears("STATUS=ready"), s.said())
     check("then ends with 0", s.end() == 0, s.said())
     sample.write_text(before)

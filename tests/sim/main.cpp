@@ -48,7 +48,7 @@ int usage() {
   fmt::print(stderr,
              "usage: sim [OPTIONS]\n"
              "  --matrix           the crash matrix: seeds are of its cells, in turn; ends with its table\n"
-             "  --founding         careless foundings alone\n"
+             "  --founding         only foundings: careless ones, and from one DNS name\n"
              "  --queues           the same faults, with clients of queues; seeds above 1000 add queue controls\n"
              "                     and a pipeline of transactions, also with --clients\n"
              "  --values           the same faults, with steps of the kv store and values that end\n"

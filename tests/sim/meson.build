@@ -8,6 +8,7 @@ world_sources = files(
   'draw.cpp',
   'entry_model.cpp',
   'founding.cpp',
+  'founding_by_name.cpp',
   'job_checker.cpp',
   'matrix.cpp',
   'pipeline.cpp',
@@ -68,8 +69,10 @@ foreach mode, seeds : {'clients': '5000', 'queues': '1000'}
     args: [files('sweep.py'), sim, meson.project_build_root() / 'sweep', '--seeds', seeds, '--' + mode],
     suite: 'long', is_parallel: false, timeout: 0)
 endforeach
-# Machines that are founded carelessly.
+# Machines that are founded carelessly, or from one DNS name.
 test('sim_founding', sim, args: ['--founding', '--seeds', '100', '--once'], suite: 'sim', timeout: 300)
+test('sim_finds_unchecked_founders', sim, args: ['--founding', '--bug', 'unchecked_founders', '--once', '--seeds', '100'],
+  suite: 'sim', timeout: 300)
 # Queues, with few cards in memory.
 test('sim_queues', sim, args: ['--queues', '--seeds', '40', '--repeat-every', '10'], suite: 'sim', timeout: 300)
 foreach bug : ['open_group', 'eager_worker']

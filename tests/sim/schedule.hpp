@@ -92,6 +92,7 @@ enum class fault_kind : std::uint8_t {
   // worlds of their own (side_worlds.hpp)
   founding,  ///< three machines are founded carelessly, as `x` draws
   restore,   ///< what `node` has now is kept, and a new cluster is made of it after the heal; `x` = 1: with its tail
+  by_name,   ///< machines form a cluster from one DNS name, as `x` draws
 };
 inline constexpr std::uint64_t outage_how = 512, wall_set_zero = 10'000'000'000;
 inline constexpr std::size_t key_versions = 4;

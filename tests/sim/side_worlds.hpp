@@ -21,6 +21,10 @@ struct side_world {
 /// people do what the warnings say, and there has to be one cluster (docs/how-to/add-and-replace-nodes.md).
 side_world found_carelessly(std::uint64_t seed, planted_bug, bool trace);
 
+/// Fewer than twice the expected number of nodes start with one DNS name, whose answers are partial, differ and change.
+/// They must form one cluster, find each other again at new addresses, and admit a node through the name.
+side_world found_by_name(std::uint64_t seed, planted_bug, bool trace);
+
 /// What clients of a cluster were given, and keep.
 struct client_memory {
   struct entry {

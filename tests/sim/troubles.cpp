@@ -217,6 +217,7 @@ schedule generate_founding(std::uint64_t seed) {
   s.seed = seed;
   s.set.end_ms = 1;
   s.faults.push_back({0ns, fault_kind::founding, 0, 0, 0ns, seed});
+  s.faults.push_back({0ns, fault_kind::by_name, 0, 0, 0ns, seed});
   return s;
 }
 

@@ -168,7 +168,7 @@ duration world::runners_late(std::size_t i) {
 
 std::size_t world::node_of(const address& a) const {
   for (std::size_t i = 0; i < nodes_.size(); ++i)
-    if (nodes_[i]->at == a) return i;
+    if (nodes_[i]->at == a || (a.host.starts_with("fd") && nodes_[i]->ipv6() == a)) return i;
   return nodes_.size();
 }
 
@@ -221,7 +221,8 @@ void world::start(std::size_t i) {
   auto r = draw(lane::life, i, 1);
   const auto image = n.disk.load(engine::state_memory_begin(), engine::state_memory_end());
   const auto is_other = [i](std::size_t s) { return s != i; };
-  const bool others = n.told ? std::ranges::any_of(n.told->seeds, is_other) : i > 0 || set_.nodes > 1;
+  const bool others =
+      n.told ? n.told->by_name || std::ranges::any_of(n.told->seeds, is_other) : i > 0 || set_.nodes > 1;
   auto p = engine::recover(image, r.next(), r.next(), left(i), others);
   if (std::exchange(n.rotten, false)) {
     n.refused = !p;
@@ -248,6 +249,8 @@ void world::start(std::size_t i) {
     o.genesis.listen = swim::genesis_options().listen;
     o.seeds.clear();
     for (const auto s : n.told->seeds) o.seeds.push_back(nodes_[s]->at);
+    if (n.told->by_name) o.seeds = {seed_name()};
+    o.bootstrap_expect = n.told->expect;
     o.bootstrap_single = n.told->bootstrap;
     o.rejoin = n.told->rejoin;
     o.gives_up = n.told->gives_up;
@@ -287,13 +290,18 @@ void world::start(std::size_t i) {
   if (watch.started) watch.started(i);
   deliver(i, engine::wake{});
   if (has_zones()) deliver(i, engine::zones_in{zones_of(n.zones)});
+  report_answer(i);
+}
+
+void world::renumber(std::size_t i) {
+  COTERIE_ASSERT(!up(i));
+  nodes_[i]->at.host = fmt::format("10.0.{}.{}", ++nodes_[i]->machine, i + 1);
 }
 
 void world::replace(std::size_t i, bool same_name) {
   auto& n = *nodes_[i];
   wipe(i);
-  ++n.machine;
-  n.at.host = fmt::format("10.0.{}.{}", n.machine, i + 1);
+  renumber(i);
   if (!same_name) n.name = fmt::format("{}{}", static_cast<char>('a' + i), n.machine);
   trace(i, "is another machine, at " + n.at.str());
 }

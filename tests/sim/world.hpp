@@ -68,7 +68,8 @@ class world {
   void wipe(std::size_t);  ///< empties the disk of a node that is down
   /// A node that is down is another machine from now on: elsewhere, with an empty disk.
   void replace(std::size_t, bool same_name);
-  void damage(std::size_t);  ///< one bit of the disk of a node that is down
+  void renumber(std::size_t);  ///< Gives a node that is down a new address.
+  void damage(std::size_t);    ///< one bit of the disk of a node that is down
   /// Its disk is damaged so that it refuses to start.
   bool refused(std::size_t) const;
   void pause(std::size_t);  ///< SIGSTOP; goes on when as many have resumed it
@@ -101,6 +102,8 @@ class world {
     std::vector<std::size_t> seeds{};
     bool bootstrap = false, rejoin = false;
     std::string gives_up{};
+    bool by_name = false;      ///< Its only seed is seed_name().
+    std::uint32_t expect = 0;  ///< bootstrap-expect
   };
   void tell(std::size_t i, told);          ///< at its next starts
   void set_other_list(std::size_t, bool);  ///< its next start is with another seed list than the others'
@@ -141,6 +144,9 @@ class world {
   void move_away(std::size_t, duration each_way);                   ///< from all others; negative takes back
   void add_weather(double loss, double duplicate, duration delay);  ///< everywhere; negative takes back
   void drop_streams(std::size_t a, std::size_t b);
+  static address seed_name() { return {"nodes.test", default_port}; }
+  /// From now on, node `i` resolves seed_name() to the present addresses of these machines, its own first.
+  void resolve(std::size_t i, const std::set<std::size_t>& machines, bool dual_stack);
   void calm();  ///< everything above is over, and the links are quick
 
   watcher watch;
@@ -214,6 +220,7 @@ class world {
 
   // world_network.cpp
   void put_on_wire(std::size_t from, const address& to, bytes);
+  void report_answer(std::size_t);
   void dial(std::size_t from, const engine::dial&);
   void send_frame(std::size_t from, const engine::send_frame&);
   void hang_up(std::size_t from, engine::stream_id);
@@ -248,10 +255,13 @@ class world {
 struct world::simulated_node {
   std::string name;
   address at;
-  unsigned machine = 0;  // +1 when another one takes its place
+  address ipv6() const { return {"fd00::" + at.host, at.port}; }
+  unsigned machine = 0;  // +1 for each new address
   bool old = false;      // the installed version is the first release
   feature_level supports = newest_level;
   std::optional<world::told> told{};
+  address first_answer{};          // where a dial of the seed name leads
+  std::vector<address> several{};  // the addresses of that name, if it leads to several machines
   bool seed = false, other_list = false, started_with_other_list = false;
   std::unique_ptr<engine::engine> engine;
   std::uint32_t life = 0;

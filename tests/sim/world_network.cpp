@@ -36,8 +36,30 @@ void world::put_on_wire(std::size_t from, const address& where, bytes data) {
     });
 }
 
+void world::resolve(std::size_t i, const std::set<std::size_t>& machines, bool dual_stack) {
+  auto& n = *nodes_[i];
+  n.first_answer = nodes_[machines.contains(i) ? i : *machines.begin()]->at;
+  n.several.clear();
+  std::string names;
+  for (const auto m : machines) {
+    names += " " + name(m);
+    if (machines.size() > 1) n.several.push_back(nodes_[m]->at);
+    if (machines.size() > 1 && dual_stack) n.several.push_back(nodes_[m]->ipv6());
+  }
+  trace(i, "resolves the seed name to" + names);
+  report_answer(i);
+}
+
+void world::report_answer(std::size_t i) {
+  if (up(i) && nodes_[i]->first_answer) deliver(i, engine::seed_resolved{seed_name(), nodes_[i]->several});
+}
+
 void world::dial(std::size_t from, const engine::dial& d) {
-  const auto to = node_of(d.to);
+  const bool by_name = d.to == seed_name();
+  const auto to = node_of(by_name ? nodes_[from]->first_answer : d.to);
+  std::vector<std::string> ambiguous;
+  if (by_name)
+    for (const auto& a : nodes_[from]->several) ambiguous.push_back(a.host);
   const auto life = nodes_[from]->life;
   const auto fail = [&](virtual_time when, bool refused) {
     at(when, [this, from, life, id = d.id, refused] {
@@ -49,7 +71,7 @@ void world::dial(std::size_t from, const engine::dial& d) {
   auto r = draw(lane::dial, from, to);
   const auto when = arrival(from, to, r, 2);
   if (!nodes_[to]->engine) return fail(when, true);
-  at(when, [this, from, to, life, to_life = nodes_[to]->life, id = d.id, s = ++next_stream_] {
+  at(when, [this, from, to, life, to_life = nodes_[to]->life, id = d.id, remote = d.to, ambiguous, s = ++next_stream_] {
     if (nodes_[from]->life != life) return;
     if (nodes_[to]->life != to_life) return deliver(from, engine::stream_down{id, true, "refused"});
     const auto key = key_between(from, to);
@@ -64,7 +86,7 @@ void world::dial(std::size_t from, const engine::dial& d) {
     const auto channel = set_.keys != 0 ? big_endian(s) : bytes();
     deliver(to, engine::stream_up{x.b.id, false, nodes_[from]->at, false, {}, channel});
     if (nodes_[from]->life == life && streams_.contains(s))
-      deliver(from, engine::stream_up{id, true, nodes_[to]->at, false, {}, channel});
+      deliver(from, engine::stream_up{id, true, remote, false, {}, channel, ambiguous});
   });
 }
 

@@ -183,10 +183,9 @@ void hellos::on_other_cluster(stream_id id, const swim::hello& h) {
   ctx_.stats.add("hello.other_cluster");
   const auto to = links_.dialled(id);
   if (genesis_) std::ignore = genesis_->on_hello(h, to, ctx_.now.steady);
-  const auto& seeds = ctx_.opt->seeds;
-  const auto at = to && std::ranges::count(seeds, *to) > 0 ? *to : h.advertise;
+  const auto at = to && ctx_.seeds.contains(*to) ? *to : h.advertise;
   if (crossing_.asks()) {
-    if (std::ranges::count(seeds, at) > 0) crossing_.on_other(h);
+    if (ctx_.seeds.contains(at)) crossing_.on_other(h);
   } else if (!h.asks) {
     others_.on_other(h, at);
   }

@@ -86,9 +86,7 @@ void other_clusters::look(bool lone) {
 }
 
 void other_clusters::stand_back(bool lone) {
-  const auto holds = [&](const seen& s) {
-    return s.used && !s.accepted && std::ranges::count(ctx_.opt->seeds, s.what.at) > 0;
-  };
+  const auto holds = [&](const seen& s) { return s.used && !s.accepted && ctx_.seeds.may_contain(s.what.at); };
   const auto it = lone ? std::ranges::find_if(all_, holds) : all_.end();
   ctx_.held_back =
       it == all_.end()

@@ -67,6 +67,7 @@ struct Hello {
   unused @20 :Bool;     # these three are of the cluster that is known
   placeless @21 :Bool;
   asks @22 :Bool;
+  expect @23 :UInt32;  # the expected number of founders; zero = each seed is one founder
 }
 
 struct Genesis {

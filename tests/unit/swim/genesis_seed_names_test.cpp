@@ -7,7 +7,46 @@ using namespace coterie::swim::test::single;
 
 namespace {
 const std::vector<std::string> several = {"10.0.0.1", "10.0.0.2"};
-}
+
+/// Node 1, which expects three founders behind one name and also has `bootstrap`.
+struct counting_node : node {
+  static genesis_options options() {
+    auto o = options_of(1, 0);
+    o.seeds = {{"nodes.test", default_port}};
+    o.expect = 3;
+    o.bootstrap_single = true;
+    return o;
+  }
+  explicit counting_node(acceptor_state s = {}) : node(1, options(), std::move(s)) {}
+
+  /// The name resolves to these nodes, and all of them respond.
+  void see(const std::vector<int>& nodes) {
+    std::vector<address> addresses;
+    addresses.reserve(nodes.size());
+    for (const int i : nodes) addresses.push_back(at(i));
+    g.on_addresses(addresses, now);
+    for (const int i : nodes) greet(i);
+  }
+  bool says(std::string_view text) const { return g.situation().find(text) != std::string::npos; }
+  /// Returns whether the node neither proposes nor promises a ballot of the nodes 1 to 3.
+  bool abstains() {
+    pass(10s);
+    receive(genesis_prepare{{1, id(2)}, three});
+    return !g.state().promised;
+  }
+  /// Runs a ballot until this node has accepted its own record.
+  ballot propose() {
+    pass(3500ms);
+    synced();
+    const ballot b = g.state().promised;
+    promise(b, 2);
+    promise(b, 3);
+    synced();
+    REQUIRE(g.state().accepted);
+    return b;
+  }
+};
+}  // namespace
 
 TEST_CASE("a node does not found alone from an ambiguous seed until the name is corrected") {
   auto o = options_of(1, 1);
@@ -20,7 +59,8 @@ TEST_CASE("a node does not found alone from an ambiguous seed until the name is 
   CHECK_FALSE(n.g.state().committed);
   CHECK_FALSE(n.all<gen_dial>().empty());
   CHECK(n.g.situation().starts_with("refused: seed 10.0.0.1:7400 resolves to several addresses (10.0.0.1, 10.0.0.2)"));
-  CHECK(n.g.situation().find("bootstrap") == std::string::npos);
+  CHECK(n.g.situation().find("--bootstrap-expect") != std::string::npos);
+  CHECK(n.g.situation().find("--bootstrap single") == std::string::npos);
 
   n.g.on_resolved(at(1), {});
   CHECK(n.greet(1));
@@ -51,4 +91,110 @@ TEST_CASE("a node joins and restarts through an ambiguous seed") {
   restarted.g.on_resolved(at(1), several);
   CHECK(restarted.greet(1));
   CHECK(restarted.g.situation().starts_with("in cluster"));
+}
+
+TEST_CASE("a node joins through any address of an ambiguous seed, whatever the members' seeds are") {
+  auto o = counting_node::options();
+  o.expect = 0;
+  o.advertise = at(4);
+  node n(4, o);
+  auto member = n.in_cluster(2, record_of(three));
+  member.seeds.clear();
+  member.digest = genesis::digest_of({});
+  CHECK_FALSE(n.g.on_hello(member, at(2), n.now));
+  n.g.on_addresses({at(2), at(4)}, n.now);
+  CHECK(n.g.on_hello(member, at(2), n.now));
+}
+
+TEST_CASE("an expected founder abstains unless it sees exactly the expected nodes") {
+  counting_node n;
+  SECTION("only itself, despite bootstrap") {
+    REQUIRE(n.g.on_hello(n.g.own_hello(), n.opt.seeds.front(), n.now));
+    CHECK(n.says("lead to 1 node: n1; start the other nodes"));
+  }
+  SECTION("too many") {
+    n.see({1, 2, 3, 4});
+    CHECK(n.says("lead to 4 nodes: n1, n2, n3, n4; no cluster forms from a subset"));
+  }
+  SECTION("a silent address") {
+    n.see({1, 2, 3});
+    CHECK(n.g.on_addresses({at(1), at(2), at(3), at(4)}, n.now) == std::vector{at(4)});
+    CHECK(n.says("waiting for 10.0.0.4:7400"));
+  }
+  SECTION("one node at two addresses") {
+    n.see({1, 2, 3});
+    REQUIRE(n.g.on_hello(n.from(2), at(3), n.now));
+    CHECK(n.says("lead to 2 nodes"));
+  }
+  SECTION("a node without the count, such as one of 0.4.0") {
+    n.see({1, 2, 3});
+    auto old = n.from(3);
+    old.expect = 0;
+    REQUIRE(n.g.on_hello(old, at(3), n.now));
+    CHECK(n.says("n3 at 10.0.0.3:7400 cannot be a founding node"));
+  }
+  SECTION("others, but not itself") {
+    n.see({2, 3, 4});
+    CHECK(n.says("this node is not one of them"));
+  }
+  CHECK(n.abstains());
+}
+
+TEST_CASE("an expected founder promises only a ballot of the nodes that it sees") {
+  counting_node n;
+  n.see({1, 2, 4});
+  n.receive(genesis_prepare{{1, id(2)}, three});
+  CHECK_FALSE(n.g.state().promised);
+  n.see({1, 2, 3});
+  n.receive(genesis_prepare{{1, id(2)}, three});
+  CHECK(n.g.state().promised);
+}
+
+TEST_CASE("all expected founders must accept, and each counts once") {
+  counting_node n;
+  n.see({1, 2, 3, 4});
+  REQUIRE(n.g.on_hello(n.from(2), at(4), n.now));
+  const ballot b = n.propose();
+  const auto record = *n.g.state().accepted;
+  CHECK(record.voters == three);
+  n.receive(genesis_accepted{b, id(2), record.id(), record});
+  CHECK_FALSE(n.g.state().committed);
+  n.receive(genesis_accepted{b, id(3), record.id(), record});
+  n.synced();
+  CHECK(n.g.formed());
+  CHECK(n.g.waiting_for().empty());
+}
+
+TEST_CASE("other expected founders cannot finish or replace an accepted record") {
+  counting_node first;
+  first.see({1, 2, 3});
+  first.propose();
+  counting_node n(first.g.state());
+  n.see({1, 2, 4});
+  n.pass(3500ms);
+  n.synced();
+  for (const int i : {2, 4}) n.promise(n.g.state().promised, i);
+  n.synced();
+  CHECK(n.sent<genesis_accept>().empty());
+  CHECK(n.says("--discard " + first.g.state().accepted->id().str()));
+}
+
+TEST_CASE("a seed without the count forms no cluster with one that has it") {
+  node n(1);
+  n.greet_all();
+  auto counting = n.from(3);
+  counting.expect = 3;
+  REQUIRE(n.g.on_hello(counting, at(3), n.now));
+  n.pass(10s);
+  CHECK_FALSE(n.g.state().promised);
+  CHECK(n.g.situation().starts_with("seed 10.0.0.3:7400 has --bootstrap-expect 3"));
+}
+
+TEST_CASE("the expected number of founders is validated") {
+  auto o = counting_node::options();
+  CHECK_FALSE(counting_node().g.init_without({}, {}));
+  SECTION("one") { o.expect = 1; }
+  SECTION("too many") { o.expect = max_seeds + 1; }
+  SECTION("no seeds") { o.seeds.clear(); }
+  CHECK_FALSE(genesis::validate(o));
 }
