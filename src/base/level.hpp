@@ -97,6 +97,8 @@ inline constexpr feature_level cross_service_transactions = 5;
 
 /// Data directories have stored format 9.
 inline constexpr feature_level format_9 = 6;
+/// Nodes test their links, and gossip their problems.
+inline constexpr feature_level link_checks = 6;
 /// Narrowing a token revokes the client sessions that were opened with it.
 inline constexpr feature_level token_revocation = 6;
 /// A keyed write can be resent in a later session, because the state records how recent its forgotten keys are.

@@ -21,8 +21,10 @@
 #include "kernel/log/replica.hpp"
 #include "kernel/members/clones.hpp"
 #include "kernel/members/crossing.hpp"
+#include "kernel/members/health_watch.hpp"
 #include "kernel/members/hellos.hpp"
 #include "kernel/members/levels.hpp"
+#include "kernel/members/link_checks.hpp"
 #include "kernel/members/member_waits.hpp"
 #include "kernel/members/names.hpp"
 #include "kernel/members/other_clusters.hpp"
@@ -110,6 +112,8 @@ struct kernel {
   coterie::engine::gate gate{ctx, links, members, replica, names};
   coterie::engine::member_waits member_waits{ctx, members, replica};
   zone_watch zones{ctx, members, replica, names, events};
+  coterie::engine::link_checks link_checks{ctx, links, members, replica};
+  health_watch health{ctx, {members, replica, disk, clones, link_checks}};
 
   // Requests.
   coterie::engine::submissions submissions{ctx, outbox, replica};
@@ -118,7 +122,7 @@ struct kernel {
 COTERIE_COMPONENTS(kernel, opt, initial, ctx, links, members, genesis, distances, disk, crossing, other_clusters,
                    replica, healer, outbox, relay, relay_up, tree, reads, quorum, forwards, pace, names, levels, events,
                    placement, electorate, leadership, clones, hellos, joining, session, handovers, gate, member_waits,
-                   zones, submissions, early)
+                   zones, link_checks, health, submissions, early)
 
 /// Returns the command with the header of the caller's client session, if it has one.
 inline machine::command_body for_caller(const admitted_call& c, machine::command_body body) {

@@ -16,13 +16,15 @@ constexpr duration max_backoff = 1s;
 constexpr std::uint64_t dialled_bit = 1ull << 63;
 }  // namespace
 
+stream_id links::fresh_id() { return stream_id(dialled_bit | ++next_); }
+
 void links::dial(const address& to, duration again) {
   if (!to || dialled_to(to)) return;
   auto& state = dials_[to];
   if (state.last != instant::min() && ctx_.now.steady - state.last < again) return;
   state.last = ctx_.now.steady;
   if (dials_.size() > max_dial_states) dials_.erase(dials_.begin());
-  const stream_id id(dialled_bit | ++next_);
+  const auto id = fresh_id();
   streams_[id] = {.dialled = true,
                   .open = false,
                   .muted = false,

@@ -33,6 +33,8 @@ class links {
   bool send(node_id to, wire::peer_message);
   void send_on(stream_id, wire::peer_message);
   void hang_up(stream_id);
+  /// Returns the id for a stream that the caller dials and manages itself.
+  stream_id fresh_id();
   /// Called now and then: every node in `wanted` gets a stream, with back-off.
   void keep(const std::vector<node_id>& wanted);
 

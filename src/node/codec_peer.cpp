@@ -28,6 +28,8 @@ std::size_t hint_of(const peer_message& v) {
   } else if (const auto* p = get_if<swim::push_pull>(&v)) {
     for (const auto& s : p->statements) n += encoded_size(s);
     for (const auto& u : p->user) n += encoded_size(u);
+  } else if (const auto* check = get_if<link_check>(&v)) {
+    n += check->padding.size();
   } else if (const auto* u = get_if<user_message>(&v)) {
     n += u->body.size();
   } else if (const auto* question = get_if<user_question>(&v)) {
@@ -250,6 +252,14 @@ struct put_peer {
     m.setMayFail(v.what.may_fail);
     m.setWhy(text(v.what.why));
   }
+  void operator()(const gate_probe& v) {
+    auto m = b.initGateProbe();
+    m.setRound(v.round);
+    put_id(m.initOne(), v.one);
+    put_id(m.initOther(), v.other);
+    put_ids(m.initRoute(count(v.route)), v.route);
+  }
+  void operator()(const link_check& v) { b.setLinkCheck(blob(v.padding)); }
   void operator()(const site_report& v) {
     auto m = b.initSiteReport();
     put_list(m.initWays(count(v.ways)), v.ways, [](Way::Builder w, const way& one) {
@@ -439,6 +449,13 @@ peer_message get_message(Peer::Reader r) {
       const auto get_way = [](Way::Reader w) { return way{get_id<node_id>(w.getTo()), w.getTakesUs()}; };
       return site_report{get_list(m.getWays(), get_way), m.getUsualSyncUs(), m.getSlowSyncUs()};
     }
+    case Peer::GATE_PROBE: {
+      const auto m = r.getGateProbe();
+      return gate_probe{m.getRound(), get_id<node_id>(m.getOne()), get_id<node_id>(m.getOther()),
+                        get_ids(m.getRoute())};
+    }
+    case Peer::LINK_CHECK:
+      return link_check{get_string(r.getLinkCheck())};
     case Peer::GATE_QUESTION:
       return gate_question{r.getGateQuestion()};
     case Peer::GATE_REPORT: {

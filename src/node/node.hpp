@@ -10,6 +10,7 @@
 #include "kernel/members/plugins.hpp"
 #include "node/activities.hpp"
 #include "node/activity.hpp"
+#include "node/cluster_health.hpp"
 #include "node/ending.hpp"
 #include "node/member_feed.hpp"
 #include "node/overview.hpp"
@@ -41,15 +42,16 @@ struct node_parts {
                                  {base.members, base.replica, base.session, base.outbox, base.leadership, base.joining,
                                   base.handovers, base.member_waits, services.locks.calls, services.jobs.calls,
                                   services.queues.work, services.journals.calls, activity}};
+  coterie::engine::cluster_health cluster_health{base.ctx, {base.members, base.replica, base.names, base.health}};
   reporter report{base.ctx,
                   base.events,
                   {base.members, base.genesis, base.replica, base.healer, base.session, base.joining, base.relay,
                    base.tree, base.levels, base.names, plugins, activity, activities, base.zones, base.other_clusters,
-                   base.clones, base.reads, services.journals.sharing}};
+                   base.clones, base.reads, services.journals.sharing, cluster_health}};
   coterie::engine::member_feed member_feed{base.ctx, {base.replica, activities, report}};
 };
-COTERIE_COMPONENTS(node_parts, base, services, overview, key_changes, plugins, activity, activities, ending, report,
-                   member_feed)
+COTERIE_COMPONENTS(node_parts, base, services, overview, key_changes, plugins, activity, activities, ending,
+                   cluster_health, report, member_feed)
 
 struct node : kernel, service_list, node_parts {
   node(const options&, recovered_state, const times& now, std::uint64_t seed);

@@ -16,6 +16,7 @@ constexpr std::size_t max_unanswered = 16;
 }  // namespace
 
 void node::on_stream_down(const stream_down& e) {
+  if (link_checks.take(e)) return;
   const auto down = links.on_down(e);
   if (!down.who || down.who == ctx.self) return;
   if (down.refused) members.on_refused(down.who, ctx.now);
@@ -46,7 +47,7 @@ void node::on_datagram(const datagram_in& e) {
 }
 
 void node::on_frame(const frame_in& f) {
-  if (!links.heard(f.id)) return;
+  if (link_checks.take(f) || !links.heard(f.id)) return;
   auto e = wire::decode_peer(f.body);
   // Newer versions send what is new to nodes that know it. Should one not, the rest of what it says still counts.
   if (!e && e.error().code == errc::unavailable) return ctx.stats.add("frame.unknown");
@@ -61,6 +62,7 @@ void node::on_frame(const frame_in& f) {
   if (const auto* h = get_if<swim::hello>(&e->body)) return hellos.on_hello(f.id, *h);
   const auto from = links.owner(f.id);
   if (!from) {
+    if (holds_alternative<wire::link_check>(e->body)) return links.send_on(f.id, wire::link_check{});
     if (holds_alternative<wire::join_answer>(e->body) && clones.on_claim(f.id)) return;
     ctx.stats.add("frame.before_hello");
     return links.hang_up(f.id);
@@ -84,7 +86,8 @@ void node::on_kernel_message(node_id from, wire::peer_message& what) {
   auto* log = replica ? &*replica : nullptr;
   visit_in(wire::kernel_messages(), what,
            overloaded{
-               [](const swim::hello&) {},  // on_frame
+               [](const swim::hello&) {},       // on_frame
+               [](const wire::link_check&) {},  // on_frame
                [&](const swim::genesis_message& m) {
                  if (genesis) genesis->on_message(m, ctx.now.steady);
                },
@@ -101,6 +104,7 @@ void node::on_kernel_message(node_id from, wire::peer_message& what) {
                [&](const wire::site_report& m) { placement.on_report(from, m); },
                [&](const wire::gate_question& m) { gate.on_question(from, m); },
                [&](const wire::gate_report& m) { gate.on_report(m); },
+               [&](wire::gate_probe& m) { gate.on_probe(std::move(m)); },
                // The log
                [&](const raft::message& m) {
                  if (log && m.from == from && m.to == ctx.self) on_raft(from, m);
@@ -282,7 +286,8 @@ bool node::settle_members() {
       if constexpr (has) part.on_forgotten(id);
     });
   for (const auto id : out.changed) member_feed.mark(id);
-  for (const auto& e : out.echoes) distances.on_echo(e);
+  for (const auto& e : out.echoes)
+    if (!link_checks.take(e)) distances.on_echo(e);
   for (const auto id : out.unanswered)
     if (unanswered.size() < max_unanswered) unanswered.insert(id);
   for (const auto& d : out.user)

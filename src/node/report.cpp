@@ -119,8 +119,11 @@ wire::status_info reporter::status() const {
     if (!s.quorum)
       s.warnings.push_back(
           fmt::format("no contact with a majority of the voters: locks, writes and cluster jobs are blocked, and this "
-                      "node's data may be {}; start or reconnect the other voters",
-                      how_old(all_.reads.age())));
+                      "node's data may be {}; {}",
+                      how_old(all_.reads.age()),
+                      2 * s.quorum_alive > s.quorum_size
+                          ? "enough voters are alive, so wait for an election, and then check the links and disks"
+                          : "start or reconnect the other voters"));
     if (auto clocks = all_.members.text_of(c.leader(), clocks_key); !clocks.empty())
       s.warnings.push_back(std::move(clocks));
     if (!all_.zones.warning().empty()) s.warnings.push_back(all_.zones.warning());
@@ -147,8 +150,7 @@ wire::status_info reporter::status() const {
   }
   all_.plugins.add_to(s);
   if (const auto& why = all_.activity.waits_for(); !why.empty()) s.warnings.push_back(why);
-  s.warnings.insert(s.warnings.end(), ctx_.local_warnings.begin(), ctx_.local_warnings.end());
-  if (ctx_.low_disk) s.warnings.push_back("the disk is nearly full: new data is refused until space is freed");
+  all_.health.add_to(s);
   if (ctx_.opt->encryption == encryption::none && !ctx_.opt->advertise.is_loopback())
     s.warnings.push_back(
         "this node communicates without encryption (--insecure): anyone who can reach its port can join the cluster "
@@ -223,6 +225,7 @@ wire::member_list reporter::members(bool places) const {
     if (const auto it = matched.find(i.id); it != matched.end()) i.log = it->second;
     place(i);
   }
+  all_.health.add_to(out);
   std::sort(out.members.begin(), out.members.end(),
             [](const auto& a, const auto& b) { return std::tie(a.name, a.id) < std::tie(b.name, b.id); });
   return out;

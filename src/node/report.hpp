@@ -22,6 +22,7 @@
 #include "kernel/tree/tree_keeper.hpp"
 #include "node/activities.hpp"
 #include "node/activity.hpp"
+#include "node/cluster_health.hpp"
 #include "services/journals/shared_cursors.hpp"
 #include "swim/genesis.hpp"
 #include "swim/membership.hpp"
@@ -49,6 +50,7 @@ class reporter {
     const coterie::engine::clones& clones;
     coterie::engine::reads& reads;
     const coterie::engine::shared_cursors& shared_cursors;
+    const cluster_health& health;
   };
   reporter(context& c, event_feed& e, const parts& p) : ctx_(c), events_(e), all_(p) {}
 

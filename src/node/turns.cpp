@@ -46,6 +46,7 @@ void node::handle(event& e) {
   std::visit(overloaded{
                  [&](const datagram_in& x) { on_datagram(x); },
                  [&](const stream_up& x) {
+                   if (link_checks.take(x)) return;
                    links.on_up(x);
                    if (genesis && x.dialled) genesis->on_resolved(x.remote, x.ambiguous);
                    hellos.greet(x.id);

@@ -106,6 +106,9 @@ std::vector<std::string> names_of_counter(std::string_view counted) {
 json to_json(const wire::member_info& m) {
   json tags = json::object();
   for (const auto& [k, v] : m.tags) tags[k] = v;
+  json links = json::array();
+  for (const auto& l : m.broken_links)
+    links.push_back({{"to", l.to}, {"tcp", l.tcp}, {"udp", l.udp}, {"one_way", l.one_way}, {"text", l.text}});
   return {{"name", m.name},
           {"id", m.id.str()},
           {"address", m.at.str()},
@@ -120,7 +123,9 @@ json to_json(const wire::member_info& m) {
           {"passive", m.activity == wire::member_activity::passive},
           {"log", m.log},
           {"parent", or_null(m.parent)},
-          {"depth", m.depth}};
+          {"depth", m.depth},
+          {"lag", or_null(m.lag)},
+          {"broken_links", links}};
 }
 
 json to_json(const wire::member_list& l) {

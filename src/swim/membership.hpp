@@ -95,6 +95,7 @@ using action = std::variant<send_datagram, send_push_pull, send_stream_ping, sen
 struct echo {
   node_id from;
   instant asked;
+  std::uint64_t probe = 0;
 };
 
 struct output {
@@ -129,8 +130,9 @@ class membership {
   void on_refused(node_id, const times& now);
   /// The kernel dropped that many datagrams for this process. Answers may have been among them.
   void on_dropped(std::uint64_t datagrams, const times& now);
-  /// One ping that only measures: its answer is an echo, and nothing follows from silence.
-  void sound(node_id, const times& now);
+  /// One ping that only measures: its answer is an echo, and nothing follows from silence. Returns the ping's
+  /// number, unless none was sent.
+  std::optional<std::uint64_t> sound(node_id, const times& now);
   void tick(const times& now);
   instant next_wake() const;
 
@@ -178,6 +180,10 @@ class membership {
   /// True when everybody alive has last told the same digest as ours.
   bool views_agree() const;
   unsigned local_health() const;
+  /// Returns when the last datagram from a known member arrived.
+  instant last_datagram_from(node_id id) const { return roster_.find(id)->heard; }
+  /// Returns how many probes were answered only over TCP since the last answer over UDP.
+  unsigned stream_only_probes() const { return stream_only_probes_; }
   std::vector<user_datum> user_of(node_id) const;  ///< all that it has set
   /// What that member has set under the key; null = nothing. Valid until the next input.
   const user_datum* datum(node_id id, std::string_view key) const { return user_.find(id, std::string(key)); }
@@ -347,6 +353,7 @@ class membership {
   instant next_gossip_, next_push_pull_, next_exchange_;
   lateness lateness_;
   instant doubt_again_ = instant::min();  // the next sign of poor health that counts
+  unsigned stream_only_probes_ = 0;
   bool was_small_ = true, has_news_ = false;
   instant catch_up_at_ = never;  // the next early push-pull of a newcomer
   duration catch_up_{};

@@ -2,6 +2,7 @@
 // an answer or from silence (SWIM 3.1, Lifeguard 3). Only the evidence rule changes states.
 #include <algorithm>
 #include <cmath>
+#include <utility>
 
 #include "swim/membership.hpp"
 
@@ -91,6 +92,7 @@ duration membership::window(const record& r) const {
 }
 
 void membership::measure(record& r, duration took) {
+  stream_only_probes_ = 0;
   r.rtt.add(took);
   typical_rtt_.add(took);
   r.m.rtt = r.rtt.mean;
@@ -164,6 +166,7 @@ void membership::round_due(record& r, const times& now) {
     timers_.arm({chore::round, r.m.info.id}, round.deadline);
   } else if (round.stream_acked) {
     counters_.add("stream_only");
+    ++stream_only_probes_;
     if (!std::exchange(r.stream_warned, true)) {
       say(log_level::warn, fmt::format("{} reaches {} by TCP, but not by UDP: check that firewalls allow {}/udp",
                                        self().name, r.m.info.name, r.m.info.at.str()));
@@ -237,16 +240,17 @@ void membership::on_refused(node_id id, const times& now) {
   settle(now);
 }
 
-void membership::sound(node_id id, const times& now) {
+std::optional<std::uint64_t> membership::sound(node_id id, const times& now) {
   constexpr std::size_t most_soundings = 128;
   observe(now);
   const record* r = roster_.find(id);
-  if (r == nullptr || id == self_ || !active() || !is_living(r->m.state)) return;
+  if (r == nullptr || id == self_ || !active() || !is_living(r->m.state)) return std::nullopt;
   if (soundings_.size() >= most_soundings) soundings_.erase(soundings_.begin());
-  soundings_[next_probe_] = {id, now.steady};
-  send(r->m.info.at, id, ping{next_probe_, id});
-  next_probe_ += probe_round::ids;
+  const auto probe = std::exchange(next_probe_, next_probe_ + probe_round::ids);
+  soundings_[probe] = {id, now.steady, probe};
+  send(r->m.info.at, id, ping{probe, id});
   settle(now);
+  return probe;
 }
 
 void membership::on_stream_ping(node_id from, const stream_ping& p, const times& now) {

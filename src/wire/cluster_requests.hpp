@@ -86,6 +86,14 @@ struct replaceable_info {
   static constexpr std::size_t payload_size() { return 0; }
 };
 
+/// A fault of the link from a member to another one.
+struct broken_link {
+  std::string to;
+  bool tcp = true, udp = true;  ///< whether the protocol still works
+  bool one_way = false;         ///< The opposite direction works.
+  std::string text;             ///< a phrase for people
+};
+
 struct member_info {
   std::string name, version;
   member_standing state = member_standing::unknown;
@@ -101,6 +109,8 @@ struct member_info {
   std::uint32_t depth = 0;  ///< relays between an observer and the voters, in the same way
   std::string keys;         ///< short names with blanks between, the one that it encrypts with first; empty = none
   member_activity activity = member_activity::unknown;
+  std::optional<std::uint64_t> lag{};  ///< committed entries that it lacks, or 0 if it is less than 2 s behind
+  std::vector<broken_link> broken_links{};
 };
 
 struct member_list {

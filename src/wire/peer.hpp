@@ -171,6 +171,20 @@ struct gate_report {
   replaceable_info what;
 };
 
+/// Tests the link between two voters for a gate_question. Each node removes the first id of the route and sends the
+/// probe there. The route ends at the leader.
+struct gate_probe {
+  std::uint64_t round = 0;  ///< the question's round of raft::core::ask_voters()
+  node_id one, other;
+  std::vector<node_id> route;
+};
+
+/// Tests whether large frames arrive. It is the only message on a connection of its own, and is answered by an empty
+/// one.
+struct link_check {
+  std::string padding;
+};
+
 /// The round trip to another voter or standby.
 struct way {
   node_id to;
@@ -187,7 +201,7 @@ using kernel_messages =
     type_list<raft::message, forward, forward_refused, keepalives, keepalive_acks, fetch, fetched, snapshot_chunk,
               snapshot_ack, swim::hello, swim::genesis_message, swim::push_pull, swim::stream_ping, swim::stream_ack,
               join_request, join_answer, hand_over, plugins_question, plugins_report, key_order, key_report,
-              gate_question, gate_report, site_report>;
+              gate_question, gate_report, site_report, gate_probe, link_check>;
 template <listed_in<kernel_messages> T>
 struct peer_list<T> : kernel_messages {};
 

@@ -99,6 +99,7 @@ class network:
         self.names = list(names)
         self.addresses = {n: f"{NET}{11 + i}" for i, n in enumerate(self.names)}
         self.cuts, self.losses, self.lost_protocol, self.refusing = set(), {}, "all", False
+        self.matches = {}
         try:
             self.make()
         except (OSError, subprocess.SubprocessError):
@@ -133,6 +134,8 @@ class network:
                     lines.append(f"-A INPUT -s {self.addresses[other]} -j {'REJECT' if self.refusing else 'DROP'}")
             if n in self.losses:
                 lines.append(f"-A INPUT -p {self.lost_protocol} ! -i lo -m statistic --mode random --probability {self.losses[n]} -j DROP")
+            if self.matches.get(n):
+                lines.append(f"-A INPUT {self.matches[n]} -j DROP")
             call(*inside(n)[:4], "iptables-restore", "-w", text="\n".join(lines + ["COMMIT", ""]))
 
     def cut(self, pairs, refusing=False):
@@ -144,6 +147,11 @@ class network:
         """Share of packets that do not arrive, by node."""
         self.losses, self.lost_protocol = dict(losses), protocol
         self.rules(self.names)
+
+    def drop(self, name, match):
+        """Drops the packets to this node that fit an iptables match, or none."""
+        self.matches[name] = match
+        self.rules([name])
 
     def lost(self):
         """Packets that did not arrive since lose() or cut()."""

@@ -7,7 +7,6 @@
 #include <fmt/ranges.h>
 
 #include "kernel/leader/electorate.hpp"
-#include "kernel/leader/vote_report.hpp"
 #include "kernel/requests/outbox.hpp"
 #include "raft/quorum.hpp"
 
@@ -15,7 +14,8 @@ namespace coterie::engine {
 
 namespace {
 constexpr std::size_t most_waits = 1'000, most_questions = 1'000;
-constexpr duration gate_repeats = 500ms;
+constexpr std::size_t probe_hops = 3;  // after the first voter
+constexpr duration gate_repeats = 500ms, probe_repeats = 300ms;
 constexpr duration gate_patience = 3s;  // without a majority
 // The leader waits two election timeouts for the voters, within these bounds. Slow disks lengthen the election timeout
 // but do not delay heartbeat responses. The upper bound keeps the result within the 4 s of /health/replaceable.
@@ -38,7 +38,8 @@ void gate::cancel(call_id call) {
 }
 
 void gate::settle() {
-  std::erase_if(questions_, [this](const question& q) { return settle(q); });
+  for (auto& q : std::exchange(questions_, {}))
+    if (!settle(q)) questions_.push_back(std::move(q));
   // An answer of this node to itself may end one of them meanwhile.
   for (auto& w : std::exchange(waits_, {}))
     if (!pursue(w)) waits_.push_back(w);
@@ -113,12 +114,38 @@ void gate::on_question(node_id from, const wire::gate_question& q) {
   if (std::ranges::any_of(questions_, same)) return;
   auto& core = replica_->core();
   const auto until = ctx_.now.steady + time_of_voters();
-  questions_.push_back({from, q.id, core.ask_voters(ctx_.now.steady), until});
+  auto& added = questions_.emplace_back(question{from, q.id, core.ask_voters(ctx_.now.steady), until});
+  // Older versions do not forward probes, so their links to other followers remain untested.
+  const auto is_tested = [&](node_id id) {
+    const auto* m = members_.find(id);
+    return id != ctx_.self && m != nullptr && m->info.protocol_max >= level_with::link_checks;
+  };
+  for (const auto one : core.conf().voters)
+    for (const auto other : core.conf().voters)
+      if (one < other && is_tested(one) && is_tested(other)) added.unproven.emplace(one, other);
+}
+
+void gate::send_probes(question& q) {
+  q.next_probes = ctx_.now.steady + probe_repeats;
+  for (const auto& [one, other] : q.unproven)
+    links_.send(one, wire::gate_probe{q.round, one, other, {other, one, ctx_.self}});
+}
+
+void gate::on_probe(wire::gate_probe p) {
+  if (!p.route.empty()) {
+    const auto next = p.route.front();
+    p.route.erase(p.route.begin());
+    if (next != ctx_.self && p.route.size() < probe_hops) links_.send(next, std::move(p));
+    return;
+  }
+  for (auto& q : questions_)
+    if (q.round <= p.round) q.unproven.erase({p.one, p.other});
 }
 
 /// True when it is over. What a majority does not hear is not answered: another leader may know better.
-bool gate::settle(const question& q) {
+bool gate::settle(question& q) {
   if (!replica_ || !replica_->leading()) return true;
+  if (ctx_.now.steady >= q.next_probes) send_probes(q);
   const auto& core = replica_->core();
   const auto progress = core.progress();
   const auto heard = [&](node_id id) {
@@ -127,7 +154,7 @@ bool gate::settle(const question& q) {
   };
   const auto voters = core.conf().members();
   const bool all = std::ranges::all_of(voters, [&](node_id id) { return !core.conf().is_voter(id) || heard(id); });
-  if (!all && ctx_.now.steady < q.until) return false;
+  if (!(all && q.unproven.empty()) && ctx_.now.steady < q.until) return false;
   if (raft::is_quorum(core.conf(), heard)) reply(q, judge(q));
   return true;
 }
@@ -136,17 +163,24 @@ wire::replaceable_info gate::judge(const question& q) const {
   const auto& core = replica_->core();
   const auto progress = core.progress();
   std::vector<std::string> missing;
-  const auto spare = may_fail(core.conf(), [&](node_id id) {
+  const auto responds = [&](node_id id) {
     if (id == ctx_.self) return true;
     const auto p = std::ranges::find(progress, id, &raft::progress_view::id);
     const bool there = p != progress.end() && p->round >= q.round && keeps_up(*p, core.last_index());
     if (!there) missing.push_back(names_.of(id));
     return there;
-  });
+  };
+  const auto spare = may_fail(core.conf(), responds, q.unproven);
   wire::replaceable_info r{false, spare, obstacle()};
   r.is = r.why.empty() && spare > 0;
   if (r.is || !r.why.empty()) return r;
   const auto votes = core.conf().voters.size();
+  if (missing.empty() && !q.unproven.empty()) {
+    const auto& [one, other] = *q.unproven.begin();
+    r.why = fmt::format("the voters {} and {} cannot reach each other over TCP: repair that link; see coterie members",
+                        names_.of(one), names_.of(other));
+    return r;
+  }
   r.why =
       missing.empty()
           ? fmt::format(

@@ -1,5 +1,5 @@
 // Whether any one machine may go now (docs/how-to/add-and-replace-nodes.md). Any node is asked; the leader
-// judges, after it has heard all voters anew. Reserves nothing.
+// decides, after it has tested its links to all voters and their links to each other. The check reserves nothing.
 #pragma once
 
 #include <cstdint>
@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kernel/context.hpp"
+#include "kernel/leader/vote_report.hpp"
 #include "kernel/links.hpp"
 #include "kernel/log/replica.hpp"
 #include "kernel/members/names.hpp"
@@ -25,6 +26,7 @@ class gate {
   void cancel(call_id);
   void on_question(node_id from, const wire::gate_question&);
   void on_report(const wire::gate_report&);
+  void on_probe(wire::gate_probe);
   void settle();
   bool waits() const { return !waits_.empty() || !questions_.empty(); }
 
@@ -41,9 +43,12 @@ class gate {
     node_id from;
     std::uint64_t id = 0, round = 0;
     instant until;
+    voter_pairs unproven{};  // whose probe has not returned yet
+    instant next_probes = instant::min();
   };
   bool pursue(wait&);
-  bool settle(const question&);
+  bool settle(question&);
+  void send_probes(question&);
   wire::replaceable_info judge(const question&) const;
   /// So long a leader waits for their answers.
   duration time_of_voters() const;

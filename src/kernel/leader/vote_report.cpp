@@ -6,25 +6,35 @@
 #include <fmt/format.h>
 
 #include "base/level.hpp"
+#include "kernel/abridged.hpp"
 
 namespace coterie::engine {
 
-std::uint32_t may_fail(const raft::configuration& c, const std::function<bool(node_id)>& answers) {
+std::uint32_t may_fail(const raft::configuration& c, const std::function<bool(node_id)>& answers,
+                       const voter_pairs& broken) {
   const auto spare = [&](const std::vector<node_id>& voters) {
-    const auto there = static_cast<std::size_t>(std::ranges::count_if(voters, answers));
+    std::set<node_id> counted;
+    for (const auto id : voters)
+      if (answers(id)) counted.insert(id);
+    // The voter with the most broken links is discounted, until none is left. This may underestimate, which is safe.
+    const auto broken_links_of = [&](node_id id) {
+      return std::ranges::count_if(counted, [&](node_id other) {
+        return broken.contains({id, other}) || broken.contains({other, id});
+      });
+    };
+    while (!broken.empty() && !counted.empty()) {
+      const auto worst = std::ranges::max_element(counted, {}, broken_links_of);
+      if (broken_links_of(*worst) == 0) break;
+      counted.erase(worst);
+    }
+    const auto there = counted.size();
     return there - std::min(there, voters.size() / 2 + 1);
   };
   return static_cast<std::uint32_t>(c.joint() ? std::min(spare(c.voters), spare(c.outgoing)) : spare(c.voters));
 }
 
 bytes encode(const vote_report& r, std::size_t max_bytes) {
-  auto text = fmt::format("{} {}", r.may_fail, r.warning);
-  if (text.size() > max_bytes) {
-    auto end = max_bytes - 3;
-    while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0) == 0x80) --end;  // whole characters
-    text = text.substr(0, end) + "...";
-  }
-  return to_bytes(text);
+  return to_bytes(abridged(fmt::format("{} {}", r.may_fail, r.warning), max_bytes));
 }
 
 std::optional<vote_report> told_by(node_id leader, const swim::membership& members) {

@@ -5,7 +5,9 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 
 #include "raft/types.hpp"
 #include "swim/membership.hpp"
@@ -18,8 +20,12 @@ struct vote_report {
   friend bool operator==(const vote_report&, const vote_report&) = default;
 };
 
-/// So many of the voters that answer can go, and the others are a majority still.
-std::uint32_t may_fail(const raft::configuration&, const std::function<bool(node_id)>& answers);
+using voter_pairs = std::set<std::pair<node_id, node_id>>;
+
+/// Returns how many of the responding voters can fail, so that the others are still a majority whose members all reach
+/// each other. The voters of a pair in `broken` do not.
+std::uint32_t may_fail(const raft::configuration&, const std::function<bool(node_id)>& answers,
+                       const voter_pairs& broken = {});
 
 /// Shortened to what gossip takes.
 bytes encode(const vote_report&, std::size_t max_bytes);

@@ -393,6 +393,14 @@ struct Cancel $C.custom {
   call @0 :UInt64;
 }
 
+struct BrokenLink {
+  to @0 :Text;
+  tcp @1 :Bool;
+  udp @2 :Bool;
+  oneWay @3 :Bool;
+  text @4 :Text;
+}
+
 struct Member {
   name @0 :Text;
   state @1 :Text;
@@ -419,6 +427,11 @@ struct Member {
   depth @16 :UInt32;
   keys @17 :Text;
   activity @18 :Text;
+  lag :union {
+    none @19 :Void;
+    some @20 :UInt64;
+  }
+  brokenLinks @21 :List(BrokenLink) $C.omitEmpty;
 }
 
 struct Status {

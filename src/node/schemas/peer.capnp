@@ -233,5 +233,12 @@ struct Peer {
       usualSyncUs @104 :UInt32;
       slowSyncUs @105 :UInt32;
     }
+    gateProbe :group {  # from level 6 on
+      round @111 :UInt64;
+      one @112 :Id;
+      other @113 :Id;
+      route @114 :List(Id);
+    }
+    linkCheck @115 :Data;  # padding; from level 6 on
   }
 }

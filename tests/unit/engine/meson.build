@@ -14,6 +14,7 @@ sources = files(
   'founding_test.cpp',
   'gate_test.cpp',
   'healer_test.cpp',
+  'health_test.cpp',
   'instance_questions_test.cpp',
   'job_calls_test.cpp',
   'job_intake_test.cpp',

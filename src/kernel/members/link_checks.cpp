@@ -1,0 +1,126 @@
+#include "kernel/members/link_checks.hpp"
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "base/hash.hpp"
+#include "wire/codec.hpp"
+
+namespace coterie::engine {
+
+namespace {
+constexpr std::size_t ping_window = 25, pings_for_silence = 8;
+constexpr duration ping_timeout = 2s;
+// Packet loss shows as separate gaps in the answers, whereas an outage is one long gap.
+constexpr unsigned gaps_for_loss = 4, gaps_after_loss = 1;
+
+constexpr duration connection_period = 10s, connection_timeout = 3s;
+constexpr unsigned failures_for_fault = 3;
+constexpr std::size_t large_frame_bytes = 10'000;  // more than a jumbo frame
+}  // namespace
+
+void link_checks::run(health_report& report) {
+  choose_peers();
+  for (auto it = open_.begin(); it != open_.end();)
+    if (const auto c = it++; ctx_.now.steady >= c->second.deadline) finish(c, false);
+  for (auto& [id, p] : peers_) {
+    observation seen;
+    test_udp(id, p, seen);
+    test_tcp(*members_.find(id), p, seen);
+    if (seen.symptoms != 0) report[id].symptoms |= seen.symptoms;
+  }
+}
+
+// A peer that stops or restarts begins again without results, because its silence said nothing about the link.
+void link_checks::choose_peers() {
+  std::set<node_id> chosen;
+  if (members_.alive_count() <= max_fully_checked) {
+    for (const auto& m : members_.everybody()) chosen.insert(m.info.id);
+  } else if (replica_ && replica_->core().conf().contains(ctx_.self)) {
+    for (const auto id : replica_->core().conf().members()) chosen.insert(id);
+  }
+  std::erase_if(chosen, [&](node_id id) { return id == ctx_.self || !members_.lives(id); });
+  std::erase_if(peers_, [&](const auto& p) {
+    return !chosen.contains(p.first) || members_.find(p.first)->inc.epoch != p.second.boot;
+  });
+  for (const auto id : chosen) {
+    if (peers_.contains(id)) continue;
+    // The ids spread the links' connections over the period.
+    const auto first = ctx_.now.steady + 1s + 9ms * static_cast<int>(hash64(ctx_.self.str() + id.str()) % 1'000);
+    peers_[id] = {.boot = members_.find(id)->inc.epoch, .next_connection = first};
+  }
+}
+
+void link_checks::test_udp(node_id id, peer& p, observation& seen) {
+  const auto now = ctx_.now.steady;
+  unsigned gaps = 0;
+  bool was_answered = true;
+  for (const auto& sent : p.pings) {
+    if (now - sent.sent < ping_timeout) break;
+    if (std::exchange(was_answered, sent.is_answered) && !sent.is_answered) ++gaps;
+  }
+  p.is_lossy = p.is_lossy ? gaps > gaps_after_loss : gaps >= gaps_for_loss;
+  // The peer pings this node as well, so silence means that the direction towards this node is blocked.
+  if (p.pings.size() >= pings_for_silence &&
+      members_.last_datagram_from(id) < p.pings[p.pings.size() - pings_for_silence].sent)
+    seen.add(symptom::no_datagrams);
+  else if (p.is_lossy)
+    seen.add(symptom::packet_loss);
+
+  if (const auto probe = members_.sound(id, ctx_.now)) p.pings.push_back({*probe, now});
+  if (p.pings.size() > ping_window) p.pings.pop_front();
+}
+
+bool link_checks::take(const swim::echo& e) {
+  const auto p = peers_.find(e.from);
+  if (p == peers_.end()) return false;
+  const auto sent = std::ranges::find(p->second.pings, e.probe, &ping::probe);
+  if (sent == p->second.pings.end()) return false;
+  return sent->is_answered = true;
+}
+
+void link_checks::test_tcp(const swim::member& m, peer& p, observation& seen) {
+  if (p.failures >= failures_for_fault) seen.add(p.was_greeted ? symptom::no_large_frames : symptom::no_connection);
+  if (m.info.protocol_max < level_with::link_checks || ctx_.now.steady < p.next_connection) return;
+  p.next_connection = never;
+  const auto id = links_.fresh_id();
+  open_[id] = {m.info.id, ctx_.now.steady + connection_timeout};
+  ctx_.emit(dial{id, m.info.at});
+}
+
+bool link_checks::take(const stream_up& e) { return open_.contains(e.id); }
+
+// This node sends no hello, so the peer never uses the connection for anything else.
+bool link_checks::take(const frame_in& f) {
+  const auto c = open_.find(f.id);
+  if (c == open_.end()) return false;
+  const auto frame = wire::decode_peer(f.body);
+  const auto* hello = frame ? get_if<swim::hello>(&frame->body) : nullptr;
+  if (hello == nullptr || hello->id != c->second.to)
+    finish(c, frame && c->second.was_greeted && holds_alternative<wire::link_check>(frame->body));
+  else if (!std::exchange(c->second.was_greeted, true))
+    links_.send_on(f.id, wire::link_check{std::string(large_frame_bytes, ' ')});
+  return true;
+}
+
+bool link_checks::take(const stream_down& e) {
+  const auto c = open_.find(e.id);
+  if (c == open_.end()) return false;
+  finish(c, false);
+  return true;
+}
+
+void link_checks::finish(connections::iterator c, bool has_passed) {
+  if (const auto it = peers_.find(c->second.to); it != peers_.end()) {
+    auto& p = it->second;
+    p.failures = has_passed ? 0 : std::min(p.failures + 1, failures_for_fault);
+    p.was_greeted = c->second.was_greeted;
+    p.next_connection = has_passed ? ctx_.now.steady + connection_period : c->second.deadline;
+  }
+  ctx_.emit(hang_up{c->first});
+  open_.erase(c);
+}
+
+}  // namespace coterie::engine

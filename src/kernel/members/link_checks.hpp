@@ -1,0 +1,72 @@
+// Tests this node's links to other members, for each protocol separately. The failure detector cannot do this, because
+// it counts a member as alive if any path reaches it. The results only inform people: no decision depends on them.
+//
+// UDP is tested with a ping each second. TCP is tested with a short-lived connection that carries one large frame, so
+// that a path that drops large packets stalls only that connection.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+
+#include "kernel/context.hpp"
+#include "kernel/links.hpp"
+#include "kernel/log/replica.hpp"
+#include "kernel/members/health_report.hpp"
+#include "swim/membership.hpp"
+
+namespace coterie::engine {
+
+class link_checks {
+ public:
+  /// In a cluster with more living members, only voters and standbys test their links to each other.
+  static constexpr std::size_t max_fully_checked = 16;
+
+  link_checks(context& c, links& l, swim::membership& m, const std::optional<replica>& r)
+      : ctx_(c), links_(l), members_(m), replica_(r) {}
+
+  /// Continues the tests, and adds their results to the report. It must be called once per second.
+  void run(health_report&);
+
+  // Each of these returns false if its argument does not belong to a test.
+  bool take(const swim::echo&);
+  bool take(const stream_up&);
+  bool take(const frame_in&);
+  bool take(const stream_down&);
+
+ private:
+  struct ping {
+    std::uint64_t probe = 0;
+    instant sent;
+    bool is_answered = false;
+  };
+  struct peer {
+    boot_epoch boot;
+    std::deque<ping> pings{};
+    bool is_lossy = false;
+    instant next_connection{};
+    unsigned failures = 0;     // consecutive connections that failed
+    bool was_greeted = false;  // The last of them got as far as the peer's hello.
+  };
+  struct connection {
+    node_id to;
+    instant deadline;
+    bool was_greeted = false;
+  };
+  using connections = std::map<stream_id, connection>;
+
+  void choose_peers();
+  void test_udp(node_id, peer&, observation&);
+  void test_tcp(const swim::member&, peer&, observation&);
+  void finish(connections::iterator, bool has_passed);
+
+  context& ctx_;
+  links& links_;
+  swim::membership& members_;
+  const std::optional<replica>& replica_;
+  std::map<node_id, peer> peers_;
+  connections open_;
+};
+
+}  // namespace coterie::engine
