@@ -34,5 +34,6 @@ sources = files(
   'queue_worker.cpp',
   'released_0_3.cpp',
   'shared_home.cpp',
+  'trial_start.cpp',
 )
 uses = [runtime_dep, local_dep, settings_dep, base_dep]

@@ -12,6 +12,7 @@ namespace coterie {
 
 inline constexpr std::uint16_t default_port = 7400;
 inline constexpr std::uint16_t default_control_port = 7410;  // for administrators on other machines
+inline constexpr std::uint16_t default_api_port = 7420;
 
 /// host is a numeric IPv4 or IPv6 address (without brackets) or a name.
 struct address {

@@ -7,6 +7,7 @@ sources = files(
   'host_names.cpp',
   'listening.cpp',
   'lookups.cpp',
+  'loopback.cpp',
   'resolver.cpp',
   'sealed_port.cpp',
   'strangers.cpp',

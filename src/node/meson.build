@@ -16,6 +16,7 @@ sources = files(
   'new_cluster.cpp',
   'overview.cpp',
   'peers.cpp',
+  'quotas.cpp',
   'report.cpp',
   'services.cpp',
   'turns.cpp',

@@ -13,6 +13,7 @@
 #include "kernel/members/key_names.hpp"
 #include "kernel/members/non_voters.hpp"
 #include "kernel/requests/outbox.hpp"
+#include "node/quotas.hpp"
 #include "services/jobs/jobs.hpp"
 #include "services/queues/queue_rows.hpp"
 
@@ -143,6 +144,7 @@ wire::status_info reporter::status() const {
       s.warnings.push_back(
           "this node still has --bootstrap single although its cluster has other members, so it could create a second "
           "cluster if it loses its data: remove that setting, and list the members as seeds");
+    add_quota_warnings(all_.replica->machine(), s.warnings);
     if (auto jobs = about_jobs(all_.replica->machine()); !jobs.empty()) s.warnings.push_back(std::move(jobs));
     if (auto queues = about_queues(*all_.replica); !queues.empty()) s.warnings.push_back(std::move(queues));
   } else {

@@ -10,8 +10,6 @@
 
 namespace coterie::runtime {
 
-inline constexpr std::uint16_t default_api_port = 7420;
-
 struct api_options {
   address port{};                              ///< empty = none
   std::filesystem::path certificate{}, key{};  ///< empty = the port is plain

@@ -1,5 +1,6 @@
 #include "runtime/credentials.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -10,10 +11,6 @@
 #include "secure/key_file.hpp"
 
 namespace coterie::runtime {
-
-namespace {
-constexpr auto warned_before = std::chrono::days(30);
-}  // namespace
 
 result<std::shared_ptr<const secure::keyring>> load_keys(const driver_options& o) {
   if (!o.has_key()) return nullptr;
@@ -54,33 +51,28 @@ std::string in_words(const credentials& c) {
   return text;
 }
 
-std::string why_kept(const secure::certified& present, const secure::certified& found, const driver_options& o,
-                     wall_time now) {
+std::string why_kept(const secure::certified& present, const secure::certified& found, wall_time now) {
   if (!present.own || !found.own || !present.own->valid_at(now) || found.own->valid_at(now)) return "";
-  const bool over = found.own->ends() <= now;
-  return fmt::format("the certificate in {} {} {}", secure::full(o.certificates.certificate),
-                     over ? "expired on" : "is not valid before",
-                     over ? utc_day(found.own->ends()) : utc_minute(found.own->begins()));
+  const auto& v = *std::ranges::find_if(found.own->validities(), [&](const auto& x) { return !x.covers(now); });
+  const bool over = v.ends <= now;
+  return fmt::format("{} {} {}", describe(v), over ? "expired on" : "is not valid before",
+                     over ? utc_day(v.ends) : utc_minute(v.begins));
 }
 
-std::vector<std::string> warnings_of(const credentials& c, const driver_options& o, wall_time now) {
+std::vector<std::string> warnings_of(const std::vector<secure::validity>& all, wall_time now) {
   std::vector<std::string> out;
-  const auto& own = c.certificates.own;
-  if (own && own->begins() > now)
-    out.push_back(
-        fmt::format("the certificate of this node is not valid before {}, so other nodes refuse it: put a valid one "
-                    "into {}, or correct the clock of this machine",
-                    utc_minute(own->begins()), secure::full(o.certificates.certificate)));
-  if (own && own->ends() <= now + warned_before) {
-    const bool over = own->ends() <= now;
-    out.push_back(fmt::format("the certificate of this node {} on {}{}: put a new one into {}",
-                              over ? "expired" : "expires", utc_day(own->ends()),
-                              over ? ", so other nodes refuse it" : "", secure::full(o.certificates.certificate)));
-  }
-  if (c.certificates.keys_too)
+  for (const auto& v : all)
+    if (const auto p = problem_of(v, now)) out.push_back(fmt::format("{}: {}", p->what, p->remedy));
+  return out;
+}
+
+std::vector<std::string> warnings_of(const secure::certified& c, wall_time now) {
+  if (!c.own) return {};
+  auto out = warnings_of(c.own->validities(), now);
+  if (c.keys_too)
     out.emplace_back(
         "nodes without a certificate can still connect with the cluster key alone: once all nodes have certificates, "
-        "restart this node without --accept-uncertified");
+        "restart without --accept-uncertified");
   return out;
 }
 

@@ -31,12 +31,12 @@ std::vector<secure::file_mark> marks_of(const std::vector<std::filesystem::path>
 std::vector<std::string> names_of(const secure::keyring&);
 /// Which keys and whose certificate a node goes by, for the log.
 std::string in_words(const credentials&);
-/// Why a node goes on with its present certificate though another one lies there now: that one's time is not come, or
-/// over. Empty = it takes the new one.
-std::string why_kept(const secure::certified& present, const secure::certified& found, const driver_options&,
-                     wall_time now);
-/// What people should see to: a certificate that is not valid yet or ends within 30 days, and nodes that still get in
-/// without one.
-std::vector<std::string> warnings_of(const credentials&, const driver_options&, wall_time now);
+/// Returns why a node keeps its present certificate although the files now hold another one, which is not valid at
+/// `now`. Returns an empty string if it takes the new one.
+std::string why_kept(const secure::certified& present, const secure::certified& found, wall_time now);
+/// Returns a warning for each certificate that is not valid or expires soon.
+std::vector<std::string> warnings_of(const std::vector<secure::validity>&, wall_time now);
+/// Returns those of the node's certificates, and a reminder while nodes can still connect without one.
+std::vector<std::string> warnings_of(const secure::certified&, wall_time now);
 
 }  // namespace coterie::runtime

@@ -22,6 +22,8 @@
 
 #include "base/overloaded.hpp"
 #include "net/control_place.hpp"
+#include "net/loopback.hpp"
+#include "net/resolver.hpp"
 #include "net/transport.hpp"
 #include "node/protocol.hpp"
 #include "runtime/busy_wait.hpp"
@@ -35,7 +37,9 @@
 #include "runtime/periodic.hpp"
 #include "runtime/start.hpp"
 #include "runtime/store_thread.hpp"
+#include "runtime/throttle_watch.hpp"
 #include "runtime/turn_meter.hpp"
+#include "runtime/warning_list.hpp"
 #include "runtime/zone_thread.hpp"
 #include "secure/algorithms.hpp"
 #include "secure/datagram_guard.hpp"
@@ -57,8 +61,9 @@ constexpr std::size_t intake_beside_backlog = 128;
 constexpr duration contact_step = 10ms;  // threads that read of it wait for each change
 constexpr duration shortest_wait = std::chrono::microseconds(100);
 constexpr duration longest_wait = std::chrono::hours(1);
-constexpr std::chrono::milliseconds names_mended{10'000};  // of the control socket
-constexpr int looks_for_cluster = 3;                       // at these names, until it should have found one
+constexpr std::chrono::milliseconds upkeep_period{5'000};
+constexpr int upkeeps_to_join = 6;  // after which a node that has no cluster logs why
+constexpr std::chrono::milliseconds own_names_ttl{60'000};
 }  // namespace
 
 struct driver::impl {
@@ -75,6 +80,9 @@ struct driver::impl {
   result<void> serve_control(const std::shared_ptr<const secure::keyring>&);
   result<void> serve_api();
   void mend_doors();
+  void check_files();
+  void check_address();
+  void warn(warning_list::source, std::vector<std::string> texts);
   void tell_missing();
   credential_thread::sinks credential_sinks();
   void take_keys(result<std::shared_ptr<const secure::keyring>>);
@@ -145,7 +153,9 @@ struct driver::impl {
   std::unique_ptr<control_names> names;
   std::unique_ptr<control_doors> control;
   credentials proof;
-  std::string key_trouble, certificate_trouble;     // of the files as they are now; empty = none
+  warning_list warnings;
+  const std::shared_ptr<net::resolver> own_names =
+      std::make_shared<net::resolver>(io, net::resolver::options{.ttl = own_names_ttl});
   std::shared_ptr<const secure::keyring> new_keys;  // that clients at the port for administrators don't go by yet
   std::vector<engine::event> events, batch;         // of the next turn, and of this one: both keep their memory
   std::size_t gathered = 0;                         // what came for the next turn, in bytes
@@ -175,7 +185,8 @@ struct driver::impl {
   std::unique_ptr<store_thread> disk_thread;      // null without a home
   std::unique_ptr<zone_thread> zone_reader;       // null where there are no jobs
   std::unique_ptr<credential_thread> key_reader;  // null without keys
-  std::optional<periodic> name_keeper;
+  throttle_watch throttling;                      // the upkeep thread owns it
+  std::optional<periodic> upkeep;
   std::thread loop;
 };
 
@@ -194,7 +205,7 @@ result<void> driver::impl::start() {
     opt.engine.encryption = opt.accept_unencrypted ? engine::encryption::of_some : engine::encryption::of_all;
     opt.engine.swim.max_datagram -= secure::datagram_guard::overhead;
     log(log_level::info, in_words(proof));
-    for (auto& what : warnings_of(proof, opt, read_clocks().wall)) log(log_level::warn, std::move(what));
+    warn(warning_list::source::certificates, warnings_of(proof.certificates, read_clocks().wall));
   }
   const signals_blocked deaf;  // RocksDB starts threads
   own_home.emplace(opt.home);
@@ -247,11 +258,14 @@ result<void> driver::impl::start() {
           asio::post(io, [this, z = std::move(z)]() mutable { events.push_back(engine::zones_in{std::move(z)}); });
         });
   if (proof.keys) key_reader = std::make_unique<credential_thread>(opt, std::move(marks), credential_sinks());
+  warn(warning_list::source::api_certificate, api->check_certificate());
+  check_address();
   events.push_back(engine::wake{});
   loop = start_thread("coterie-loop", [this] { run(); });
-  name_keeper.emplace("coterie-names", names_mended, [this, looks = 0]() mutable {
-    if (++looks == looks_for_cluster) tell_missing();
+  upkeep.emplace("coterie-names", upkeep_period, [this, rounds = 0]() mutable {
+    if (++rounds == upkeeps_to_join) tell_missing();
     mend_doors();
+    check_files();
   });
   return {};
 }
@@ -265,12 +279,40 @@ void driver::impl::replay_log() {
 }
 
 void driver::impl::mend_doors() {
-  api->look_at_certificate();
   if (api_names->mend()) api->listen(api_names->take());
   if (!names->mend()) return;
   asio::post(io, [this] {
     if (const int fd = names->take(); fd >= 0) control->listen(fd);
   });
+}
+
+/// Reads the files on the upkeep thread, so that a slow file system does not block the loop.
+void driver::impl::check_files() {
+  throttling.add_sample(cgroup::cpu_quotas("self"));
+  asio::post(io, [this, of_api = api->check_certificate(), of_cpu = throttling.warning()] {
+    warn(warning_list::source::api_certificate, of_api);
+    warn(warning_list::source::cpu, {of_cpu});
+    warn(warning_list::source::certificates, warnings_of(proof.certificates, read_clocks().wall));
+    check_address();
+  });
+}
+
+/// Never waits for a name server: a name that is not known yet counts in a later call.
+void driver::impl::check_address() {
+  const auto known = [this](const std::string& host) {
+    std::vector<std::string> all;
+    for (const auto& a : own_names->known(host)) all.push_back(a.to_string());
+    return all;
+  };
+  const auto found = net::find_loopback({opt.bind, opt.engine.advertise, bound.host}, opt.engine.seeds, known);
+  warn(warning_list::source::address, {found ? fmt::format("{}: {}", found->what, found->remedy) : ""});
+}
+
+void driver::impl::warn(warning_list::source of, std::vector<std::string> texts) {
+  auto change = warnings.set(of, std::move(texts));
+  if (!change) return;
+  for (auto& text : change->added) log(log_level::warn, std::move(text));
+  events.push_back(std::move(change->all));
 }
 
 /// With `rejoin` a node may ask for some seconds whether it goes over to another cluster.
@@ -298,18 +340,17 @@ credential_thread::sinks driver::impl::credential_sinks() {
 
 void driver::impl::take_certificates(result<secure::certified> now) {
   if (now)
-    if (auto why = why_kept(proof.certificates, *now, opt, read_clocks().wall); !why.empty())
+    if (auto why = why_kept(proof.certificates, *now, read_clocks().wall); !why.empty())
       now = fail(errc::unavailable, std::move(why));
-  certificate_trouble =
-      now ? "" : fmt::format("this node keeps using its previous certificate: {}", now.error().message);
+  warn(warning_list::source::certificate_files,
+       {now ? "" : "the node keeps using its previous certificate: " + now.error().message});
   if (now) proof.certificates = std::move(*now);
-  if (!now) log(log_level::warn, certificate_trouble);
+  warn(warning_list::source::certificates, warnings_of(proof.certificates, read_clocks().wall));
 }
 
 void driver::impl::take_keys(result<std::shared_ptr<const secure::keyring>> now) {
   if (over) return;
-  key_trouble = now ? "" : fmt::format("this node keeps using its previous keys: {}", now.error().message);
-  if (!now) log(log_level::warn, key_trouble);
+  warn(warning_list::source::key_file, {now ? "" : "the node keeps using its previous keys: " + now.error().message});
   if (now) proof.keys = std::move(*now);
   network->use(proof.keys, proof.certificates);
   new_keys = proof.keys;
@@ -372,12 +413,13 @@ result<void> driver::impl::serve_api() {
 }
 
 driver::impl::~impl() {
-  name_keeper.reset();
+  upkeep.reset();
   zone_reader.reset();
   if (loop.joinable()) {
     asio::post(io, [this] { stopping = true; });
     loop.join();
   }
+  own_names->stop();
   key_reader.reset();  // the loop gave it orders
   page->set({});
   close_calls({errc::closed, "the node has stopped"});
@@ -588,9 +630,6 @@ void driver::impl::answer(engine::answer& a) {
     s->counters["budget.refused"] = budget->refused;
     if (busy_waits > 0) s->counters["loop.busy_waits"] = busy_waits;
     if (const auto n = calls.refused_messages(); n > 0) s->counters["message.refused"] = n;
-    for (const auto* trouble : {&key_trouble, &certificate_trouble})
-      if (!trouble->empty()) s->warnings.push_back(*trouble);
-    for (auto& what : warnings_of(proof, opt, now.wall)) s->warnings.push_back(std::move(what));
     for (auto& who : network->strangers()) s->warnings.push_back(std::move(who));
     for (const auto& c : {network->stats(), control->stats()})
       for (const auto& [name, n] : c.all()) s->counters[std::string(name)] += n;

@@ -15,6 +15,7 @@
 #include "runtime/credentials.hpp"
 #include "secure/algorithms.hpp"
 #include "secure/node_key.hpp"
+#include "secure/server_tls.hpp"
 #include "store/directory.hpp"
 #include "swim/genesis.hpp"
 
@@ -104,7 +105,7 @@ result<void> set_aside(const std::filesystem::path& home, cluster_id id) {
   for (int n = 2; fs::exists(to / "db", ec); ++n) to = home / "given-up" / fmt::format("{}.{}", id.str(), n);
   fs::create_directories(to, ec);
   if (!ec) fs::permissions(home / "given-up", fs::perms::owner_all, ec);
-  for (const auto* name : {"synced", "damaged", "suspect", "db"})
+  for (const auto* name : store_files)
     if (!ec && fs::exists(home / name, ec)) fs::rename(home / name, to / name, ec);
   if (!ec && sync_directory(to) && sync_directory(to.parent_path()) && sync_directory(home)) return {};
   return fail(errc::unavailable, fmt::format("the data of the abandoned cluster cannot be moved to {} ({}): check that "
@@ -187,7 +188,8 @@ result<void> dry_start(driver_options o) {
   if (auto able = secure::check_algorithms(); !able) return able;
   if (const auto keys = load_keys(o); !keys) return tl::unexpected(keys.error());
   if (const auto certificates = load_certificates(o); !certificates) return tl::unexpected(certificates.error());
-  return {};
+  if (o.api.certificate.empty()) return {};
+  return secure::server_certificate::load(o.api.certificate, o.api.key).map([](const auto&) {});
 }
 
 std::uint64_t random_word() {

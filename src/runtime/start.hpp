@@ -1,6 +1,7 @@
 // What happens before a node's loop runs: options checked, home opened, state recovered.
 #pragma once
 
+#include <array>
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -21,6 +22,9 @@ result<void> dry_start(driver_options);
 
 /// From the kernel's generator; blocks only right after the machine has booted.
 std::uint64_t random_word();
+
+/// The names of the files and directories in a data directory that make up the store.
+inline constexpr std::array store_files{"synced", "damaged", "suspect", "db"};
 
 /// A store and what a start reads of it. Where tables turn out to be damaged it is opened again, to find out which.
 struct loaded_store {

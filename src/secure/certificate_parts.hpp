@@ -38,12 +38,14 @@ result<private_key> key_in(const certificates::text&);
 /// The DNS names that a certificate is for; with none its common name, which may be empty.
 std::vector<std::string> names_in(const X509*);
 
+validity validity_of(const X509*, certificate_role, std::string file);
+
 /// TLS 1.3 with one cipher, whatever this machine's settings allow to programs.
 bool speak_tls_13(SSL_CTX*);
 
 struct verdict {
-  std::string doubt;                 ///< why nobody vouches for it; empty when somebody does
-  wall_time begins = {}, ends = {};  ///< the last beginning and the first end of all who vouch
+  std::string doubt;          ///< why nobody vouches for it; empty when somebody does
+  std::vector<x509> chain{};  ///< From the certificate itself up to its CA.
 };
 /// Whatever the date is. `between` may be null.
 verdict verify(X509_STORE* believed, X509*, STACK_OF(X509) * between);

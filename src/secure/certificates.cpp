@@ -20,6 +20,7 @@ namespace coterie::secure {
 namespace {
 
 constexpr std::size_t most_names = 64;
+constexpr std::size_t max_other_cas = 3;  // whose expiry is reported
 using bio = std::unique_ptr<BIO, freed_by<BIO_free>>;
 void stack_free(STACK_OF(X509) * s) { sk_X509_free(s); }  // what is in it is somebody else's
 using verification = std::unique_ptr<X509_STORE_CTX, freed_by<X509_STORE_CTX_free>>;
@@ -51,6 +52,29 @@ std::string text_of(const ASN1_STRING* s) {
   std::string text(reinterpret_cast<const char*>(utf8), static_cast<std::size_t>(size));
   OPENSSL_free(utf8);
   return text;
+}
+
+bool is_among(const x509& c, const std::vector<x509>& all) {
+  return std::ranges::any_of(all, [&](const x509& other) { return X509_cmp(c.get(), other.get()) == 0; });
+}
+
+std::vector<validity> validities_of(const std::vector<x509>& chain, const std::vector<x509>& trusted,
+                                    const certificates::texts& t) {
+  std::vector<validity> all, others;
+  for (const auto& c : chain) {
+    if (all.empty())
+      all.push_back(validity_of(c.get(), certificate_role::node, t.certificate.name));
+    else if (is_among(c, trusted))
+      all.push_back(validity_of(c.get(), certificate_role::own_ca, t.authorities.name));
+    else
+      all.push_back(validity_of(c.get(), certificate_role::node_chain, t.certificate.name));
+  }
+  for (const auto& c : trusted)
+    if (!is_among(c, chain)) others.push_back(validity_of(c.get(), certificate_role::other_ca, t.authorities.name));
+  std::ranges::stable_sort(others, {}, &validity::ends);
+  others.resize(std::min(others.size(), max_other_cas));
+  all.insert(all.end(), others.begin(), others.end());
+  return all;
 }
 
 }  // namespace
@@ -97,18 +121,18 @@ std::vector<std::string> names_in(const X509* c) {
   return names;
 }
 
+validity validity_of(const X509* c, certificate_role role, std::string file) {
+  return {role, std::move(file), names_in(c).front(), time_of(X509_get0_notBefore(c)), time_of(X509_get0_notAfter(c))};
+}
+
 verdict verify(X509_STORE* believed, X509* c, STACK_OF(X509) * between) {
   const verification v(X509_STORE_CTX_new());
   if (v == nullptr || X509_STORE_CTX_init(v.get(), believed, c, between) != 1) return {"out of memory"};
   X509_STORE_CTX_set_flags(v.get(), X509_V_FLAG_NO_CHECK_TIME);
   if (X509_verify_cert(v.get()) != 1) return {X509_verify_cert_error_string(X509_STORE_CTX_get_error(v.get()))};
-  verdict good{"", wall_time::min(), wall_time::max()};
-  const auto* chain = X509_STORE_CTX_get0_chain(v.get());  // with `c` itself
-  for (int i = 0; i < sk_X509_num(chain); ++i) {
-    const X509* x = sk_X509_value(chain, i);
-    good.begins = std::max(good.begins, time_of(X509_get0_notBefore(x)));
-    good.ends = std::min(good.ends, time_of(X509_get0_notAfter(x)));
-  }
+  verdict good;
+  const auto* chain = X509_STORE_CTX_get0_chain(v.get());
+  for (int i = 0; i < sk_X509_num(chain); ++i) X509_up_ref(good.chain.emplace_back(sk_X509_value(chain, i)).get());
   return good;
 }
 
@@ -187,8 +211,12 @@ result<std::shared_ptr<const certificates>> certificates::parse(const texts& t) 
                   fmt::format("it cannot be verified by any CA in {} ({})", t.authorities.name, found.doubt));
   if (const auto why = made->why_unusable(); !why.empty())
     return refuse(t.certificate, fmt::format("it or its CA cannot be used for a TLS connection ({})", why));
-  made->begins_ = found.begins;
-  made->ends_ = found.ends;
+  made->validities_ = validities_of(found.chain, *authorities, t);
+  for (const auto& v : made->validities_) {
+    if (v.role == certificate_role::other_ca) continue;
+    made->begins_ = std::max(made->begins_, v.begins);
+    made->ends_ = std::min(made->ends_, v.ends);
+  }
   made->names_ = names_in(p.own.get());
   if (made->names_.front().empty())
     return refuse(t.certificate, "it contains no name: it needs the node's name as a DNS name");

@@ -9,6 +9,7 @@
 
 #include "base/result.hpp"
 #include "base/time.hpp"
+#include "secure/validity.hpp"
 
 namespace coterie::secure {
 
@@ -33,6 +34,9 @@ class certificates {
   wall_time begins() const { return begins_; }
   wall_time ends() const { return ends_; }
   bool valid_at(wall_time t) const { return begins_ <= t && t < ends_; }
+  /// Returns the validity of each certificate in the chain, starting with the node's own, followed by that of the three
+  /// other trusted CAs that expire first.
+  const std::vector<validity>& validities() const { return validities_; }
   /// Whom it names, as other nodes see it.
   const std::vector<std::string>& names() const { return names_; }
 
@@ -43,7 +47,8 @@ class certificates {
   certificates();
   std::string why_unusable() const;  // empty = it is not
   std::unique_ptr<parts> parts_;
-  wall_time begins_{}, ends_{};
+  wall_time begins_ = wall_time::min(), ends_ = wall_time::max();
+  std::vector<validity> validities_;
   std::vector<std::string> names_;
 };
 

@@ -12,6 +12,7 @@ sources = files(
   'server_tls.cpp',
   'tls.cpp',
   'tokens.cpp',
+  'validity.cpp',
 )
 uses = [base_dep]
 uses_privately = [openssl_dep]

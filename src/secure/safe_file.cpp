@@ -36,11 +36,21 @@ bool is_handed_over(const struct stat& about) {
   return about.st_uid == 0 && (about.st_mode & 037) == 0 && (about.st_gid == 0 || is_ours(about.st_gid));
 }
 
-/// Why others than this process and root may know what is in it; empty = they may not.
+/// Returns why users other than root and this process's can read the file, or an empty string if they cannot. This
+/// process may be an operator's command, so the advice never gives it a file that a node of another user needs.
 std::string why_open(const struct stat& about, const std::string& path) {
   if (about.st_uid != ::geteuid() && about.st_uid != 0)
-    return fmt::format("it belongs to another user: chown {} {}", ::geteuid(), path);
+    return fmt::format(
+        "it belongs to another user (uid {}, but this process has uid {}): run the command as the node's user, who "
+        "must "
+        "own the file",
+        about.st_uid, ::geteuid());
   if ((about.st_mode & 077) == 0 || is_handed_over(about)) return "";
+  if (::geteuid() == 0 && (about.st_mode & 037) == 0)
+    return fmt::format(
+        "it is shared with group {}, which this process is not in: run the command as the node's user, or, only if the "
+        "node runs as root, chmod 600 {}",
+        about.st_gid, path);
   if (about.st_uid == ::geteuid())
     return fmt::format("users other than its owner can access it (mode {:04o}): chmod 600 {}", about.st_mode & 07777,
                        path);
@@ -53,6 +63,12 @@ std::string why_open(const struct stat& about, const std::string& path) {
 result<std::size_t> read(const std::filesystem::path& path, std::span<std::byte> into, bool secret) {
   const descriptor file{::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK)};
   struct stat about {};
+  if (file.fd < 0 && errno == EACCES)
+    return refuse(
+        fmt::format("uid {} cannot read it (Permission denied): run the command as the node's user, and give that user "
+                    "access to the "
+                    "file and its directories",
+                    ::geteuid()));
   if (file.fd < 0 || ::fstat(file.fd, &about) != 0) return refuse(reason());
   if (!S_ISREG(about.st_mode)) return refuse("it is not a regular file");
   if (secret)

@@ -53,6 +53,9 @@ result<std::shared_ptr<const server_certificate>> server_certificate::load(const
                 fmt::format("{}: its key does not match the certificate in {}", full(key_file), full(certificate)));
 
   std::shared_ptr<server_certificate> made(new server_certificate);
+  for (const auto& x : *chain)
+    made->validities_.push_back(validity_of(
+        x.get(), x == chain->front() ? certificate_role::api : certificate_role::api_chain, full(certificate)));
   SSL_CTX* c = made->context_->ssl.get();
   COTERIE_ASSERT(c != nullptr);
   bool taken = SSL_CTX_use_certificate(c, chain->front().get()) == 1 && SSL_CTX_use_PrivateKey(c, secret->get()) == 1;

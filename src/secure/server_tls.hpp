@@ -6,8 +6,10 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.hpp"
+#include "secure/validity.hpp"
 
 namespace coterie::secure {
 
@@ -22,11 +24,15 @@ class server_certificate {
   server_certificate(const server_certificate&) = delete;
   server_certificate& operator=(const server_certificate&) = delete;
 
+  /// Returns the validity of each certificate in the file, starting with the server's own.
+  const std::vector<validity>& validities() const { return validities_; }
+
  private:
   friend class server_tls;
   server_certificate();
   struct context;
   std::unique_ptr<context> context_;
+  std::vector<validity> validities_;
 };
 
 /// The server's end of one connection. Each call appends to `sealed` what has to be sent.

@@ -123,6 +123,28 @@ def expected_founders(folder: pathlib.Path) -> None:
         c.end()
 
 
+def own_names(folder: pathlib.Path) -> None:
+    """The namespace has no route to the seed 10.0.0.2."""
+    (folder / "hosts").write_text("127.0.1.1 self.test\n127.0.0.1 all.test\n127.0.0.2 all.test\n")
+    subprocess.run(["mount", "--bind", folder / "hosts", "/etc/hosts"], check=True)
+    os.environ["RESOLV_MULTI"] = "on"
+    c = cluster(folder, "ab")
+    c.seeds, c.hosts = "10.0.0.2", {"a": "self.test", "b": "0.0.0.0"}
+    try:
+        c.start("a")
+        c.start("b", "--advertise", "self.test", "--insecure")
+        for name, kind in (("a", "bind"), ("b", "advertised")):
+            cause = f"the {kind} address self.test:{c.ports[name]} resolves to the loopback address 127.0.1.1"
+            check(f"status names the {kind} address", eventually(lambda: cause in str(status(c, name).get("warnings")), PATIENCE), status(c, name))
+            found = doctor("--node", str(folder / name), "doctor")["advertised address"]
+            check("and so does doctor", cause in found["value"], found)
+        found = doctor("doctor", "--data", str(folder / "c"), "--seeds", "all.test", "--bootstrap-expect", "2")["seed list"]
+        same("with bootstrap-expect, each address of a name is a seed", found["value"], "2 seeds, and this node is one of them")
+    finally:
+        c.end()
+        subprocess.run(["umount", "/etc/hosts"], check=True)
+
+
 def disable_ipv6() -> bool:
     """Makes socket(AF_INET6) fail in this process and its children, as it does under ipv6.disable=1."""
     socket_call = {"x86_64": 41, "aarch64": 198}.get(platform.machine())
@@ -169,7 +191,7 @@ def main() -> None:
             sys.exit(77)
         os.execvp("unshare", [*NAMESPACES, sys.executable, __file__, "inside"])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    for part in (seed_names, expected_founders, without_ipv6):
+    for part in (own_names, seed_names, expected_founders, without_ipv6):
         with tempfile.TemporaryDirectory(prefix="coterie-addresses-") as folder:
             part(pathlib.Path(folder))
     finish()

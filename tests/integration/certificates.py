@@ -15,10 +15,10 @@ from nodes import check, cluster, eventually, finish
 class authority:
     """Made and used with the commands of docs/how-to/tls-and-authentication.md."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, days=3650):
         self.folder = folder
         folder.mkdir()
-        self.run("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-days", "3650",
+        self.run("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-days", str(days),
                  "-subj", "/CN=our cluster", "-keyout", "authority.key", "-out", "authority.pem")
 
     def run(self, *words):
@@ -76,10 +76,10 @@ def main():
 
             before = c.json("a", "status")
             ours.give("b", days=20)
-            check("a new certificate counts at once", eventually(lambda: "the certificate of this node expires on" in warnings(c, "b"), 30), warnings(c, "b"))
+            check("a new certificate counts at once", eventually(lambda: "b.pem expires on" in warnings(c, "b"), 30), warnings(c, "b"))
             c.nodes["b"].send_signal(signal.SIGHUP)
             ours.give("b")
-            check("and status warns no longer", eventually(lambda: "ends on" not in warnings(c, "b"), 30), warnings(c, "b"))
+            check("and status warns no longer", eventually(lambda: "expires on" not in warnings(c, "b"), 30), warnings(c, "b"))
             after = c.json("a", "status")
             check("the leader stays", all(after[k] == before[k] for k in ("leader", "term", "view_id")), after)
 

@@ -44,6 +44,7 @@ scripts = [
   'runners.py',
   'slow_consumer.py',
   'standard_names.py',
+  'start_checks.py',
   'stored.py',
   'streams.py',
   'time_zones.py',

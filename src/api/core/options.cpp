@@ -25,7 +25,7 @@ result<runtime::api_options> api_options_of(const start_terms& t) {
   const auto role = t.api_socket_role == "read"      ? machine::role::read
                     : t.api_socket_role == "operate" ? machine::role::operate
                                                      : machine::role::write;
-  const auto port = t.api.empty() ? address() : address::parse(t.api, runtime::default_api_port);
+  const auto port = t.api.empty() ? address() : address::parse(t.api, default_api_port);
   if (!port) return tl::unexpected(port.error());
   return runtime::api_options{*port, t.api_certificate, t.api_certificate_key, t.api_names, t.api_socket,
                               role,  t.api_audit};

@@ -22,6 +22,7 @@
 #include "net/listening.hpp"
 #include "net/sockets.hpp"
 #include "runtime/clocks.hpp"
+#include "runtime/credentials.hpp"
 #include "runtime/doors/api_mail.hpp"
 #include "runtime/doors/control_names.hpp"
 #include "runtime/doors/process_identity.hpp"
@@ -78,7 +79,7 @@ class api_server::impl final : gateway::surroundings {
   void on_passive(bool is) {
     asio::post(io_, [this, is] { hub_->on_passive(is); });
   }
-  void look_at_certificate();
+  std::vector<std::string> check_certificate();
   void on_answer(api_mail::sender& from, const wire::response& what, bool last) {
     if (mail_.add(from, what, last)) read_mail_soon();
   }
@@ -125,8 +126,12 @@ class api_server::impl final : gateway::surroundings {
   const api_options opt_;
   asio::io_context io_{1};
   api_mail mail_{node_.budget};
-  std::array<secure::file_mark, 2> marks_{};  // of the certificate, for who looks at it
-  std::filesystem::path group_socket_;        // when it was made
+  std::filesystem::path group_socket_;  // when it was made
+
+  // The caller of check_certificate() owns these.
+  std::array<secure::file_mark, 2> marks_{};
+  std::vector<secure::validity> validities_;
+  std::string reload_failure_;
 
   // The thread owns these.
   asio::steady_timer timer_{io_};
@@ -184,6 +189,7 @@ result<void> api_server::impl::open(int own) {
     const auto loaded = secure::server_certificate::load(opt_.certificate, opt_.key);
     if (!loaded) return tl::unexpected(loaded.error());
     certificate_ = *loaded;
+    validities_ = certificate_->validities();
   }
   if (!opt_.group_socket.empty()) {
     const auto fd = listen_for_group(opt_.group_socket, "--api-socket");
@@ -231,13 +237,20 @@ api_server::impl::~impl() {
   if (!group_socket_.empty()) ::unlink(group_socket_.c_str());
 }
 
-void api_server::impl::look_at_certificate() {
-  if (opt_.certificate.empty()) return;
-  if (const auto now = marks(); std::exchange(marks_, now) == now) return;
-  const auto loaded = secure::server_certificate::load(opt_.certificate, opt_.key);
-  if (!loaded) return log(log_level::warn, "the API keeps using its previous certificate: " + loaded.error().message);
-  asio::post(io_, [this, c = *loaded] { certificate_ = c; });
-  log(log_level::info, "the API has loaded a new certificate");
+std::vector<std::string> api_server::impl::check_certificate() {
+  if (opt_.certificate.empty()) return {};
+  if (const auto now = marks(); std::exchange(marks_, now) != now) {
+    const auto loaded = secure::server_certificate::load(opt_.certificate, opt_.key);
+    reload_failure_ = loaded ? "" : "the API keeps using its previous certificate: " + loaded.error().message;
+    if (loaded) {
+      validities_ = (*loaded)->validities();
+      asio::post(io_, [this, c = *loaded] { certificate_ = c; });
+      log(log_level::info, "the API has loaded a new certificate");
+    }
+  }
+  auto warnings = warnings_of(validities_, read_clocks().wall);
+  if (!reload_failure_.empty()) warnings.push_back(reload_failure_);
+  return warnings;
 }
 
 // ---- the thread ----------------------------------------------------------------------------------------------------
@@ -361,7 +374,7 @@ result<std::unique_ptr<api_server>> api_server::start_monitoring(node n, const s
 api_server::api_server(std::unique_ptr<impl> i) : impl_(std::move(i)) {}
 api_server::~api_server() = default;
 void api_server::listen(int own) { impl_->listen(own); }
-void api_server::look_at_certificate() { impl_->look_at_certificate(); }
+std::vector<std::string> api_server::check_certificate() { return impl_->check_certificate(); }
 void api_server::on_passive(bool is) { impl_->on_passive(is); }
 std::vector<wire::route_latency> api_server::latencies() const { return impl_->latencies.snapshot(); }
 const address& api_server::port() const { return impl_->port; }

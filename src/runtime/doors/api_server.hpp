@@ -46,8 +46,9 @@ class api_server {
 
   /// All these are for any thread. The first takes another socket in place of `own`.
   void listen(int own);
-  /// Reads the certificate again when its files have changed. One thread at a time.
-  void look_at_certificate();
+  /// Reloads the certificate if its files have changed, and returns the warnings about it. Only one thread at a time
+  /// may call this.
+  std::vector<std::string> check_certificate();
   /// Before the calls under way are failed.
   void on_halted();
   void on_passive(bool is);

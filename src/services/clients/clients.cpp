@@ -16,6 +16,10 @@ auto* cursor_in(Instance& instance, std::string_view journal, std::string_view c
   return it == instance.cursors.end() ? nullptr : &*it;
 }
 
+bool has_lapsed(const instance_cursor& c, wall_time lived, const limits& max) {
+  return !c.holder && c.used + max.cursor_keep < lived;
+}
+
 answer too_many_instances(const limits& max) {
   return refuse(errc::limit, fmt::format("{} named instances are passive or have journal cursors, which is the limit: "
                                          "reuse instance names, or wait until unused cursors expire",
@@ -133,8 +137,21 @@ void client_table::end(const turn& t, session_epoch epoch) {
 // ---- instances -----------------------------------------------------------------------------------------------------
 
 // Cursors expire only when their room is needed, so the cleanup takes no log entries.
+std::size_t client_table::most_sessions_of_a_token() const {
+  std::size_t most = 0;
+  for (const auto& entry : count_by_token_) most = std::max(most, entry.second);
+  return most;
+}
+
+std::size_t client_table::instances_in_use(wall_time lived, const limits& max) const {
+  const auto is_unused = [&](const instance_cursor& c) { return has_lapsed(c, lived, max); };
+  return static_cast<std::size_t>(std::ranges::count_if(instances_, [&](const auto& entry) {
+    return entry.second.passive || !std::ranges::all_of(entry.second.cursors, is_unused);
+  }));
+}
+
 void client_table::expire_cursors(const turn& t) {
-  const auto is_unused = [&](const instance_cursor& c) { return !c.holder && c.used + t.max.cursor_keep < t.lived; };
+  const auto is_unused = [&](const instance_cursor& c) { return has_lapsed(c, t.lived, t.max); };
   for (auto it = instances_.begin(); it != instances_.end();) {
     const bool has_shrunk = std::erase_if(it->second.cursors, is_unused) != 0;
     const bool is_empty = it->second.cursors.empty() && !it->second.passive;

@@ -29,6 +29,9 @@ class client_table final : public service_state, public client_authority {
   session_epoch with_key(std::uint64_t key) const;
   std::vector<session_epoch> sessions_of(const instance_id&) const;
   std::vector<session_epoch> opened_with(std::uint64_t credential) const;
+  std::size_t most_sessions_of_a_token() const;
+  /// Returns the number of named instances that could not be dropped to make room for new ones.
+  std::size_t instances_in_use(wall_time lived, const limits&) const;
   /// Returns the position of an instance's cursor, or nullopt if it has none.
   std::optional<std::uint64_t> position(const instance_id&, std::string_view journal, std::string_view consumer) const;
 

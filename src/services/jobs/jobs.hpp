@@ -30,6 +30,10 @@ class job_table final : public service_state {
 
   using map = std::map<std::string, job_record, std::less<>>;
   const map& all() const { return jobs_; }
+  /// Returns the number of jobs that cannot be forgotten to make room for new ones.
+  std::size_t quota_used(feature_level level) const {
+    return jobs_.size() - (level >= level_with::forgotten_jobs ? done_.size() : 0);
+  }
   const job_record* find(std::string_view id) const;
   /// Those that run, then those that are due next, then others.
   std::vector<const job_record*> soonest(std::size_t max) const;

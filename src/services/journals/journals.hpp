@@ -25,6 +25,10 @@ class journal_table final : public service_state {
 
   using map = std::map<std::string, journal_record, std::less<>>;
   const map& all() const { return journals_; }
+  /// Returns the number of journals that cannot be freed to make room for new ones.
+  std::size_t quota_used(feature_level level) const {
+    return journals_.size() - (level >= level_with::freed_journals ? freeable_.size() : 0);
+  }
 
   /// `last_id` is the counter that ids come from.
   answer append(turn&, journal_append&&, std::uint64_t& last_id);

@@ -77,6 +77,8 @@ answer kv_table::step(turn& t, std::vector<kv_op>&& ops, std::uint64_t& revision
   return {errc{}, revision, draft.has_left_some() ? 2u : 1u, {}, {static_cast<std::uint64_t>(last)}};
 }
 
+std::uint64_t kv_table::memory_bytes() const { return value_bytes_ + key_bytes_ + values_.size() * value_cost; }
+
 std::optional<answer> kv_table::lacks_room(const turn& t, std::int64_t keys, std::int64_t key_bytes,
                                            std::int64_t value_bytes) const {
   const auto all_keys = signed_size(values_.size()) + keys, all_bytes = signed_size(value_bytes_) + value_bytes;
@@ -85,7 +87,7 @@ std::optional<answer> kv_table::lacks_room(const turn& t, std::int64_t keys, std
                                            wanted, of, most));
   };
   if (t.level < level_with::kv_on_disk) {
-    const auto wanted = all_bytes + signed_size(key_bytes_) + key_bytes + all_keys * value_cost;
+    const auto wanted = signed_size(memory_bytes()) + value_bytes + key_bytes + keys * value_cost;
     if (wanted > signed_size(t.max.kv_memory_bytes)) return full(wanted, "bytes", t.max.kv_memory_bytes);
     return std::nullopt;
   }

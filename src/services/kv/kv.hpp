@@ -36,6 +36,8 @@ class kv_table final : public service_state {
   const kv_value* find(std::string_view key, wall_time lived) const;
   /// Of all values, without their keys.
   std::uint64_t bytes() const { return value_bytes_; }
+  /// Returns the size that counts against limits::kv_memory_bytes.
+  std::uint64_t memory_bytes() const;
 
   /// `revision` is the counter.
   answer change(turn&, change_kv&&, std::uint64_t& revision);

@@ -1,6 +1,5 @@
 # What of the command is pure: no layer of src either.
 sources = files(
-  'cgroup_test.cpp',
   'crontab_test.cpp',
   'line_writer_test.cpp',
 )

@@ -5,6 +5,7 @@
 #include "catch.hpp"
 #include "services/jobs/protocol.hpp"
 #include "services/journals/protocol.hpp"
+#include "services/kv/protocol.hpp"
 #include "services/locks/protocol.hpp"
 #include "services/messages/protocol.hpp"
 #include "unit/engine/expect.hpp"
@@ -519,4 +520,38 @@ TEST_CASE("a zone that is set at run time moves votes") {
   REQUIRE(w.run_until([&] { return w.members(leader).at(nodes::name(standby)).role == wire::member_role::voter; }));
   REQUIRE(w.members(leader).at(nodes::name(voters[0])).role != wire::member_role::voter);
   REQUIRE(w.members(leader).at(nodes::name(voters[1])).role == wire::member_role::voter);
+}
+
+TEST_CASE("every node warns when the key-value store is nearly full, until keys are removed") {
+  const bool by_keys = GENERATE(true, false);
+  engine::options o;
+  if (by_keys)
+    o.limits.kv_keys = 10;
+  else
+    o.limits.kv_bytes = 1'000;
+  report_world w(3, o);
+  REQUIRE(w.run_until_active());
+  REQUIRE(w.run_until([&] { return w.status(0).level.now == w.status(0).level.supported; }));
+  const auto set = [&](int key, std::optional<std::string> value) {
+    expect<wire::kv_set>(w.ask(0, wire::set_kv{{.key = std::to_string(key), .value = std::move(value)}}));
+    w.run(1s);
+  };
+  const std::string value(100, 'v'), limit = by_keys ? "its limit of 10 keys" : "its limit of 1000 bytes";
+  for (int key = 1; key <= 8; ++key) set(key, value);
+  CHECK_FALSE(w.warns(0, "key-value store"));
+  set(9, value);
+  for (std::size_t i = 0; i < 3; ++i) CHECK(w.warns(i, "the key-value store has used 90% of " + limit));
+  set(10, value);
+  CHECK(w.warns(1, "the key-value store has reached " + limit));
+  for (const int key : {1, 2}) set(key, std::nullopt);
+  CHECK_FALSE(w.warns(1, "key-value store"));
+}
+
+TEST_CASE("the driver's warnings appear in the status until it withdraws them") {
+  report_world w(1);
+  REQUIRE(w.run_until_active());
+  w.tell(0, engine::local_warnings{{"a file is wrong"}});
+  CHECK(w.warns(0, "a file is wrong"));
+  w.tell(0, engine::local_warnings{});
+  CHECK_FALSE(w.warns(0, "a file is wrong"));
 }

@@ -10,6 +10,8 @@
 
 #include <fmt/format.h>
 
+#include "api/trial_start.hpp"
+#include "doctor/node_user.hpp"
 #include "shell/text.hpp"
 
 namespace coterie::command {
@@ -18,12 +20,8 @@ namespace {
 
 const char* to_string(verdict v) { return v == verdict::ok ? "ok" : v == verdict::warning ? "warning" : "wrong"; }
 
-/// "what happened: what to do", or "what happened: why; what to do", apart.
-finding refused(const std::string& what) {
-  const auto end = what.find_last_of(":;");
-  if (end == what.npos || end + 2 >= what.size() || what[end + 1] != ' ')
-    return {"settings", verdict::wrong, what, "see coterie run --help"};
-  return {"settings", verdict::wrong, what.substr(0, end), what.substr(end + 2)};
+bool any_wrong(const findings& all) {
+  return std::ranges::any_of(all, [](const auto& f) { return f.result == verdict::wrong; });
 }
 
 /// What runners are given may be secret.
@@ -56,36 +54,73 @@ finding about(const wire::status_info& s, const wire::other_cluster& o) {
                       s.id.short_str(), o.id.short_str())};
 }
 
-finding check_node(const looked_at& l, ms patience, findings& all) {
+void check_node(const looked_at& l, ms patience, findings& all) {
   try {
     const auto s = client(l.socket).ask(wire::get_status{}, patience);
     for (const auto& o : s.other_clusters) all.push_back(about(s, o));
     const auto value =
         fmt::format("{} is {}{}", s.node, wire::to_string(s.state), s.ready ? " and ready" : ", not ready");
-    if (s.warnings.empty() && s.ready) return {"node", verdict::ok, value, ""};
-    return {"node", verdict::warning, s.warnings.empty() ? value : fmt::format("{}: {}", value, s.warnings.front()),
-            "see coterie status"};
+    for (const auto& w : s.warnings)
+      all.push_back({"node", verdict::warning, fmt::format("{}: {}", value, w), "see coterie status"});
+    if (s.warnings.empty())
+      all.push_back({"node", s.ready ? verdict::ok : verdict::warning, value, s.ready ? "" : "see coterie status"});
   } catch (const command_error& e) {
-    return {"node", verdict::wrong, fmt::format("{} (pid {}) hangs: {}", l.node, l.pid, e.what()),
-            "collect diagnostics with coterie debug, then restart the node"};
+    all.push_back({"node", verdict::wrong, fmt::format("{} (pid {}) hangs: {}", l.node, l.pid, e.what()),
+                   "collect diagnostics with coterie debug, then restart the node"});
   }
 }
 
 findings check_settings(const looked_at& l) {
   findings all;
   try {
-    if (l.node.empty()) refuse_what_cannot_run(l.options);
-    all.push_back({"settings", verdict::ok, l.node.empty() ? "the settings are valid" : l.node + " runs", ""});
+    // Root may have read the file, but the node's user must be able to, and to start its runners' commands.
+    std::error_code ec;
+    if (!l.options.config.empty() && !std::filesystem::is_other(expand_home(l.options.config), ec))
+      configured(l.options);
+    if (has_settings_to_check(l)) refuse_what_cannot_run(l.options);
+    all.push_back(
+        {"settings", verdict::ok, has_settings_to_check(l) ? "the settings are valid" : l.node + " runs", ""});
   } catch (const command_error& e) {
-    all.push_back(refused(e.what()));
+    all.push_back(refusal("settings", e.what()));
+  }
+  for (const auto& w : l.options.warnings) {
+    all.push_back(refusal("environment", w));
+    all.back().result = verdict::warning;
   }
   check_file(l.options, all);
   return all;
 }
 
+finding check_start(const run_options& o) {
+  const auto started = detail::trial_start(o);
+  return started ? finding{"start", verdict::ok, "a trial start succeeded", ""}
+                 : refusal("start", started.error().message);
+}
+
+/// A running node has recorded its paths as they were given, so they are relative to its own working directory.
+void anchor_paths(looked_at& l) {
+  std::error_code ec;
+  const auto directory = std::filesystem::read_symlink(fmt::format("/proc/{}/cwd", l.pid), ec);
+  if (!l.noted || ec) return;
+  for (const auto& s : settings::table())
+    if (const auto* member = std::get_if<std::filesystem::path settings::values::*>(&s.where))
+      if (auto& path = l.options.**member; !path.empty()) path = directory / path;
+}
+
 }  // namespace
 
-findings examine(const looked_at& l, ms patience) {
+finding refusal(std::string check, const std::string& message) {
+  const auto end = message.find_last_of(":;");
+  if (end == message.npos || end + 2 >= message.size() || message[end + 1] != ' ')
+    return {std::move(check), verdict::wrong, message, "see coterie run --help"};
+  return {std::move(check), verdict::wrong, message.substr(0, end), message.substr(end + 2)};
+}
+
+bool has_settings_to_check(const looked_at& l) { return l.node.empty() || (!l.noted && !l.options.from.empty()); }
+
+findings examine(looked_at l, ms patience) {
+  anchor_paths(l);
+  const as_node_user user(l);
   // A disk or a name server that does not answer holds up its own checks alone; they are left to themselves then.
   struct group {
     const char *check, *remedy;
@@ -94,10 +129,8 @@ findings examine(const looked_at& l, ms patience) {
   std::array<group, 4> groups{
       group{"settings", "check the DNS server, or bind to an IP address", begin([l, patience] {
               auto all = check_settings(l);
-              if (!l.node.empty()) {
-                auto node = check_node(l, std::min(patience, ms(3'000)), all);
-                all.push_back(std::move(node));
-              }
+              for (auto& f : check_certificates(l)) all.push_back(std::move(f));
+              if (!l.node.empty()) check_node(l, std::min(patience, ms(3'000)), all);
               return all;
             })},
       group{"disk speed", "the disk hangs: see the kernel's log", begin([l] { return check_disk(l); })},
@@ -107,12 +140,14 @@ findings examine(const looked_at& l, ms patience) {
             begin([l, patience] { return check_network(l, patience); })}};
   const auto until = in(ms(8'000));
   findings all;
+  if (!user.who().empty()) all.push_back({"user", verdict::ok, "the checks run as " + user.who(), ""});
   for (auto& g : groups) {
     if (g.found.wait_until(until) == std::future_status::ready)
       for (auto& f : g.found.get()) all.push_back(std::move(f));
     else
       all.push_back({g.check, verdict::wrong, "no answer within 8 s", g.remedy});
   }
+  if (l.node.empty() && !any_wrong(all)) all.push_back(check_start(l.options));
   return all;
 }
 
@@ -129,11 +164,11 @@ int doctor(const common& c, const run_options& said) {
   try {
     auto l = look_at(c, said);
     l.options = in_force(std::move(l.options));
-    all = examine(l, c.timeout);
+    all = examine(std::move(l), c.timeout);
   } catch (const command_error& e) {
     if (said.given.empty()) throw;
     // The file can't be read; what has nothing to do with it can still be said.
-    all = {refused(e.what())};
+    all = {refusal("settings", e.what())};
     for (auto& f : check_machine({})) all.push_back(std::move(f));
   }
   if (c.as_json) {
@@ -150,7 +185,7 @@ int doctor(const common& c, const run_options& said) {
                              visible(f.value), f.remedy.empty() ? "" : ": " + visible(f.remedy)));
     }
   }
-  return std::any_of(all.begin(), all.end(), [](const auto& f) { return f.result == verdict::wrong; }) ? failed : ok;
+  return any_wrong(all) ? failed : ok;
 }
 
 }  // namespace coterie::command

@@ -12,7 +12,6 @@
 
 #include <fcntl.h>
 #include <linux/magic.h>
-#include <pwd.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
@@ -22,6 +21,7 @@
 #include <fmt/format.h>
 
 #include "doctor/doctor.hpp"
+#include "doctor/node_user.hpp"
 
 namespace coterie::command {
 
@@ -29,11 +29,6 @@ namespace fs = std::filesystem;
 using namespace std::chrono_literals;
 
 namespace {
-
-std::string user_name(uid_t id) {
-  const auto* u = ::getpwuid(id);
-  return u != nullptr ? u->pw_name : fmt::format("user {}", id);
-}
 
 /// The path, or what of it exists already.
 fs::path existing(fs::path p) {
@@ -76,14 +71,14 @@ finding directory(const looked_at& l, const fs::path& data) {
     const auto parent = existing(data);
     if (errno != ENOENT && errno != ENOTDIR)
       return {name, verdict::wrong, fmt::format("{} can't be reached ({})", data.string(), reason(errno)),
-              "give this user access to its parent directories, or choose another --data"};
+              "run this command as the node's user, who needs access to its parent directories"};
     std::error_code ec;
     if (!fs::is_directory(parent, ec))
       return {name, verdict::wrong, parent.string() + " is not a directory", "choose another --data"};
     if (::access(parent.c_str(), W_OK | X_OK) != 0)
       return {name, verdict::wrong,
               fmt::format("{} can't be created in {} ({})", data.string(), parent.string(), reason(errno)),
-              "create it for this user, or choose another --data"};
+              "create it for the node's user, or choose another --data"};
     return {name, verdict::ok, data.string() + " will be created", ""};
   }
   if (!S_ISDIR(s.st_mode))
@@ -99,13 +94,27 @@ finding directory(const looked_at& l, const fs::path& data) {
   if (::access(data.c_str(), R_OK | W_OK | X_OK) != 0)
     return {name, verdict::wrong,
             fmt::format("{}: {} can't write there ({})", about, user_name(::geteuid()), reason(errno)),
-            "make this user its owner, or choose another --data"};
+            s.st_uid == 0 || s.st_uid == ::geteuid() ? "let the node's user write there, or choose another --data"
+                                                     : "run this command as " + user_name(s.st_uid)};
   if (s.st_uid != ::geteuid())
     return {name, verdict::warning, fmt::format("{}, but this command runs as {}", about, user_name(::geteuid())),
             fmt::format("run the node and this command as {}", user_name(s.st_uid))};
   if ((s.st_mode & 077) != 0)
     return {name, verdict::warning, about + ": other users can read it", "chmod 700 " + data.string()};
   return {name, verdict::ok, about, ""};
+}
+
+/// Returns whether a file is to be expected in a data directory before the node's first start.
+bool belongs_to_setup(const fs::path& file, const run_options& o) {
+  const auto name = file.filename().string();
+  if (name == "lock" || name == "lost+found" || name.starts_with('.')) return true;
+  for (const char* ending : {".key", ".pem", ".crt", ".toml"})
+    if (name.ends_with(ending)) return true;
+  std::error_code ec;
+  for (const auto& named : {o.key_file, o.authority_file, o.certificate_file, o.certificate_key_file, o.api_certificate,
+                            o.api_certificate_key, fs::path(o.config)})
+    if (fs::equivalent(file, named, ec) || fs::equivalent(file, named.parent_path(), ec)) return true;
+  return false;
 }
 
 /// What the files say without the store, which a running node has for itself. The number of the format is in the store.
@@ -122,10 +131,8 @@ std::optional<finding> contents(const looked_at& l, const fs::path& data) {
   }
   const auto wal = data / "db" / "wal";
   if (!fs::exists(data / "db", ec)) {
-    const bool empty = std::none_of(fs::directory_iterator(data, ec), fs::directory_iterator(), [](const auto& e) {
-      const auto f = e.path().filename();
-      return f != "lock" && f != "lost+found";
-    });
+    const bool empty = std::all_of(fs::directory_iterator(data, ec), fs::directory_iterator(),
+                                   [&](const auto& e) { return belongs_to_setup(e.path(), l.options); });
     if (ec) return std::nullopt;
     if (empty) return finding{name, verdict::ok, "none yet: a node that starts here gets a new identity", ""};
     return finding{name, verdict::warning, "the directory contains files, but no node data",
@@ -143,7 +150,7 @@ std::optional<finding> contents(const looked_at& l, const fs::path& data) {
   }
   if (ec && l.pid == 0)
     return finding{name, verdict::wrong, fmt::format("{} can't be read ({})", wal.string(), ec.message()),
-                   "make this user its owner"};
+                   "run this command as the node's user, who must own it"};
   return finding{name, verdict::ok, "node data in a format that this version supports", ""};
 }
 
@@ -243,7 +250,7 @@ findings speed(const fs::path& at) {
   constexpr std::size_t most = 100, size = 4'096;
   const int fd = nameless_file(at);
   if (fd < 0)
-    return {{"disk speed", verdict::wrong, "can't write: " + reason(errno), "make this user the directory's owner"}};
+    return {{"disk speed", verdict::wrong, "can't write: " + reason(errno), "let the node's user write there"}};
   const std::vector<char> block(size, 'c');
   struct stat file {};
   ::fstat(fd, &file);

@@ -13,8 +13,8 @@
 #include <fmt/format.h>
 
 #include "doctor/doctor.hpp"
-#include "run/cgroup.hpp"
 #include "run/run_notes.hpp"
+#include "runtime/cgroup.hpp"
 
 namespace coterie::command {
 
@@ -85,6 +85,19 @@ finding memory(const std::string& process, const std::string& whose) {
   return {"memory", verdict::ok, value, ""};
 }
 
+finding cpu(const std::string& process, const std::string& whose) {
+  const auto wanted = static_cast<double>(std::min(2L, ::sysconf(_SC_NPROCESSORS_ONLN)));
+  const auto is_tight = [&](const auto& q) { return q.cpus < wanted || cgroup::is_heavy(q.throttled, q.periods); };
+  const auto all = cgroup::cpu_quotas(process);
+  if (all.empty()) return {"cpu", verdict::ok, "no quota" + whose, ""};
+  const auto tight = std::ranges::find_if(all, is_tight);
+  const auto& q = tight != all.end() ? *tight : all.front();
+  const auto value = fmt::format("a quota of {:.3g} CPUs in {}{}; throttled in {} of {} periods", q.cpus,
+                                 q.file.string(), whose, q.throttled, q.periods);
+  if (tight == all.end()) return {"cpu", verdict::ok, value, ""};
+  return {"cpu", verdict::warning, value, cgroup::cpu_remedy};
+}
+
 /// A node has some ten threads, and each run of a job one more, and a process.
 finding threads(const std::string& process, const std::string& whose) {
   constexpr std::uint64_t wanted = 64;
@@ -111,7 +124,7 @@ findings check_machine(const looked_at& l) {
   if (auto f = clock_steps(l)) all.push_back(std::move(*f));
   const auto process = l.pid != 0 ? fmt::format("{}", l.pid) : "self";
   const std::string whose = l.pid != 0 ? ", for the node" : ", for this shell";
-  for (auto f : {open_files(process, whose), threads(process, whose), memory(process, whose)})
+  for (auto f : {open_files(process, whose), threads(process, whose), memory(process, whose), cpu(process, whose)})
     all.push_back(std::move(f));
   return all;
 }

@@ -8,6 +8,7 @@
 #include <set>
 #include <sstream>
 #include <system_error>
+#include <tuple>
 
 #include <netdb.h>
 #include <sys/socket.h>
@@ -19,6 +20,7 @@
 #include "doctor/doctor.hpp"
 #include "doctor/seed_probe.hpp"
 #include "net/host_names.hpp"
+#include "net/loopback.hpp"
 #include "secure/certificate_files.hpp"
 #include "secure/key_file.hpp"
 #include "shell/output.hpp"
@@ -93,7 +95,9 @@ int try_port(const address& at, bool udp) {
 finding port(const looked_at& l, const std::string& check, const std::string& option, const address& at, bool udp) {
   const auto what = fmt::format("{} {}", at.str(), udp ? "UDP" : "TCP");
   if (at.port == 0) return {check, verdict::ok, what + ": the system chooses a free port", ""};
-  const int error = try_port(at, udp);
+  int error = try_port(at, udp);
+  // A service may have been granted the right to use a low port, which this command lacks.
+  if (error == EACCES && !sockets_at(at.port, udp).empty()) error = EADDRINUSE;
   if (error == 0 && l.pid == 0) return {check, verdict::ok, what + " is free", ""};
   if (error == 0)
     return {check, verdict::warning, fmt::format("{} is free, although {} is running", what, l.node),
@@ -118,37 +122,15 @@ finding port(const looked_at& l, const std::string& check, const std::string& op
 
 bool is_every_address(const address& a) { return a.host == "0.0.0.0" || a.host == "::" || a.host == "0"; }
 
-finding advertised(const address& at, const std::vector<address>& seeds) {
+finding advertised(const net::own_addresses& own, const std::vector<address>& seeds) {
   const std::string check = "advertised address";
+  const auto& at = own.advertise;
   if (is_every_address(at))
     return {check, verdict::wrong, at.str() + " is a wildcard address, to which other nodes cannot connect",
             "specify the address at which other nodes reach this one with --advertise"};
-  const auto elsewhere = std::find_if(seeds.begin(), seeds.end(), [](const auto& s) { return !s.is_loopback(); });
-  if (at.is_loopback() && elsewhere != seeds.end())
-    return {check, verdict::wrong,
-            fmt::format("{} is a loopback address, but the seed {} is on another machine", at.str(), elsewhere->str()),
-            "use --bind to listen on an address that the other nodes can reach"};
+  if (const auto p = net::find_loopback(own, seeds, addresses_of))
+    return {check, p->certain ? verdict::wrong : verdict::warning, p->what, p->remedy};
   return {check, verdict::ok, at.str() + (at.is_loopback() ? ": reachable from this machine only" : ""), ""};
-}
-
-finding certificate(const result<std::shared_ptr<const secure::certificates>>& own, const run_options& o) {
-  if (!own) return {"certificate", verdict::wrong, own.error().message, "see docs/how-to/tls-and-authentication.md"};
-  const auto now = wall_now();
-  if ((*own)->begins() > now)
-    return {
-        "certificate", verdict::wrong,
-        fmt::format("for {}, and valid only from {} on", fmt::join((*own)->names(), ", "), rfc3339((*own)->begins())),
-        fmt::format("wait until then, put another certificate into {}, or correct the clock of this machine",
-                    o.certificate_file.string())};
-  const auto left = std::chrono::floor<std::chrono::days>((*own)->ends() - now);
-  const auto about =
-      fmt::format("for {}, {}", fmt::join((*own)->names(), ", "),
-                  left.count() < 0 ? "and it has expired" : fmt::format("for {} more days", left.count()));
-  return {"certificate",
-          left.count() < 0    ? verdict::wrong
-          : left.count() < 30 ? verdict::warning
-                              : verdict::ok,
-          about, left.count() < 30 ? "put a new certificate into " + o.certificate_file.string() : ""};
 }
 
 finding encryption(const address& bind, const run_options& o) {
@@ -166,13 +148,13 @@ finding encryption(const address& bind, const run_options& o) {
 
 struct neighbourhood {
   const looked_at& node;
-  address self;
-  std::string bound;           ///< the numeric address that the node listens on
-  std::vector<address> seeds;  ///< sorted, as hellos have them
+  net::own_addresses own;
+  std::vector<std::string> own_hosts;  ///< the addresses of the advertised host
+  std::vector<address> seeds;          ///< sorted, as hellos have them
 
   bool is_self(const seed_answer& a) const {
-    if (a.at == self) return true;
-    return a.at.port == self.port && std::find(a.addresses.begin(), a.addresses.end(), self.host) != a.addresses.end();
+    if (a.at == own.advertise) return true;
+    return a.at.port == own.advertise.port && std::ranges::find_first_of(a.addresses, own_hosts) != a.addresses.end();
   }
 };
 
@@ -200,7 +182,17 @@ finding seed(const neighbourhood& n, const seed_answer& a) {
   if (self) return says(verdict::ok, "is this node", "");
   if (h.name == o.name)
     return says(verdict::wrong, fmt::format("is called {} like this node", h.name), "give each node its own --name");
-  if (!h.cluster_known && !h.seeds.empty() && h.seeds != n.seeds)
+  if (a.datagrams.blocked)
+    return says(verdict::wrong, fmt::format("is {}, and answers over TCP but not over UDP", h.name),
+                fmt::format("allow UDP on port {} in both directions, in firewalls and port mappings{}", a.at.port,
+                            o.certificate_file.empty() ? "" : ", and check that it has the same cluster key"));
+  if (a.datagrams.lost_packet_bytes != 0)
+    return says(
+        verdict::wrong,
+        fmt::format("is {}, but packets of {} bytes to it vanish while small ones arrive (an MTU black hole)", h.name,
+                    a.datagrams.lost_packet_bytes),
+        "lower the MTU of the network interfaces to that of the path, or let ICMP \"fragmentation needed\" pass");
+  if (o.bootstrap_expect == 0 && !h.cluster_known && !h.seeds.empty() && h.seeds != n.seeds)
     return says(verdict::warning, fmt::format("is {}, with another list of seeds", h.name),
                 "give all founding nodes the same --seeds");
   return says(verdict::ok, fmt::format("is {}, version {}, {} ms away", h.name, h.version, a.took.count()), "");
@@ -219,20 +211,24 @@ finding list_of_seeds(const neighbourhood& n, const std::vector<seed_answer>& al
             fmt::format("the seeds belong to {} different clusters with the same name", clusters.size()),
             "see docs/how-to/troubleshooting.md"};
   for (const auto& a : all) {
-    const auto several = net::ambiguous_addresses(a.at.host, a.addresses, n.bound);
+    const auto several = net::ambiguous_addresses(a.at.host, a.addresses, n.own.bound);
     if (several.empty() || !clusters.empty() || n.node.options.gossip_only) continue;
     std::error_code ec;
     const bool may_have_cluster = n.node.pid == 0 && fs::exists(n.node.home / "db", ec);
-    return {check, may_have_cluster ? verdict::warning : verdict::wrong,
-            fmt::format("{} resolves to several addresses ({}), so no new cluster can form from it", a.at.str(),
-                        fmt::join(several, ", ")),
-            "list each founding node in --seeds by its IP address, or by a name that has only that address"};
+    return {
+        check, may_have_cluster ? verdict::warning : verdict::wrong,
+        fmt::format("{} resolves to several addresses ({}), so no new cluster can form from it", a.at.str(),
+                    fmt::join(several, ", ")),
+        "set --bootstrap-expect to the number of founding nodes, or list each of them in --seeds by its IP address"};
   }
+  if (const auto expected = n.node.options.bootstrap_expect; clusters.empty() && expected != 0 && all.size() < expected)
+    return {check, verdict::warning, fmt::format("{}, but --bootstrap-expect is {}", count, expected),
+            "a cluster is founded only when the seeds lead to that many nodes: check the DNS records"};
   if (std::any_of(all.begin(), all.end(), [&](const auto& a) { return n.is_self(a); }))
     return {check, verdict::ok, count + ", and this node is one of them", ""};
   if (!clusters.empty()) return {check, verdict::ok, count + ": this node joins their cluster", ""};
   return {check, verdict::warning,
-          fmt::format("{}, this node ({}) is not one of them, and no cluster answers", count, n.self.str()),
+          fmt::format("{}, this node ({}) is not one of them, and no cluster answers", count, n.own.advertise.str()),
           "a founding node must list its own advertised address in --seeds; start the founding nodes first"};
 }
 
@@ -243,34 +239,38 @@ findings check_network(const looked_at& l, ms patience) {
   const auto bind = address::parse(o.bind);
   if (!bind) return {};  // the settings were refused for it
   findings all{port(l, "port", "--bind", *bind, false), port(l, "port", "--bind", *bind, true)};
-  if (const auto http = address::parse(o.http); http && !o.http.empty())
-    all.push_back(port(l, "http port", "--http", *http, false));
-  neighbourhood n{
-      l, address::parse(o.advertise, bind->port).value_or(*bind), net::host_to_bind(bind->host).value_or(""), {}};
+  for (const auto& [name, text, usual] : {std::tuple("http", o.http, default_port),
+                                          {"api", o.api, default_api_port},
+                                          {"control", o.control, default_control_port}})
+    if (const auto at = address::parse(text, usual); at && !text.empty())
+      all.push_back(port(l, fmt::format("{} port", name), fmt::format("--{}", name), *at, false));
+  const auto self = address::parse(o.advertise, bind->port).value_or(*bind);
+  neighbourhood n{l, {*bind, self, net::host_to_bind(bind->host).value_or("")}, {}, {}};
   for (const auto& s : o.seeds)
     if (const auto a = address::parse(s)) n.seeds.push_back(*a);
   std::sort(n.seeds.begin(), n.seeds.end());
-  all.push_back(advertised(n.self, n.seeds));
+  all.push_back(advertised(n.own, n.seeds));
   all.push_back(encryption(*bind, o));
   if (n.seeds.empty()) return all;
-  std::shared_ptr<const secure::tls_setup> tls;
+  probe_options how{.each_address = o.bootstrap_expect != 0};
   if (o.key_data || !o.key_file.empty()) {
-    auto loaded = secure::load_keys(o.key_file, o.key_data, o.cluster);
-    if (!loaded) {
-      if (!l.node.empty())
-        all.push_back({"key file", verdict::wrong, loaded.error().message, ""});  // else settings say it
+    const auto keys = secure::load_keys(o.key_file, o.key_data, o.cluster);
+    if (!keys) {
+      if (!has_settings_to_check(l)) all.push_back(refusal("key file", keys.error().message));
       return all;
     }
     secure::certified by{nullptr, o.accept_uncertified};
     if (!o.certificate_file.empty()) {
       const auto own = secure::load_certificates({o.authority_file, o.certificate_file, o.certificate_key_file});
-      all.push_back(certificate(own, o));
-      if (!own) return all;
+      if (!own) return all;  // another check reports it
       by.own = *own;
     }
-    tls = std::make_shared<const secure::tls_setup>(std::move(*loaded), secure::tls_setup::purpose::peers, by);
+    how.keys = *keys;
+    how.tls = std::make_shared<const secure::tls_setup>(*keys, secure::tls_setup::purpose::peers, by);
   }
-  const auto answers = probe(n.seeds, tls, in(std::min(patience, ms(3'000))));
+  n.own_hosts = addresses_of(self.host);
+  how.until = in(std::min(patience, ms(3'000)));
+  const auto answers = probe(n.seeds, how);
   for (const auto& a : answers) all.push_back(seed(n, a));
   all.push_back(list_of_seeds(n, answers));
   return all;

@@ -1,8 +1,10 @@
 #include "doctor/seed_probe.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <condition_variable>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <thread>
@@ -95,69 +97,99 @@ void listen_to_it(int fd, seed_answer& a, const secure::tls_setup* keys, deadlin
   }
 }
 
-bool connect_to(const addrinfo& where, seed_answer& a, const secure::tls_setup* keys, deadline until) {
+bool connect_to(const addrinfo& where, seed_answer& a, const probe_options& o) {
   const auto began = std::chrono::steady_clock::now();
-  const auto [s, error] = connect_tcp(where, until);
+  const auto [s, error] = connect_tcp(where, o.until);
   if (error != 0) {
     a.why = reason(error);
     return false;
   }
   a.connected = true;
   a.took = std::chrono::ceil<ms>(std::chrono::steady_clock::now() - began);
-  listen_to_it(s.fd, a, keys, until);
+  listen_to_it(s.fd, a, o.tls.get(), o.until);
+  if (a.hello) a.datagrams = probe_datagrams({where, s.fd, *a.hello, o.keys});
   return true;
 }
 
-void ask(seed_answer& a, const secure::tls_setup* keys, deadline until) {
+using address_list = std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)>;
+
+/// Fills in the answer's addresses, or the reason why there are none.
+address_list look_up_seed(seed_answer& a) {
   addrinfo wanted{}, *found = nullptr;
   wanted.ai_socktype = SOCK_STREAM;
   const int error = ::getaddrinfo(a.at.host.c_str(), fmt::format("{}", a.at.port).c_str(), &wanted, &found);
-  if (error != 0) {
-    a.why = ::gai_strerror(error);
-    return;
-  }
-  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> all(found, &::freeaddrinfo);
-  a.resolved = true;
+  a.resolved = error == 0;
+  if (!a.resolved) a.why = ::gai_strerror(error);
   for (const auto* i = found; i != nullptr; i = i->ai_next) {
     std::array<char, NI_MAXHOST> text{};
-    if (::getnameinfo(i->ai_addr, i->ai_addrlen, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) == 0)
+    if (::getnameinfo(i->ai_addr, i->ai_addrlen, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) == 0 &&
+        std::ranges::find(a.addresses, text.data()) == a.addresses.end())
       a.addresses.emplace_back(text.data());
   }
-  for (const auto* i = found; i != nullptr; i = i->ai_next)
-    if (connect_to(*i, a, keys, until)) return;
+  return {found, &::freeaddrinfo};
+}
+
+std::vector<seed_answer> ask_seed(const address& at, const probe_options& o, const std::function<void()>& on_resolved) {
+  constexpr std::size_t max_addresses = 64;
+  seed_answer a;
+  a.at = at;
+  const auto found = look_up_seed(a);
+  on_resolved();
+  if (o.each_address && a.addresses.size() > 1) {
+    std::ranges::sort(a.addresses);
+    std::vector<address> each;
+    for (const auto& host : a.addresses)
+      if (each.size() < max_addresses) each.push_back({host, at.port});
+    return probe(each, o);
+  }
+  for (const auto* i = found.get(); i != nullptr; i = i->ai_next)
+    if (connect_to(*i, a, o)) break;
+  return {std::move(a)};
 }
 
 }  // namespace
 
-std::vector<seed_answer> probe(const std::vector<address>& seeds, std::shared_ptr<const secure::tls_setup> tls,
-                               deadline until) {
-  // A thread that a name server holds up is left to itself; it keeps what it writes to.
+std::vector<std::string> addresses_of(const std::string& host) {
+  seed_answer a;
+  a.at.host = host;
+  look_up_seed(a);
+  return a.addresses;
+}
+
+std::vector<seed_answer> probe(const std::vector<address>& seeds, const probe_options& o) {
+  // A thread that a name server holds up is abandoned, so it shares the ownership of its results.
   struct board {
     std::mutex mutex;
     std::condition_variable change;
-    std::vector<seed_answer> answers;
-    std::size_t open = 0;
+    std::vector<std::vector<seed_answer>> answers;
+    std::size_t resolving = 0, probing = 0;
   };
   const auto b = std::make_shared<board>();
-  b->open = seeds.size();
+  b->resolving = seeds.size();
   for (const auto& s : seeds) {
-    auto& a = b->answers.emplace_back();
+    auto& a = b->answers.emplace_back(1).front();
     a.at = s;
     a.why = "the name server does not answer";
   }
   for (std::size_t i = 0; i < seeds.size(); ++i)
-    std::thread([b, i, until, tls, at = seeds[i]] {
-      seed_answer a;
-      a.at = at;
-      ask(a, tls.get(), until);
+    std::thread([b, i, o, at = seeds[i]] {
+      auto answers = ask_seed(at, o, [&] {
+        const std::scoped_lock lock(b->mutex);
+        --b->resolving;
+        ++b->probing;
+        b->change.notify_one();
+      });
       const std::scoped_lock lock(b->mutex);
-      b->answers[i] = std::move(a);
-      --b->open;
+      b->answers[i] = std::move(answers);
+      --b->probing;
       b->change.notify_one();
     }).detach();
   std::unique_lock lock(b->mutex);
-  b->change.wait_until(lock, until + ms(200), [&] { return b->open == 0; });
-  return b->answers;
+  b->change.wait_until(lock, o.until + ms(200), [&] { return b->resolving == 0; });
+  b->change.wait(lock, [&] { return b->probing == 0; });  // each step of a probe has a deadline
+  std::vector<seed_answer> all;
+  for (const auto& some : b->answers) all.insert(all.end(), some.begin(), some.end());
+  return all;
 }
 
 }  // namespace coterie::command

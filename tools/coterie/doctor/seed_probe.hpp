@@ -1,5 +1,5 @@
-// Who answers at an address that is said to be a seed: a node says who it is to whoever connects, before anything is
-// said to it. Listens to that, and says nothing. Knows sockets and names.
+// Finds out who answers at the address of a seed. A node sends its hello to whoever connects, so the probe only listens
+// on TCP, and then pings the node over UDP.
 #pragma once
 
 #include <memory>
@@ -9,6 +9,7 @@
 
 #include "base/address.hpp"
 #include "connection/client.hpp"
+#include "doctor/datagram_probe.hpp"
 #include "secure/tls.hpp"
 #include "wire/peer.hpp"
 
@@ -21,11 +22,20 @@ struct seed_answer {
   std::string why;                   ///< nobody answers, or not a node
   std::optional<swim::hello> hello;  ///< of a node
   ms took{};                         ///< until it was connected
+  datagram_report datagrams{};
 };
 
-/// All of them at once. Returns by the deadline, whatever name servers and networks do. Without TLS it listens to
-/// nodes that don't encrypt.
-std::vector<seed_answer> probe(const std::vector<address>& seeds, std::shared_ptr<const secure::tls_setup>,
-                               deadline until);
+/// Returns the numeric addresses of a host, or none if it does not resolve. Blocks as long as the resolver does.
+std::vector<std::string> addresses_of(const std::string& host);
+
+struct probe_options {
+  std::shared_ptr<const secure::keyring> keys{};  ///< Without keys, only nodes that do not encrypt answer.
+  std::shared_ptr<const secure::tls_setup> tls{};
+  bool each_address = false;  ///< A name with several addresses gets an answer for each one.
+  deadline until{};           ///< For names and connections. The UDP probes may take datagram_probe_time longer.
+};
+
+/// Probes all seeds at once, and returns in time whatever name servers and networks do.
+std::vector<seed_answer> probe(const std::vector<address>& seeds, const probe_options&);
 
 }  // namespace coterie::command

@@ -145,4 +145,25 @@ manifests read_manifests(const fs::path& shared_home, ms patience) {
   return done.get();
 }
 
+void add_manifests(node_options& n, const std::function<void(const std::string&)>& warn) {
+  if (n.shared_home.empty()) return;
+  const auto trouble = [&](const std::string& what) {
+    if (n.refuse_on_plugin_mismatch)
+      throw command_error(
+          failed,
+          what + ": with --refuse-on-plugin-mismatch, a node does not start unless it can read all plugin manifests");
+    warn(what);
+  };
+  manifests all;
+  try {
+    all = read_manifests(n.shared_home, ms(5'000));
+  } catch (const command_error& e) {
+    return trouble(fmt::format("{}; its plugin manifests were not read", e.what()));
+  }
+  for (const auto& w : all.wrong) trouble(w);
+  if (!all.found && n.plugins.empty() && n.refuse_on_plugin_mismatch)
+    trouble(fmt::format("{} has no folder `plugins`", n.shared_home.string()));
+  for (const auto& [name, m] : all.plugins) n.plugins.try_emplace(name, m.version);
+}
+
 }  // namespace coterie::command

@@ -27,12 +27,12 @@
 #include "commands.hpp"
 #include "coterie/node.hpp"
 #include "net/control_place.hpp"
-#include "run/cgroup.hpp"
 #include "run/log.hpp"
 #include "run/manifests.hpp"
 #include "run/run_notes.hpp"
 #include "run/runner.hpp"
 #include "run/settings.hpp"
+#include "runtime/cgroup.hpp"
 #include "settings/check.hpp"
 #include "shell/process.hpp"
 
@@ -41,8 +41,6 @@ namespace coterie::command {
 using namespace std::chrono_literals;
 
 namespace {
-
-constexpr ms manifest_patience(5'000);
 
 /// Tells the service manager, when there is one (sd_notify(3)).
 void notify(std::string_view what) {
@@ -62,35 +60,12 @@ void notify(std::string_view what) {
   ::close(fd);
 }
 
-/// What the shared home has, unless the options say otherwise. Only a node that must have the same plugins as the
-/// others needs that to start: with a part of them it would keep those out that have all.
-void add_manifests(node_options& n, node_log& log) {
-  if (n.shared_home.empty()) return;
-  const auto trouble = [&](const std::string& what) {
-    if (n.refuse_on_plugin_mismatch)
-      throw command_error(
-          failed,
-          what + ": with --refuse-on-plugin-mismatch, a node does not start unless it can read all plugin manifests");
-    log.say(log_level::warn, what);
-  };
-  manifests all;
-  try {
-    all = read_manifests(n.shared_home, manifest_patience);
-  } catch (const command_error& e) {
-    return trouble(fmt::format("{}; its plugin manifests were not read", e.what()));
-  }
-  for (const auto& w : all.wrong) trouble(w);
-  if (!all.found && n.plugins.empty() && n.refuse_on_plugin_mismatch)
-    trouble(fmt::format("{} has no folder `plugins`", n.shared_home.string()));
-  for (const auto& [name, m] : all.plugins) n.plugins.try_emplace(name, m.version);
-}
-
 node start_node(const run_options& o, node_log& log) {
   if (const auto within = settings::check(o); !within)
     throw command_error(failed, within.error().message, within.error().code);
   settings::values n = o;
   n.log = [&log](const std::string& line) { log.pass_on(line); };
-  add_manifests(n, log);
+  add_manifests(n, [&log](const std::string& what) { log.say(log_level::warn, what); });
   if (n.memory_budget_mib == 0) n.memory_budget_mib = cgroup::memory_budget_mib();
   try {
     return node::start(settings::to_public(std::move(n)));

@@ -8,7 +8,9 @@
 
 #include <fmt/format.h>
 
+#include "doctor/node_user.hpp"
 #include "net/control_place.hpp"
+#include "run/manifests.hpp"
 #include "run/run_notes.hpp"
 #include "settings/assign.hpp"
 #include "settings/check.hpp"
@@ -202,8 +204,10 @@ run_options options_from(const json& all) {
 void refuse_what_cannot_run(const run_options& o) {
   if (const auto within = settings::check(o); !within)
     throw command_error(failed, within.error().message, within.error().code);
+  settings::values all = o;
+  add_manifests(all, [](const std::string&) {});
   try {
-    node::check(settings::to_public(o));
+    node::check(settings::to_public(std::move(all)));
   } catch (const error& e) {
     throw error_of(e);
   }
@@ -232,7 +236,7 @@ int show_config(const common& c, const run_options& said) {
         fmt::format("{} has not recorded its settings, so they cannot be shown (embedded nodes and nodes without "
                     "--data never record them): pass the node's options instead, e.g. 'coterie config --config FILE'",
                     l.node.empty() ? l.home.string() : l.node));
-  if (!of_node) refuse_what_cannot_run(l.options);
+  if (!of_node) check_as_node_user(l);
   const auto all = to_json(in_force(l.options));
   if (c.as_json) {
     print(all);

@@ -1,4 +1,5 @@
 // The limits that control groups, version 1 or 2, place on a process, and the memory budget that follows from them.
+// The CLI uses this header too, so it depends only on the standard library.
 #pragma once
 
 #include <algorithm>
@@ -8,8 +9,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
-namespace coterie::command::cgroup {
+namespace coterie::cgroup {
 
 struct group {
   std::filesystem::path place, top;  ///< the process is in `place`, which is `top` or lies below it
@@ -28,10 +30,11 @@ inline std::optional<group> group_of(const std::string& process, const std::stri
     const auto names = "," + line.substr(a + 1, b - a - 1) + ",";
     const auto path = line.substr(std::min(b + 2, line.size()));
     if (names == ",,") {
-      unified = group{root / path, root};
+      unified = group{path.empty() ? root : root / path, root};
     } else if (names.find("," + controller + ",") != names.npos) {
       const auto top = root / controller;
-      return group{exists(top / path, ec) ? top / path : top, top};  // a container sees its own as the top
+      return group{!path.empty() && exists(top / path, ec) ? top / path : top,
+                   top};  // a container sees its own as the top
     }
   }
   if (unified && !exists(unified->place, ec)) unified->place = root;
@@ -87,4 +90,38 @@ inline std::size_t memory_budget_mib(const std::filesystem::path& system = "/") 
   return limit ? std::clamp<std::size_t>((*limit / 4) >> 20, 16, 1'024) : 0;
 }
 
-}  // namespace coterie::command::cgroup
+struct cpu_quota {
+  std::filesystem::path file;  ///< The file that sets the quota.
+  double cpus = 0;
+  std::uint64_t periods = 0, throttled = 0;  ///< The periods in which the group ran, and those in which it was paused.
+};
+
+/// Returns the CPU quotas of the process's group and its ancestors. Each group counts only its own throttling.
+inline std::vector<cpu_quota> cpu_quotas(const std::string& process, const std::filesystem::path& system = "/") {
+  std::vector<cpu_quota> all;
+  const auto g = group_of(process, "cpu", system);
+  if (!g) return all;
+  for (auto at = g->place;; at = at.parent_path()) {
+    // Without a quota, version 2 has "max" and version 1 has -1.
+    auto file = at / "cpu.max";
+    std::int64_t allowed = 0, period = 0;
+    if (!(std::ifstream(file) >> allowed >> period)) {
+      std::ifstream(file = at / "cpu.cfs_quota_us") >> allowed;
+      std::ifstream(at / "cpu.cfs_period_us") >> period;
+    }
+    if (allowed > 0 && period > 0)
+      all.push_back({file, static_cast<double>(allowed) / static_cast<double>(period),
+                     number_in(at / "cpu.stat", "nr_periods").value_or(0),
+                     number_in(at / "cpu.stat", "nr_throttled").value_or(0)});
+    if (at == g->top || !at.has_relative_path()) return all;
+  }
+}
+
+/// Returns whether a group was paused in so many periods that its latency suffers.
+inline bool is_heavy(std::uint64_t throttled, std::uint64_t periods) {
+  return throttled > 1 && 4 * throttled >= periods;
+}
+
+inline constexpr const char* cpu_remedy = "raise or remove the limit (CPUQuota= in systemd, limits.cpu in Kubernetes)";
+
+}  // namespace coterie::cgroup

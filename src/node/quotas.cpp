@@ -1,0 +1,56 @@
+#include "node/quotas.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "services/clients/clients.hpp"
+#include "services/jobs/jobs.hpp"
+#include "services/journals/journals.hpp"
+#include "services/kv/kv.hpp"
+#include "services/locks/locks.hpp"
+#include "services/queues/queues.hpp"
+#include "services/tokens/tokens.hpp"
+
+namespace coterie::engine {
+
+void add_quota_warnings(const machine::machine& m, std::vector<std::string>& warnings) {
+  const auto check = [&](std::string_view who, std::uint64_t used, std::uint64_t limit, std::string_view unit,
+                         std::string_view remedy) {
+    if (used * 5 <= limit * 4) return;
+    warnings.push_back(
+        used >= limit ? fmt::format("{} has reached its limit of {} {}, and refuses more: {}", who, limit, unit, remedy)
+                      : fmt::format("{} has used {}% of its limit of {} {}, and will refuse more at the limit: {}", who,
+                                    used * 100 / limit, limit, unit, remedy));
+  };
+  const auto& max = m.max();
+  const auto level = m.globals().level;
+  const auto& kv = kv_in(m);
+  constexpr std::string_view store = "the key-value store", cluster = "the cluster";
+  constexpr std::string_view fewer_keys = "remove keys, or give them a TTL";
+  if (level < level_with::kv_on_disk) {
+    check(store, kv.memory_bytes(), max.kv_memory_bytes, "bytes", "remove keys, or upgrade all nodes");
+  } else {
+    check(store, kv.all().size(), max.kv_keys, "keys", fewer_keys);
+    check(store, kv.bytes(), max.kv_bytes, "bytes of values", fewer_keys);
+  }
+  check(cluster, journals_in(m).quota_used(level), max.journals, "journals",
+        "reuse journals, or let the entries of unused ones expire");
+  check(cluster, queues_in(m).all().size(), max.queues, "queues", "remove unused queues");
+  check(cluster, jobs_in(m).quota_used(level), max.jobs, "jobs", "remove unused jobs");
+  check(cluster, locks_in(m).all().size(), max.locks, "held locks", "release locks that are no longer needed");
+  check(cluster, tokens_in(m).all().size(), max.tokens, "API tokens", "remove unused tokens");
+  const auto& clients = clients_in(m);
+  check(cluster, clients.all().size(), max.clients, "client sessions", "close unused clients");
+  check("an API token", clients.most_sessions_of_a_token(), max.clients_per_token, "client sessions",
+        "close unused clients, or spread the clients over several tokens");
+  check(cluster, clients.instances_in_use(m.lived(), max), max.instances, "named instances",
+        "reuse instance names, and activate passive instances that no longer exist");
+  const auto members = std::ranges::count_if(m.members(), [](const auto& entry) { return !entry.second.removed; });
+  check(cluster, static_cast<std::uint64_t>(members), max.members, "members", "remove members that no longer exist");
+  check(cluster, m.sessions().size(), max.sessions, "node sessions", "find the nodes that restart repeatedly");
+}
+
+}  // namespace coterie::engine
