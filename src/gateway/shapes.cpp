@@ -328,6 +328,8 @@ constexpr auto all_shapes = std::to_array<shape>({
      "depth:integer children:integer boot:integer version:string passive:[string] counters:object level:integer "
      "level_supported:integer level_waits_for:[string] other_clusters:[object] leader_reason:string? "
      "lead_zone:string?"},
+    {"replaceable", "Whether one node can be stopped safely, how many voters may fail, and the reason if none can.",
+     "replaceable:boolean may_fail:integer why:string?"},
     {"directories", "Absolute paths on the node's machine. A directory that is not configured is null.",
      "data:string? shared:string?"},
     {"broken_link",

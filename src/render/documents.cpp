@@ -138,6 +138,10 @@ json to_json(const wire::level_info& l) {
   return {{"level", l.now}, {"level_supported", l.supported}, {"level_waits_for", l.waits_for}};
 }
 
+json to_json(const wire::replaceable_info& r) {
+  return {{"replaceable", r.is}, {"may_fail", r.may_fail}, {"why", or_null(r.why)}};
+}
+
 // Each counter under all names that it ever had: as it is counted, too, which was the first one.
 json to_json(const wire::status_info& s) {
   std::map<std::string, std::uint64_t> counters(s.counters.begin(), s.counters.end());

@@ -50,6 +50,7 @@ inline json or_null(const std::string& text) { return text.empty() ? json(nullpt
 json to_json(const wire::member_info&);
 json to_json(const wire::member_list&);
 json to_json(const wire::level_info&);
+json to_json(const wire::replaceable_info&);
 json to_json(const wire::status_info&);
 json to_json(const wire::job_info&);  ///< without its parameters
 json to_json(const wire::lock_info&);

@@ -2,6 +2,7 @@ sources = files(
   'algorithms.cpp',
   'certificate_files.cpp',
   'certificates.cpp',
+  'client_tls.cpp',
   'datagram_guard.cpp',
   'derive.cpp',
   'key_edit.cpp',

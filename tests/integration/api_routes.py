@@ -285,6 +285,7 @@ def jobs(a, b):
 
 
 def the_cluster(nodes, a, b):
+    same("the check for rolling restarts has the command's keys", set(a("GET", "replaceable").body), {"replaceable", "may_fail", "why"})
     same("status and members are the command's", [set(a("GET", "status").body), [m["name"] for m in a("GET", "members").body["items"]]],
          [set(nodes.json("a", "status")), [m["name"] for m in nodes.json("a", "members")]])
     same("the page's document", a("GET", "cluster").body["node"], "a")

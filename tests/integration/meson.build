@@ -26,6 +26,8 @@ scripts = [
   'guest.py',
   'homes.py',
   'http_pages.py',
+  'inspection.py',
+  'inspection_mock.py',
   'instances.py',
   'job_orders.py',
   'journals.py',

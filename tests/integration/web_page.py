@@ -113,6 +113,18 @@ def killed(b, server):
     check("warnings are shown with their remedy", "start b, c and d, or mend the network" in text(b, "#warnings"), text(b, "#warnings"))
 
 
+def broken_links(b: browser.browser, at: str) -> None:
+    show(b, f"{at}/calm/")
+    check("a healthy cluster has no list of broken links", "Broken links" not in text(b, "#members"), text(b, "#members"))
+    show(b, f"{at}/broken_links/")
+    check("the headline counts each broken link once", text(b, "#verdict") == "All 5 members are alive, but 7 links are broken", text(b, "#verdict"))
+    check("each member's lag is shown", [r[5] for r in rows(b, "members").values()] == ["0", "0", "0", "0", "12 840"], rows(b, "members"))
+    links = text(b, ".links")
+    check("the first links are listed", links.startswith("Broken links UDP between a and b is blocked UDP from a to e") and "e to d" not in links, links)
+    press(b, "Show 1 more")
+    check("the other links are listed on request", eventually(lambda: "UDP from e to d is blocked" in text(b, ".links")), text(b, ".links"))
+
+
 def silent(b, server):
     """The node of the page itself goes, and comes back."""
     show(b, f"{server.address}/calm/")
@@ -152,7 +164,8 @@ def hostile(b, at):
     for section in ("members", "jobs", "queues", "locks", "journals", "caches"):
         check(f"markup as a name is text in {section}", evil in rows(b, section), list(rows(b, section)))
     check("markup is text in instances", rows(b, "instances")["store/web-1"][4] == evil, rows(b, "instances"))
-    check("as a tag, too", any(evil in r[9] for r in rows(b, "members").values()), rows(b, "members"))
+    check("as a tag, too", any(evil in r[8] for r in rows(b, "members").values()), rows(b, "members"))
+    check("markup is text in broken links", evil in text(b, ".links"), text(b, "#members"))
     check("and as the kind of an event", (press(b, "All"), evil in text(b, "#events"))[1], text(b, "#events"))
     made = b.run("[...document.querySelectorAll('img, iframe, script:not(body > script), [onerror]')].length")
     check("no element came of it, and nothing ran", made == 0 and b.run("document.title") != "broken", made)
@@ -285,6 +298,7 @@ def main():
             any_cluster(b, f"{server.address}/{name}/", name)
         calm(b, server.address)
         killed(b, server)
+        broken_links(b, server.address)
         silent(b, server)
         much_and_nothing(b, server.address)
         hostile(b, server.address)

@@ -14,13 +14,24 @@
 
 namespace coterie::command {
 
+/// Options for the HTTP API, which the commands that use connection/node_view.hpp support.
+struct api_options {
+  std::string token_file, ca_file;  ///< Empty means COTERIE_TOKEN and COTERIE_CA.
+  bool allow_http = false;
+  bool is_given() const { return !token_file.empty() || !ca_file.empty() || allow_http; }
+};
+
 /// Options that every command takes.
 struct common {
   std::string node;  ///< socket, directory, name or address; empty = the only one
   bool as_json = false;
   ms timeout{5'000};
   std::vector<std::string> arguments;  ///< The whole command line, without the name of the program.
-  client connect() const { return client(find_node(node, timeout)); }
+  api_options api;
+  client connect() const {
+    if (api.is_given()) throw needs_control_connection();
+    return client(find_node(node, timeout));
+  }
   /// To a node whose version supports the level: an older one ends the connection when it is asked what it does not
   /// know.
   client connect_since(feature_level needed, const char* what_it_lacks) const {
@@ -117,22 +128,39 @@ int key_install(const common&, const std::string& file);  ///< - = standard inpu
 int key_use(const common&, const std::string& name, bool force);
 int key_remove(const common&, const std::string& name);
 
-// ---- cluster.cpp
-int show_ready(const common&);
-int members(const common&, bool watch, std::optional<std::uint32_t> wait);
+// ---- members.cpp
+/// A member passes if it has one of the states, one of the roles, and all of the tags. An empty list passes any member.
+struct member_filter {
+  std::vector<std::string> states, roles;
+  std::vector<std::string> tags;  ///< KEY or KEY=VALUE
+  bool empty() const { return states.empty() && roles.empty() && tags.empty(); }
+};
+struct members_options {
+  member_filter filter;
+  std::optional<std::uint32_t> wait;  ///< The number of members to wait for.
+  bool watch = false;
+};
+int members(const common&, const members_options&);
+int cluster_voters(const common&);
+
+// ---- status.cpp
 int show_status(const common&);
+int show_ready(const common&, ms wait);
 int show_replaceable(const common&, ms wait);
+/// Shows the feature level, after holding or releasing it if `hold` is set.
+int cluster_level(const common&, std::optional<bool> hold);
+
+// ---- events.cpp
 int events(const common&, std::uint64_t since);
+
+// ---- cluster.cpp
 int why(const common&, const std::string& node);
 int rtt(const common&, std::vector<std::string> nodes);
 int remove_member(const common&, const std::string& node);
 int leave(const common&);
 int activate(const common&);
 int passivate(const common&, ms drain);
-int cluster_voters(const common&);
 int cluster_transfer(const common&, const std::string& node);
-/// Keeps the cluster at its feature level, or no longer, when told to, and shows it.
-int cluster_level(const common&, std::optional<bool> hold);
 /// Changes the read lease when told to, and shows it.
 int cluster_read_lease(const common&, std::optional<ms> lease);
 /// Without a zone it shows what is set; an empty one: any.

@@ -19,6 +19,7 @@ sources = files(
   'commands/cluster.cpp',
   'commands/crontab.cpp',
   'commands/dev.cpp',
+  'commands/events.cpp',
   'commands/import.cpp',
   'commands/instance.cpp',
   'commands/job.cpp',
@@ -28,6 +29,7 @@ sources = files(
   'commands/kv.cpp',
   'commands/line_import.cpp',
   'commands/lock.cpp',
+  'commands/members.cpp',
   'commands/plugin.cpp',
   'commands/questions.cpp',
   'commands/queue.cpp',
@@ -36,10 +38,14 @@ sources = files(
   'commands/queue_environment.cpp',
   'commands/queue_task.cpp',
   'commands/queue_work.cpp',
+  'commands/status.cpp',
   'commands/talk.cpp',
   'commands/token.cpp',
+  'connection/api_client.cpp',
   'connection/client.cpp',
+  'connection/http.cpp',
   'connection/lease_clocks.cpp',
+  'connection/node_view.cpp',
   'connection/remote.cpp',
   'connection/restarts.cpp',
   'connection/tcp.cpp',
@@ -70,6 +76,7 @@ sources = files(
   'shell/output.cpp',
   'shell/piped_command.cpp',
   'shell/process.cpp',
+  'shell/screen.cpp',
   'shell/synced.cpp',
   'shell/text.cpp',
 )
@@ -98,7 +105,7 @@ if sources.length() > 0 and have_libcoterie
   cli_options = {
     'include_directories': include_directories('.'),
     'dependencies': [api_dep, settings_dep, render_dep, net_dep, secure_dep, node_dep, zones_dep, base_dep, cli11_dep, tomlplusplus_dep,
-      nlohmann_json_dep, jemalloc_dep, cpp.find_library('dl', required: false)],
+      nlohmann_json_dep, beast_dep, jemalloc_dep, cpp.find_library('dl', required: false)],
     'override_options': merged,
   }
   cli = static_library('cli', sources, pic: true, kwargs: cli_options)

@@ -162,6 +162,10 @@ void remove_token(exchange& x) {
   x.ask(wire::remove_token{x.name}, [&x](const wire::done&) { x.reply(); });
 }
 
+void show_replaceable(exchange& x) {
+  x.ask(wire::get_replaceable{}, [&x](const wire::replaceable_info& r) { x.reply(render::to_json(r)); });
+}
+
 void show_directories(exchange& x) {
   x.ask(wire::get_directories{}, [&x](const wire::directories& d) {
     const auto path = [](const std::string& p) { return p.empty() ? json() : json(p); };
@@ -186,6 +190,8 @@ std::span<const route> cluster_routes() {
   static constexpr route rows[] = {
       {.method = "GET", .path = "status", .needs = role::read, .serve = show_status,
        .help = "Get the status of this node and its cluster.", .answer = "status"},
+      {.method = "GET", .path = "replaceable", .needs = role::read, .serve = show_replaceable,
+       .help = "Check whether the cluster can safely lose one node now.", .answer = "replaceable"},
       {.method = "GET", .path = "directories", .needs = role::read, .serve = show_directories,
        .help = "Get the paths of this node's data directory and shared directory.", .answer = "directories"},
       {.method = "GET", .path = "members", .needs = role::read, .serve = list_members,

@@ -104,6 +104,7 @@ class world:
             "role": "voter" if i < 5 else "observer", "leader": n == leader, "self": n == "a",
             "since": text(self.died + 2.4 if n == dead else self.began + i), "version": "0.2.0", "tags": {"zone": f"eu-{i % 3 + 1}"},
             "rtt_ms": None if n in ("a", dead) else round(0.3 + i * 0.17 + draw(n, int(now)).random() * 0.1, 2),
+            "lag": None if n == dead else 0, "broken_links": [],
             "log": int((self.died - self.began) * 7) if n == dead else index - (n == "e") * int(now % 3)} for i, n in enumerate(self.names)]
         jobs, runs = [], []
         for job, runner, schedule, period, offset, lasts in JOBS:
@@ -172,6 +173,22 @@ def no_quorum(now, start):
     return d
 
 
+def broken_link(source: str, target: str, text: str = "") -> dict[str, object]:
+    return {"to": target, "tcp": True, "udp": False, "one_way": not text, "text": text or f"UDP from {source} to {target} is blocked"}
+
+
+def broken_links(now: float, start: float) -> dict[str, object]:
+    """Member e lags, and UDP to or from it is blocked. Both a and b report the link between them."""
+    d = world(start).document(now)
+    a, b, *_, e = d["members"]
+    for m in d["members"][:4]:
+        m["broken_links"].append(broken_link(m["name"], "e"))
+    a["broken_links"].append(broken_link("a", "b", "UDP between a and b is blocked"))
+    b["broken_links"].append(broken_link("b", "a", "UDP between a and b is blocked"))
+    e.update(lag=12840, broken_links=[broken_link("e", n) for n in "cd"])
+    return d
+
+
 def empty(now, start):
     """A node that has just begun to look for others."""
     return {"time": text(now), "cluster": "default", "cluster_id": None, "node": "a", "version": "0.2.0", "state": "forming", "ready": False,
@@ -218,13 +235,14 @@ def hostile(now, start):
         text_of = text_of.replace(f'"{letter}"', json.dumps(name))
     d = json.loads(text_of)
     d["warnings"] = [EVIL, long_name]
+    d["members"][0]["broken_links"] = [broken_link(EVIL, long_name)]
     d["queues"]["shown"][1]["warning"] = EVIL
     d["events"].append({"index": 5000, "time": text(now), "kind": EVIL, EVIL: EVIL})
     d["events"].append({"index": 5001, "time": text(now), "kind": "member.updated", "node": EVIL, "evidence": long_name})
     return d
 
 
-CLUSTERS = {f.__name__: f for f in (calm, killed, no_quorum, empty, many, hostile)}
+CLUSTERS = {f.__name__: f for f in (calm, killed, no_quorum, broken_links, empty, many, hostile)}
 
 
 class mock(http.server.ThreadingHTTPServer):

@@ -90,9 +90,26 @@ std::vector<found_node> running_nodes(const std::string& name) {
   return found ? near : in(net::control_directories());
 }
 
-fs::path find_node(const std::string& given, ms patience) {
+std::string named_node(const std::string& option) {
   const char* environment = std::getenv("COTERIE_NODE");
-  const std::string said = !given.empty() ? given : environment != nullptr ? environment : "";
+  return !option.empty() ? option : environment != nullptr ? environment : "";
+}
+
+bool is_url(std::string_view text) {
+  const auto scheme_end = text.find("://");
+  return scheme_end != text.npos && scheme_end < text.find('/');
+}
+
+command_error needs_control_connection() {
+  return {wrong_usage,
+          "this command needs a node's control socket or the cluster key, because only members, status, events and "
+          "cluster voters can use the HTTP API: run it on a node's machine, or pass --cluster-key FILE and the "
+          "address of a node's --control listener as --node HOST:PORT"};
+}
+
+fs::path find_node(const std::string& given, ms patience) {
+  const auto said = named_node(given);
+  if (is_url(said)) throw needs_control_connection();
   if (is_remote()) {
     if (said.empty())
       throw command_error(wrong_usage,
@@ -104,6 +121,9 @@ fs::path find_node(const std::string& given, ms patience) {
     return fs::is_directory(said, ec) ? fs::path(said) / "control.sock" : fs::path(said);
   const auto nodes = running_nodes(said);
   if (said.empty()) {
+    if (const char* api = std::getenv("COTERIE_API"); nodes.empty() && api != nullptr && is_url(api))
+      throw command_error(no_node,
+                          fmt::format("no node of this user is running, and {}", needs_control_connection().what()));
     if (nodes.empty())
       throw command_error(no_node, fmt::format("no node of this user is running (looked in {}): start one with "
                                                "`coterie run`, or specify its socket with --node",
@@ -123,14 +143,13 @@ fs::path find_node(const std::string& given, ms patience) {
   if (named.size() == 1) return named.front().socket;
   if (said.find(':') != std::string::npos)
     if (auto p = by_address(nodes, said, patience)) return *p;
-  if (said.find(':') != std::string::npos)
-    throw command_error(
-        no_node,
-        fmt::format("no node {} is running here; to reach a node on another machine, add --cluster-key FILE", said));
-  throw command_error(no_node,
-                      nodes.empty()
-                          ? fmt::format("no node '{}' is running here: start it with `coterie run`", said)
-                          : fmt::format("no node '{}' is running here; the running nodes are:{}", said, list(nodes)));
+  // A name without a dot or a colon may be a host, but is more likely a local node that is stopped.
+  const bool is_address = said.find_first_of(".:") != std::string::npos;
+  throw command_error(
+      no_node, fmt::format("no node '{}' is running here{}. To reach another machine, add --cluster-key FILE, or use "
+                           "--node https://HOST:PORT with a token for members, status and events{}{}",
+                           said, nodes.empty() && !is_address ? ": start it with `coterie run`" : "",
+                           nodes.empty() ? "" : ". The running nodes are:", list(nodes)));
 }
 
 std::optional<fs::path> home_of(const fs::path& socket) {

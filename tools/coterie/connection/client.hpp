@@ -10,6 +10,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -35,6 +36,12 @@ struct found_node {
 /// The nodes of this user that answer: those of this session, or where none of them has the name, all that can be
 /// reached.
 std::vector<found_node> running_nodes(const std::string& name = {});
+/// Returns the value of --node, or else that of COTERIE_NODE, or an empty string.
+std::string named_node(const std::string& option);
+/// Returns whether the user's text starts with a URL scheme, and so cannot mean a control socket.
+bool is_url(std::string_view);
+/// Returns the error of a command that was asked to use the HTTP API, but does not support it.
+command_error needs_control_connection();
 /// The socket for what the user said: a path, a directory, a name or an address; the only running node when it is
 /// empty.
 std::filesystem::path find_node(const std::string& said, ms patience);

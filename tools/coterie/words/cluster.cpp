@@ -1,5 +1,8 @@
 // The commands and options for members, keys, the cluster as a whole, and plugins.
+#include <algorithm>
+
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "shell/output.hpp"
 #include "words/grammar.hpp"
@@ -18,15 +21,50 @@ class cluster_words : word_group {
   }
 
  private:
-  void of_members() {
-    auto* m = add(&app, "members", "List the members of the cluster", [this] { return members(c, watch_, wait_); });
-    m->add_flag("--watch", watch_, "Print the list again every second");
-    m->add_option("--wait", wait_,
-                  "Wait until the cluster has formed and every member sees N live members; --timeout limits the wait");
-    auto* status =
-        add(&app, "status", "Show the health of the node and the cluster, with warnings and their fixes", [this] {
-          return ready_ ? show_ready(c) : replaceable_ ? show_replaceable(c, gate_wait_) : show_status(c);
+  void add_members() {
+    auto* m = add(&app, "members", "List the members of the cluster, with their roles, lag and broken links",
+                  [this] { return members(c, members_); });
+    const auto add_filter = [&](const std::string& what, std::vector<std::string>& to, const std::string& help,
+                                const std::vector<std::string>& allowed) {
+      const auto choices = fmt::format("{}", fmt::join(allowed, ", "));
+      m->add_option("--" + what, to, fmt::format("{}: {}", help, choices))
+          ->type_name(what == "state" ? "STATE,..." : "ROLE,...")
+          ->delimiter(',')
+          ->allow_extra_args(false)
+          ->check([=](const std::string& value) {
+            return std::ranges::find(allowed, value) != allowed.end()
+                       ? std::string()
+                       : fmt::format("'{}' is not a {}; choose from {}", value, what, choices);
+          });
+    };
+    add_filter("state", members_.filter.states, "List only members in one of these states",
+               {"alive", "suspect", "stopping", "unreachable", "failed", "left", "passive"});
+    add_filter("role", members_.filter.roles, "List only members with one of these roles (the leader is also a voter)",
+               {"leader", "voter", "standby", "observer"});
+    m->add_option("--tag", members_.filter.tags, "List only members with this tag; repeat it to require several tags")
+        ->type_name("KEY[=VALUE]")
+        ->allow_extra_args(false)
+        ->check(not_an_option_of(m))
+        ->check([](const std::string& tag) {
+          return tag.empty() || tag.starts_with('=') ? fmt::format("'{}' has no key; write KEY or KEY=VALUE", tag) : "";
         });
+    m->add_flag("--watch", members_.watch, "Refresh the list every second, also across restarts of the node");
+    m->add_option("--wait", members_.wait,
+                  "Wait until the node is ready and the cluster has N live members that pass the filters. With "
+                  "--state, wait only until N members pass the filters. --timeout limits the wait");
+  }
+
+  int run_status() const {
+    if (ready_) return show_ready(c, check_wait_.value_or(ms(0)));
+    if (replaceable_) return show_replaceable(c, check_wait_.value_or(ms(0)));
+    if (check_wait_) throw command_error(wrong_usage, "--wait requires --ready or --replaceable");
+    return show_status(c);
+  }
+
+  void of_members() {
+    add_members();
+    auto* status = add(&app, "status", "Show the health of the node and the cluster, with warnings and their fixes",
+                       [this] { return run_status(); });
     auto* ready = status->add_flag("--ready", ready_,
                                    "Check readiness without printing anything. Exit with 0 if the node is ready, 1 if "
                                    "it is not, or 3 if it does not respond");
@@ -37,10 +75,9 @@ class cluster_words : word_group {
             "it can, 1 if it cannot, 3 if the queried node does not respond, or 4 if there is no quorum")
         ->excludes(ready);
     add_duration(
-        status, "--wait", [this](ms d) { gate_wait_ = d; },
-        "Wait up to this long for the --replaceable check to pass. If fewer than three nodes can vote, the check fails "
-        "immediately [default: 0s]")
-        ->needs("--replaceable");
+        status, "--wait", [this](ms d) { check_wait_ = d; },
+        "Wait up to this long for --ready or --replaceable to pass. If fewer than three nodes can vote, --replaceable "
+        "fails immediately [default: 0s]");
     auto* e = add(&app, "events", "Stream cluster events, such as membership changes and job runs",
                   [this] { return events(c, since_); });
     e->add_option("--since", since_, "Start after the event with this index")->capture_default_str();
@@ -196,24 +233,32 @@ class cluster_words : word_group {
 
   backup_options backup_;
   cluster_init_options init_;
+  members_options members_;
   tag_options tag_;
   std::string name_, text_;
   std::vector<std::string> names_;
-  std::optional<std::uint32_t> wait_;
-  std::optional<ms> read_lease_;
+  std::optional<ms> read_lease_, check_wait_;
   std::optional<std::string> lead_zone_;
   std::optional<bool> hold_level_;
-  ms drain_{30'000}, gate_wait_{0};
+  ms drain_{30'000};
   std::uint64_t since_ = 0;
-  bool watch_ = false, ready_ = false, replaceable_ = false, force_ = false;
+  bool ready_ = false, replaceable_ = false, force_ = false;
 };
 
 }  // namespace
 
 void add_cluster_words(grammar& g) {
   g.groups.push_back(std::make_shared<cluster_words>(g));
+  g.add_note("members", "LAG is the number of committed log entries that a member lacks.");
+  for (const char* command : {"members", "status", "events"})
+    g.add_note(command,
+               "From another machine, pass --node https://HOST:PORT and --token-file with a read-only token. If no "
+               "local node is running, COTERIE_API, COTERIE_TOKEN and COTERIE_CA also work.");
   g.add_example("members", "coterie members --wait 3 --timeout 30s");
+  g.add_example("members", "coterie members --role voter --tag zone=frankfurt --watch");
+  g.add_example("members", "coterie members --node https://node1:7420 --token-file ops.token");
   g.add_example("status", "coterie status");
+  g.add_example("status", "coterie status --ready --wait 60s");
   g.add_example("status", "coterie status --replaceable --wait 60s");
   g.add_example("events", "coterie events --json --since 120");
   g.add_note("rtt", "The time is an estimate. If this node is one of the two members, the measured time is shown too.");

@@ -68,14 +68,25 @@ grammar::grammar(const std::vector<std::string>& words) {
   app.set_version_flag("--version", std::string("coterie ") + coterie_version)->description("Print the version");
   app.formatter(std::make_shared<help_formatter>(false));
   app.add_option("--node", c.node,
-                 "Choose the node to connect to, by name, address, data directory or control socket [default: "
-                 "$COTERIE_NODE, or the only node on this machine]")
+                 "Choose the node to connect to, by name, address, data directory or control socket. The commands "
+                 "members, status and events also accept https://HOST:PORT,... [default: $COTERIE_NODE, or the only "
+                 "node on this machine]")
       ->type_name("NODE");
   app.add_option_function<std::string>(
          "--cluster-key", [](const std::string& file) { use_cluster_key(expand_home(file)); },
          "Authenticate to a remote node with this cluster key file. Set --node to the address on which that node "
          "accepts CLI connections (its --control setting)")
       ->type_name("FILE");
+  app.add_option("--token-file", c.api.token_file,
+                 "Authenticate to the HTTP API with the token in this file [default: the token in $COTERIE_TOKEN]")
+      ->type_name("FILE")
+      ->check(not_empty());
+  app.add_option("--ca-file", c.api.ca_file,
+                 "Verify the HTTP API's certificate with the CAs in this PEM file [default: $COTERIE_CA, or the "
+                 "system's CAs]")
+      ->type_name("FILE")
+      ->check(not_empty());
+  app.add_flag("--allow-http", c.api.allow_http, "Send the token unencrypted to an http:// address on another machine");
   app.add_flag("--json", c.as_json, "Print JSON; streaming commands print one document per line");
   add_duration(
       &app, "--timeout", [this](ms d) { c.timeout = d; },

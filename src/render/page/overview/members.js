@@ -1,17 +1,21 @@
-// The table of members.
+// The table of members, and the broken links between them.
 import {actions, acts} from '../core/actions.js';
 import {request} from '../core/api.js';
 import {cut, h, put} from '../core/dom.js';
 import {full, lasts, many, number, tagText, time} from '../core/format.js';
-import {memory} from '../core/state.js';
-import {choose, first, head, more, table} from '../core/tables.js';
-import {gone, present} from './summary.js';
+import {open} from '../core/state.js';
+import {choose, few, first, head, more, table} from '../core/tables.js';
+import {brokenLinks, gone, present} from './summary.js';
+
+function linkList(links) {
+  const shown = open.has('links') ? links : links.slice(0, few.links);
+  return links.length > 0 && h('div.links', null, h('h3.warn', null, 'Broken links'),
+    h('ul', null, shown.map(text => h('li', null, text))), more('links', links.length));
+}
 
 export function drawMembers(d, members) {
   const rank = m => (gone(m) ? 0 : m.state !== 'alive' ? 1 : m.leader ? 2 : m.role === 'voter' ? 3 : 4);
   const shown = choose('members', members.toSorted((a, b) => rank(a) - rank(b)), m => `${m.name} ${m.id}`);
-  // Who has what the log had 3 s ago keeps up.
-  const newest = memory.log.at(-4)?.index ?? 0;
   const tone = m => (gone(m) ? 'bad' : m.state === 'left' || m.passive ? 'dim' : m.state === 'alive' ? 'good' : 'warn');
   const row = m => h(gone(m) ? 'tr.gone' : 'tr', null,
     first(cut(m.name), m.self && acts(m.name, m.passive ? 'Activate' : 'Passivate')),
@@ -20,14 +24,13 @@ export function drawMembers(d, members) {
     h('td.word.dim', {title: full(m.since), 'data-lead': 'for'}, m.since ? lasts(time(d.time) - time(m.since)) : ''),
     h('td.word', null, m.leader ? h('b', null, 'leader') : m.role ?? '–'),
     h('td.number', null, m.self ? h('span.dim', null, 'this node') : m.rtt_ms == null || gone(m) ? '' : `${m.rtt_ms.toFixed(1)} ms`),
-    h('td.number.spare', null, m.log ? number(m.log) : '–'),
-    h('td.number', {'data-unit': 'behind'}, m.log && newest > m.log ? h('span.warn', null, number(newest - m.log)) : ''),
+    h(m.lag ? 'td.number' : 'td.number.spare', {'data-unit': 'behind'}, h(m.lag ? 'span.warn' : 'span.dim', null, number(m.lag))),
     h('td.word.dim.spare', null, m.version ?? ''),
     h('td.dim', null, h('bdi', null, m.address)),
     h('td.dim.spare', null, cut(tagText(m.tags), 'dim')));
   put('members', head('Members', many(members.filter(present).length, 'member')),
-    table('rows.fixed.members', ['Node', 'State', 'For', 'Role', '#Round trip', '#Log index', '#Lag', 'Version', 'Address', 'Tags'], shown.map(row)),
-    more('members', members.length));
+    table('rows.fixed.members', ['Node', 'State', 'For', 'Role', '#Round trip', '#Lag', 'Version', 'Address', 'Tags'], shown.map(row)),
+    more('members', members.length), linkList(brokenLinks(members)));
 }
 
 Object.assign(actions, {

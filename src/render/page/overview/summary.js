@@ -6,6 +6,8 @@ import {heardAt, memory, trouble} from '../core/state.js';
 
 export const gone = m => m.state === 'unreachable' || m.state === 'failed';
 export const present = m => m.state !== 'left';
+/// Returns the description of each broken link once, although both ends may report it.
+export const brokenLinks = members => [...new Set(members.flatMap(m => list(m.broken_links)).map(l => String(l.text)))].sort();
 
 /// Who led before, when that was lately.
 function takeover(d, events) {
@@ -42,6 +44,10 @@ function verdict(d, members, events) {
     return ['bad', [away, '; ', name(d.leader), ' is the leader'],
       [takeover(d, events), 'The remaining members have a quorum, so the cluster is available.', lostRuns(d, lost)]];
   if (unsure.length) return ['warn', [names(unsure.slice(0, 3)), ' may be down'], 'A health probe failed. Other members are checking the connection.'];
+  const broken = brokenLinks(members).length;
+  if (broken)
+    return ['warn', `All ${number(members.length)} members are alive, but ${many(broken, 'link is', 'links are')} broken`,
+      'The links are listed below the members. Check the firewalls and routes between those machines.'];
   if (members.length === 1) return ['good', [name(members[0].name), ' is alive (single-node cluster)'], ''];
   return ['good', `All ${number(members.length)} members are alive`, ''];
 }
