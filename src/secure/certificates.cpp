@@ -32,7 +32,7 @@ tl::unexpected<failure> refuse(const certificates::text& t, std::string_view why
 /// Editors may put a mark before a text, which hides its first line from OpenSSL.
 bio reader_of(std::string_view text) {
   if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
-  bio b(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+  bio b(BIO_new_mem_buf(text.empty() ? "" : text.data(), static_cast<int>(text.size())));
   COTERIE_ASSERT(b != nullptr);
   return b;
 }

@@ -5,6 +5,7 @@ sources = files(
   'client_tls.cpp',
   'datagram_guard.cpp',
   'derive.cpp',
+  'issuing.cpp',
   'key_edit.cpp',
   'key_file.cpp',
   'keyring.cpp',

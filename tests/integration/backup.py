@@ -63,6 +63,10 @@ def piped(c: cluster) -> None:
     os.close(reader)
     same("a backup that nobody reads fails", subprocess.run(command, stdout=writer, stderr=subprocess.DEVNULL, timeout=90).returncode, 1)
     os.close(writer)
+    terminal, its_input = os.openpty()
+    same("a terminal is refused", subprocess.run(command, stdout=its_input, stderr=subprocess.DEVNULL, timeout=90).returncode, 2)
+    os.close(terminal)
+    os.close(its_input)
 
 
 def main():

@@ -13,7 +13,7 @@ from nodes import check, cluster, eventually, finish
 
 
 class authority:
-    """Made and used with the commands of docs/how-to/tls-and-authentication.md."""
+    """A CA of the operator's own, made with the openssl program."""
 
     def __init__(self, folder, days=3650):
         self.folder = folder

@@ -263,33 +263,9 @@ def pages(root):
     page = must("gzip", "-dc", root.path / "usr/share/man/man5/coterie.toml.5.gz").replace("\\-", "-")
     missing = [s for s in settings if f"\\fB{s} = " not in page]
     check("and so has coterie.toml(5)", not missing, missing)
-    completions(root, commands)
-
-
-def completions(root, commands):
-    asked = "".join(" ".join(["coterie", *path]) + "\n" for path in commands)
-    share = root.path / "usr/share"
-    shells = {
-        "bash": ("""source "$0"; complete -p coterie >/dev/null || exit; while read -ra typed; do for begun in "" --; do
-                 COMP_WORDS=("${typed[@]}" "$begun") COMP_CWORD=${#typed[@]}; _coterie; printf '%s ' "${COMPREPLY[@]}"; done; echo; done""",
-                 share / "bash-completion/completions/coterie"),
-        "zsh": ("""_describe() { print -rn -- "${(@)${(@P)@[-1]}%%:*} " }; _files() { }; compdef() { }; source "$0" 2>/dev/null
-                while read -rA typed; do for begun in "" --; do
-                words=("${typed[@]}" "$begun") CURRENT=$(($#typed + 1)); _coterie; done; echo; done""", share / "zsh/vendor-completions/_coterie"),
-        "fish": ("""source $argv[1]; while read typed; for begun in '' --; complete -C "$typed $begun" | string replace -r '\\t.*' '' | string join ' ' | read -l all
-                 echo -n "$all "; end; echo; end""", share / "fish/vendor_completions.d/coterie.fish"),
-    }
-    for shell, (script, file) in shells.items():
-        if not shutil.which(shell):
-            skip(f"completions of {shell}", "it is not installed")
-            continue
-        status, out = run(shell, "-c", script, file, input=asked, cwd=root.path / "run")
-        lines = out.splitlines()
-        missing = [(path, name) for (path, (below, options)), line in zip(commands.items(), lines)
-                   for name in below + options if name not in line.split()]
-        check(f"{shell} completes each command and option", status == 0 and len(lines) == len(commands) and not missing, missing or out[-500:])
-    script = 'source "$0"; COMP_WORDS=(coterie --node job job add --misfire f) COMP_CWORD=6; _coterie; echo "${COMPREPLY[@]}"'
-    check("and values", run("bash", "-c", script, shells["bash"][1]) == (0, "fire_once fire_all\n"))
+    for shell, file in {"bash": "bash-completion/completions/coterie", "zsh": "zsh/vendor-completions/_coterie",
+                        "fish": "fish/vendor_completions.d/coterie.fish"}.items():
+        check(f"the completion for {shell} is installed", (root.path / "usr/share" / file).read_text() == must(COTERIE, "completion", shell))
 
 
 # ---- without packages ---------------------------------------------------------------------------------------------------

@@ -82,6 +82,17 @@ struct dev_options {
 };
 int dev(const common&, const dev_options&);
 
+// ---- init/init.cpp
+struct init_options {
+  std::vector<std::string> machines;  ///< Each has the form [NAME=]HOST[:PORT].
+  std::string directory = "cluster";
+  std::uint16_t api_port = 7420;
+  std::vector<std::string> api_names;
+  bool renew = false;
+  ms valid_for = std::chrono::days(730);
+};
+int init_machines(const common&, const init_options&);
+
 // ---- bench.cpp
 struct bench_options {
   std::string what;  ///< append, read, kv, invalidate, failover, catchup, grow, lock, job, queue
@@ -121,6 +132,8 @@ struct bench_cache_options {
 int bench_cache(const common&, const bench_cache_options&);
 
 // ---- key.cpp
+/// Returns the content of a key file with a new cluster key.
+std::string new_key_file_text();
 int key_generate(const common&, const std::string& file);  ///< empty = standard output
 int key_list(const common&, const std::string& file);      ///< empty = of all members
 /// These three change the key files of all members. They end with 1 when one could not do it.

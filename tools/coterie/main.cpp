@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "shell/output.hpp"
-#include "shell/text.hpp"
 #include "words/grammar.hpp"
+#include "words/suggestions.hpp"
 
 namespace coterie::command {
 
@@ -24,38 +24,11 @@ void spread_values(std::vector<std::string>& words) {
   }
 }
 
-/// What is wrong with words that nobody expected; empty when the parser says it better.
-std::string advice(const CLI::App& all, const std::vector<std::string>& words, bool dashes) {
-  const auto* at = &all;
-  for (std::size_t i = 0; i < words.size(); ++i) {
-    const auto& w = words[i];
-    if (w.starts_with('-')) {
-      const auto* o = at->get_option_no_throw(w);
-      if (o == nullptr) o = all.get_option_no_throw(w);
-      i += o != nullptr && o->get_expected_max() > 0;  // its value
-      continue;
-    }
-    std::vector<std::string> known;
-    for (const auto* s : at->get_subcommands(nullptr)) known.push_back(s->get_name());
-    if (known.empty()) break;
-    if (std::find(known.begin(), known.end(), w) == known.end()) {
-      const auto meant = nearest(w, known);
-      const auto name = at == &all ? std::string("coterie") : "coterie " + at->get_name();
-      return fmt::format("{} has no command '{}': {}", name, w,
-                         meant ? "did you mean " + *meant + "?" : "see " + name + " --help");
-    }
-    at = at->get_subcommand(w);
-  }
-  const auto name = at->get_name();
-  if (!dashes && name == "answer") return "write the command to run after --: coterie answer CHANNEL -- COMMAND";
-  if (!dashes && name == "lead") return "write the command to run after --: coterie lead NAME -- COMMAND";
-  if (!dashes && (name == "exec" || name == "process" || name == "work"))
-    return fmt::format("write the command that {} runs after --: coterie {} {} NAME -- COMMAND", name,
-                       at->get_parent()->get_name(), name);
-  return {};
-}
-
 int start(std::vector<std::string> words) {
+  if (!words.empty() && words.front() == "__complete") {  // The completion scripts call this.
+    print_text(completions_for({words.begin() + 1, words.end()}));
+    return ok;
+  }
   grammar g(words);
   g.c.arguments = words;
   // What stands behind -- is the user's own command, in the commands that take one.

@@ -14,11 +14,6 @@ class Word:
     notes: dict[str, str]  # "[default: 5s] [required]" becomes {"default": "5s", "required": ""}
     heading: str
 
-    @property
-    def choices(self) -> list[str]:
-        """The allowed values, or an empty list if they are not enumerated."""
-        return self.notes["values"].split(", ") if "values" in self.notes else []
-
     def sentences(self) -> str:
         """Returns the description, followed by each note as a sentence."""
         notes = [kind.capitalize() + (f": {value}" if value else "") for kind, value in self.notes.items()]
@@ -50,9 +45,9 @@ def word_of(row: str, heading: str) -> Word:
 def parse(path: list[str], page: str) -> Command:
     """Parses one help page. Raises ValueError for an unknown section or a row without a description."""
     text, usage, *blocks = page.rstrip().split("\n\n")
-    command = Command(path, text, usage.removeprefix(" ".join(["Usage: coterie", *path])).strip())
+    command = Command(path, text.replace("\n", " "), " ".join(usage.split()[2 + len(path):]))
     for block in blocks:
-        heading, *rows = re.sub(r"\n {3,}", " ", block).split("\n")
+        heading, *rows = re.sub(r"(?: \\)?\n {3,}", " ", block).split("\n")
         heading = heading.removesuffix(":")
         if "\n  " not in block:
             command.paragraphs.append(block.replace("\n", " "))

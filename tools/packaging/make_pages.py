@@ -8,7 +8,6 @@ import pathlib
 import sys
 
 import command_help
-import completions
 import man_pages
 
 
@@ -17,9 +16,9 @@ def main(program: str, scripts: str, directory: str) -> None:
     version = command_help.version(program)
     sample = command_help.output(program, "config", "--sample")
     pages = {
-        "coterie": completions.bash(commands),
-        "_coterie": completions.zsh(commands),
-        "coterie.fish": completions.fish(commands),
+        "coterie": command_help.output(program, "completion", "bash"),
+        "_coterie": command_help.output(program, "completion", "zsh"),
+        "coterie.fish": command_help.output(program, "completion", "fish"),
         "coterie.1": man_pages.command_page(commands, version, pathlib.Path(scripts).read_text(encoding="utf-8")),
         "coterie.toml.5": man_pages.settings_page(sample, version),
         "coterie.toml": sample,

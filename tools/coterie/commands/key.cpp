@@ -70,11 +70,15 @@ int change_all(const common& c, const wire::change_keys& what, const char* so) {
 
 }  // namespace
 
+std::string new_key_file_text() {
+  return fmt::format("# A coterie cluster key, generated on {}. Every node needs it. Keep it secret.\n{}\n",
+                     utc_day(wall_now()), secure::new_key());
+}
+
 int key_generate(const common&, const std::string& file) {
   if (const auto able = secure::check_algorithms(); !able)
     throw command_error(failed, able.error().message, able.error().code);
-  const auto text = fmt::format("# A coterie cluster key, generated on {}. Every node needs it. Keep it secret.\n{}\n",
-                                utc_day(wall_now()), secure::new_key());
+  const auto text = new_key_file_text();
   if (!file.empty()) {
     const auto path = expand_home(file);
     const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);

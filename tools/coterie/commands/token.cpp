@@ -22,12 +22,18 @@ client node_that_knows_tokens(const common& c) {
       "this node's version does not support API tokens: upgrade it, or choose another node with --node");
 }
 
-/// Editors put a mark before it, and the end of a line behind it.
-std::string token_in_file(const token_options& o) {
+std::string read_token_file(const std::string& file) {
   std::array<std::byte, 1'024> all{};
-  const auto size = secure::read_public(expand_home(o.from), all);
-  if (!size) throw command_error(wrong_usage, fmt::format("{}: {}", o.from, size.error().message));
-  auto text = as_text(std::span(all).first(*size));
+  if (file == "-") return read_standard_input("token", all.size());
+  const auto size = secure::read_public(expand_home(file), all);
+  if (!size) throw command_error(wrong_usage, fmt::format("{}: {}", file, size.error().message));
+  return std::string(as_text(std::span(all).first(*size)));
+}
+
+/// Ignores a byte-order mark and surrounding white space.
+std::string token_in_file(const token_options& o) {
+  const auto content = read_token_file(o.from);
+  std::string_view text = content;
   if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
   constexpr std::string_view space = " \t\r\n";
   text.remove_prefix(std::min(text.find_first_not_of(space), text.size()));
@@ -35,7 +41,7 @@ std::string token_in_file(const token_options& o) {
   if (secure::id_in_token(text) != o.id)
     throw command_error(wrong_usage, fmt::format("{} does not contain a token that matches the given token name: "
                                                  "expected cot_{}_ followed by 32 to 256 random letters and digits",
-                                                 o.from, o.id));
+                                                 o.from == "-" ? "standard input" : o.from, o.id));
   return std::string(text);
 }
 

@@ -56,9 +56,11 @@ bool write_fully(int fd, byte_view data) {
   return true;
 }
 
-new_file::new_file(std::string name)
-    : name_(std::move(name)), temporary_(fmt::format("{}.XXXXXX{}", name_, temporary_suffix)) {
-  if (::access(name_.c_str(), F_OK) == 0) fail_with(EEXIST);
+new_file::new_file(std::string name, if_exists existing)
+    : name_(std::move(name)),
+      temporary_(fmt::format("{}.XXXXXX{}", name_, temporary_suffix)),
+      replaces_(existing == if_exists::replace) {
+  if (!replaces_ && ::access(name_.c_str(), F_OK) == 0) fail_with(EEXIST);
   for (const int signal : {SIGINT, SIGTERM, SIGHUP})
     if (std::signal(signal, remove_unfinished_file_and_die) == SIG_IGN) std::signal(signal, SIG_IGN);
   unfinished_file = temporary_.c_str();
@@ -78,7 +80,9 @@ void new_file::write(byte_view data) {
 }
 
 void new_file::finish() {
-  if (::fsync(fd_) != 0 || !rename_without_replacing(temporary_.c_str(), name_.c_str())) fail_with(errno);
+  const char *from = temporary_.c_str(), *to = name_.c_str();
+  if (::fsync(fd_) != 0 || !(replaces_ ? ::rename(from, to) == 0 : rename_without_replacing(from, to)))
+    fail_with(errno);
   unfinished_file = nullptr;
   sync_name(name_);
 }

@@ -11,18 +11,20 @@ namespace coterie::command {
 /// failure and on SIGINT, SIGTERM or SIGHUP. Only one instance may exist at a time. All functions throw command_error.
 class new_file {
  public:
-  /// Fails if `name` exists.
-  explicit new_file(std::string name);
+  enum class if_exists { fail, replace };
+
+  explicit new_file(std::string name, if_exists = if_exists::fail);
   ~new_file();
   new_file(const new_file&) = delete;
 
   void write(byte_view);
-  /// Syncs the file and gives it its name. Fails if another process has created that name meanwhile.
+  /// Syncs the file and gives it its name. With if_exists::fail, a file that has appeared meanwhile is kept too.
   void finish();
 
  private:
   [[noreturn]] void fail_with(int error) const;
   std::string name_, temporary_;
+  bool replaces_;
   int fd_ = -1;
 };
 

@@ -58,5 +58,7 @@ std::string cut(std::string_view, std::size_t size);
 std::string beginning_of(const std::string&, std::size_t size);
 /// A leading ~ is the user's directory.
 std::string expand_home(const std::string& path);
+/// Returns the text as one word of a POSIX shell, in quotes if it needs them.
+std::string shell_word(std::string_view);
 
 }  // namespace coterie::command

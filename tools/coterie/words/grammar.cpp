@@ -27,6 +27,7 @@ struct group_of_words {
 
 /// In the order of --help.
 constexpr std::array all_groups{
+    group_of_words{add_init_words, "Node commands", "init"},
     group_of_words{add_node_words, "Node commands", "run config doctor debug dev"},
     group_of_words{add_bench_words, "Node commands", "bench"},
     group_of_words{add_lock_words, "Service commands", "lock lead leader"},
@@ -39,6 +40,7 @@ constexpr std::array all_groups{
                    "members status events why rtt remove leave activate passivate tag key cluster home plugin"},
     group_of_words{add_instance_words, "Cluster commands", "instances instance"},
     group_of_words{add_token_words, "Security commands", "token"},
+    group_of_words{add_help_words, "Other commands", "help version completion"},
 };
 
 void append_to_footer(CLI::App* command, const std::string& path, const std::string& line) {
@@ -102,7 +104,7 @@ grammar::grammar(const std::vector<std::string>& words) {
   check_all_numbers(app);
   // Set last, because new commands would inherit it too.
   app.footer(
-      "Run 'coterie COMMAND --help' for the options and examples of a command.\n"
+      "Run 'coterie help COMMAND' for the options and examples of a command.\n"
       "  coterie dev\n"
       "  coterie --node a status\n");
 }

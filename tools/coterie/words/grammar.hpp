@@ -73,6 +73,7 @@ void add_settings(CLI::App*, run_options& to);
 /// Adds the options of a new queue entry that `queue add` and `kv txn` share, and returns them.
 std::vector<CLI::Option*> add_entry_options(CLI::App*, machine::queue_item& to);
 
+void add_init_words(grammar&);
 void add_node_words(grammar&);
 void add_cluster_words(grammar&);
 void add_bench_words(grammar&);
@@ -84,5 +85,6 @@ void add_kv_words(grammar&);
 void add_message_words(grammar&);
 void add_instance_words(grammar&);
 void add_token_words(grammar&);
+void add_help_words(grammar&);
 
 }  // namespace coterie::command

@@ -1,5 +1,5 @@
-// The layout of --help. tools/packaging/command_help.py parses it to generate the completions, the manual pages and the
-// CLI reference, so change both together.
+// The layout of --help. tools/packaging/command_help.py parses it to generate the manual pages and the CLI reference,
+// so change both together.
 #pragma once
 
 #include <algorithm>
@@ -21,18 +21,19 @@ class help_formatter : public CLI::FormatterBase {
   explicit help_formatter(bool runs_program) : runs_program_(runs_program) {}
 
   std::string make_help(const CLI::App* app, std::string name, CLI::AppFormatMode) const override {
-    auto page = fmt::format("{}\n\nUsage: {}{}\n", app->get_description(), name, usage(*app));
+    auto page = wrap("", app->get_description()) + "\n" + wrap("Usage: ", name + usage(*app));
     for (const auto& paragraph : footer_lines(*app, false)) page += "\n" + wrap("", paragraph);
     page += sections(argument_rows(*app)) + sections(command_rows(*app)) + sections(option_rows(*app));
     if (app->get_parent() != nullptr)
       page += "\nGlobal options:\n  See 'coterie --help' for --node, --cluster-key, --json and --timeout.\n";
-    if (const auto lines = examples(*app); !lines.empty())
-      page += fmt::format("\nExamples:\n{}\n", fmt::join(lines, "\n"));
+    const auto lines = examples(*app);
+    if (!lines.empty()) page += "\nExamples:\n";
+    for (const auto& line : lines) page += wrap_example(line);
     return page;
   }
 
  private:
-  static constexpr std::size_t page_width = 100;
+  static constexpr std::size_t page_width = 80;
   struct row {
     std::string heading, label, text;
   };
@@ -114,6 +115,13 @@ class help_formatter : public CLI::FormatterBase {
     for (const auto* s : app.get_subcommands(nullptr))
       if (const auto below = footer_lines(*s, true); !below.empty()) lines.push_back(below.front());
     return lines;
+  }
+
+  /// Breaks a long command line before options, with a backslash, so that it can still be pasted into a shell.
+  static std::string wrap_example(const std::string& line) {
+    const auto at = line.rfind(" --", page_width - 2);
+    if (line.size() <= page_width || at == line.npos || at < line.find_first_not_of(' ')) return line + "\n";
+    return line.substr(0, at) + " \\\n" + wrap_example("     " + line.substr(at));
   }
 
   /// Prints the rows under their headings, in the order in which the headings first appear.

@@ -29,9 +29,10 @@ class token_words : word_group {
     add_duration(
         a, "--ttl,--lasts", [this](ms d) { token_.lasts = d; },
         "Expire the token after this duration, e.g. 90d [default: never]");
-    a->add_option("--from", token_.from,
-                  "Read the token from this file instead of generating one. The token must have the form "
-                  "cot_NAME_SECRET, where NAME is the token's name and SECRET has at least 32 characters")
+    a->add_option(
+         "--from", token_.from,
+         "Read the token from this file (- for standard input) instead of generating one. The token must have the form "
+         "cot_NAME_SECRET, where NAME is the token's name and SECRET has at least 32 characters")
         ->type_name("FILE")
         ->check(not_empty());
     add(g, "list", "List the tokens, without their secrets", [this] { return token_list(c); });

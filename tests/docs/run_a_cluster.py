@@ -1,0 +1,165 @@
+#!/usr/bin/env python3
+"""Follows docs/how-to/run-a-cluster.md literally, up to "Configure a node", and then misuses the install scripts.
+
+usage: COTERIE=build/tools/coterie/coterie run_a_cluster.py
+
+The test runs in network, mount and process namespaces of its own, so the page's addresses lead nowhere else, and nothing
+outlives it. Each machine is a further network and mount namespace that looks like a freshly installed package. Small
+scripts stand in for ssh, sudo and systemctl; the last runs the ExecStart of the packaged unit as the unit's user.
+"""
+
+import os
+import pathlib
+import re
+import shutil
+import socket
+import ssl
+import subprocess
+import sys
+
+from run_page import ROOT, report, run, steps_of
+
+from nodes import COTERIE, check, eventually, finish, same  # run_page has put their directory on the path.
+
+PAGE = ROOT / "docs/how-to/run-a-cluster.md"
+ISOLATED = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+PLACE = pathlib.Path("/run/test")
+SETUP = PLACE / "page/clone/cluster"
+MACHINES = {"10.0.0.1": "10.0.0.1", "10.0.0.2": "10.0.0.2", "10.0.0.3": "10.0.0.3", "db4.example.org": "10.0.0.4"}
+UNIT = dict(re.findall(r"^(\w+)=(.*)", (ROOT / "tools/packaging/coterie.service").read_text(), re.M))
+USER_ID = 64_123
+
+STAND_INS = {
+    "ssh": f'''machine=$(cat {PLACE}/"$1".pid) || exit 255
+        shift
+        exec nsenter --target "$machine" --net --mount env -i PATH="$PATH" sh -c "$*"''',
+    "sudo": 'exec "$@"',
+    "systemctl": f'''pid=$(cat /run/coterie/pid 2>/dev/null)
+        case $1 in enable) exit 0 ;; start) [ -z "$pid" ] || exit 0 ;; restart) ;; *) exit 1 ;; esac
+        while [ -n "$pid" ] && kill -9 "$pid" 2>/dev/null && [ -e "/proc/$pid/exe" ]; do sleep 0.05; done
+        RUNTIME_DIRECTORY=/run/coterie setsid setpriv --reuid {UNIT["User"]} --regid {USER_ID} --clear-groups \\
+          {UNIT["ExecStart"].removeprefix("/usr/bin/")} >>/run/coterie/log 2>&1 &
+        echo $! >/run/coterie/pid
+        until coterie status >/dev/null 2>&1; do
+          [ -e /proc/$!/exe ] || {{ cat /run/coterie/log >&2; exit 1; }}
+          sleep 0.1
+        done''',
+}
+
+
+def shell(script: str) -> None:
+    subprocess.run(["sh", "-ec", script], check=True, capture_output=True, text=True)
+
+
+def ssh(host: str, command: str, text: str = "") -> tuple[int, str]:
+    done = subprocess.run([PLACE / "bin/ssh", host, command], input=text, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=120)
+    return done.returncode, done.stdout
+
+
+def private_etc(name: str) -> str:
+    """Returns commands that make /etc writable without changing the real one."""
+    layer = PLACE / f"etc-{name}"
+    return f"mkdir {layer} {layer}-work; mount -t overlay -o lowerdir=/etc,upperdir={layer},workdir={layer}-work none /etc"
+
+
+def create_machine(number: int, host: str, address: str) -> None:
+    holder = subprocess.Popen(["unshare", "--net", "--mount", "sh", "-c", "echo; exec sleep infinity"], stdout=subprocess.PIPE)
+    assert holder.stdout is not None
+    holder.stdout.readline()
+    (PLACE / f"{host}.pid").write_text(str(holder.pid))
+    shell(f"ip link add to{number} up master switch type veth peer name eth0 netns {holder.pid}")
+    # Debian maps a machine's own name to 127.0.1.1.
+    hosts = "127.0.1.1" if host != address else MACHINES["db4.example.org"]
+    script = f"""set -e
+        ip address add {address}/24 dev eth0; ip link set eth0 up; ip link set lo up
+        {private_etc(host)}
+        for place in /tmp /var/lib /run/coterie; do mount -t tmpfs -o mode=755 none $place; done
+        printf '127.0.0.1 localhost\\n{hosts} db4.example.org\\n' >/etc/hosts
+        sed -i /^coterie:/d /etc/passwd; echo coterie:x:{USER_ID}:{USER_ID}::/var/lib/coterie:/bin/false >>/etc/passwd
+        install -d -o coterie -m 700 /var/lib/coterie /run/coterie
+        rm -rf /etc/coterie; mkdir /etc/coterie; coterie config --sample >/etc/coterie/coterie.toml"""
+    status, output = ssh(host, script)
+    if status != 0:
+        raise subprocess.CalledProcessError(status, script, stderr=output)
+
+
+def create_network() -> None:
+    shell(f"mount -t tmpfs -o mode=755 none /run; mkdir -p {PLACE}/bin {PLACE}/page /run/coterie")
+    (PLACE / "bin/coterie").touch()
+    subprocess.run(["mount", "--bind", COTERIE, PLACE / "bin/coterie"], check=True, capture_output=True, text=True)
+    for name, script in STAND_INS.items():
+        (PLACE / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
+        (PLACE / "bin" / name).chmod(0o755)
+    os.environ.update(PATH=f"{PLACE}/bin:{os.environ['PATH']}", PYTHONPATH=str(ROOT / "src/clients/python"), no_proxy="*")
+    shell("ip link set lo up; ip link add switch up type bridge forward_delay 0; ip address add 10.0.0.100/24 dev switch")
+    for number, (host, address) in enumerate(MACHINES.items()):
+        create_machine(number, host, address)
+
+
+def serves_its_certificate(host: str, name: str) -> bool:
+    context = ssl.create_default_context(cafile=SETUP / "ca.pem")
+    context.verify_flags |= ssl.VERIFY_X509_STRICT
+    with socket.create_connection((MACHINES[host], 7420), timeout=60) as plain, context.wrap_socket(plain, server_hostname=host) as tls:
+        return tls.getpeercert(binary_form=True) == ssl.PEM_cert_to_DER_cert((SETUP / name / "node.pem").read_text())
+
+
+def check_result() -> None:
+    for host, name in zip(MACHINES, ("node1", "node2", "node3", "db4")):
+        check(f"{name} serves its renewed certificate", eventually(lambda: serves_its_certificate(host, name), 60))
+    same("the keys are private", ssh("10.0.0.1", "stat -c %U:%a /etc/coterie/node.key /var/lib/coterie/cluster.key"), (0, "coterie:600\n" * 2))
+    same("the packaged configuration is kept", ssh("10.0.0.1", "coterie config --sample | cmp - /etc/coterie/coterie.toml.~1~"), (0, ""))
+
+
+def check_install_script() -> None:
+    host, script = "db4.example.org", (SETUP / "db4/install.sh").read_text()
+    snapshot = "cat /etc/coterie/* /var/lib/coterie/cluster.key /run/coterie/pid | cksum"
+
+    def changes_nothing(what: str, text: str, status: int, message: str) -> None:
+        before, done = ssh(host, snapshot), ssh(host, "sh", text)
+        check(what, done[0] == status and message in done[1] and ssh(host, snapshot) == before, done)
+
+    changes_nothing("another machine's script is refused", (SETUP / "node1/install.sh").read_text(), 1, "is not the key of node1")
+    ssh(host, "echo '# rotated' >>/var/lib/coterie/cluster.key; echo '# edited' >>/etc/coterie/coterie.toml")
+    changes_nothing("a changed key and configuration are kept", script, 0, "kept /var/lib/coterie/cluster.key")
+    ssh(host, "rm /etc/coterie/node.key")
+    changes_nothing("existing data is refused", script, 1, "has the data of another node")
+    done = ssh(host, "sh -s -- --force", script)
+    kept = ssh(host, "tail -qn 1 /var/lib/coterie/cluster.key /etc/coterie/coterie.toml.~2~")
+    check("--force keeps the cluster key and a backup", done[0] == 0 and kept == (0, "# rotated\n# edited\n"), (done, kept))
+    same("and restarts the node", ssh(host, "coterie kv get greeting --timeout 1m"), (0, "hello"))
+
+
+def skip_all(why: str) -> None:
+    print(f"this machine cannot simulate a network: {' '.join(why.split())}")
+    sys.exit(77)
+
+
+def main() -> None:
+    if sys.argv[1:] != ["isolated"]:
+        if missing := [tool for tool in ("unshare", "nsenter", "setpriv", "ip") if not shutil.which(tool)]:
+            skip_all(f"{', '.join(missing)} not installed")
+        if os.geteuid() != 0 or subprocess.run([*ISOLATED, "true"], capture_output=True).returncode != 0:
+            skip_all("namespaces need root")
+        os.execvp(ISOLATED[0], [*ISOLATED, sys.executable, __file__, "isolated"])
+    if os.getpid() != 1:
+        sys.exit(__doc__)
+    os.umask(0o022)
+    try:
+        create_network()
+    except subprocess.CalledProcessError as e:
+        skip_all(e.stderr)
+    steps = steps_of(PAGE.read_text(encoding="utf-8").partition("\n## Configure a node")[0])
+    commands = "".join(step.commands for step in steps)
+    same("six commands precede the application", commands.partition("python3")[0].count("\n"), 6)
+    run(steps, PLACE / "page")
+    report(PAGE.name, steps, PLACE / "page")
+    if (PLACE / f"page/{steps[-1].line}.done").exists():
+        check_result()
+        check_install_script()
+    else:
+        for host in MACHINES:
+            print(f"the log of {host}:", ssh(host, "tail /run/coterie/log")[1], file=sys.stderr)
+    finish()
+
+
+main()

@@ -1,0 +1,203 @@
+#include "words/suggestions.hpp"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/spelling.hpp"
+#include "shell/output.hpp"
+#include "shell/text.hpp"
+
+namespace coterie::command {
+
+namespace {
+
+/// Words that other tools use for the same action. Earlier ones are suggested first.
+constexpr std::array<std::string_view, 9> command_synonyms{
+    "put set write",        "remove delete del rm", "list ls",
+    "add create new",       "get show info read",   "run start agent server serve",
+    "members nodes member", "passivate drain",      "send publish"};
+
+constexpr ms completion_timeout{500};
+
+std::string path_of_command(const CLI::App* command) {
+  return command->get_parent() == nullptr ? command->get_name()
+                                          : path_of_command(command->get_parent()) + " " + command->get_name();
+}
+
+/// Returns the options and arguments of the command, followed by those of its parents.
+std::vector<const CLI::Option*> options_at(const CLI::App* command) {
+  std::vector<const CLI::Option*> all;
+  for (const auto* at = command; at != nullptr; at = at->get_parent())
+    for (const auto* o : at->get_options())
+      if (at == command || (o != at->get_help_ptr() && o != at->get_version_ptr())) all.push_back(o);
+  return all;
+}
+
+const CLI::Option* option_named(const CLI::App* command, const std::string& name) {
+  for (const auto* at = command; at != nullptr; at = at->get_parent())
+    if (const auto* o = at->get_option_no_throw(name)) return o;
+  return nullptr;
+}
+
+/// The state of the parser after some words.
+struct parse_position {
+  const CLI::App* command;
+  const CLI::Option* awaits_value = nullptr;
+  std::size_t arguments = 0;
+  std::string unknown_command{}, unknown_option{}, node{};
+};
+
+parse_position position_after(const CLI::App& all, const std::vector<std::string>& words) {
+  parse_position p{&all};
+  for (const auto& word : words) {
+    const auto name = word.substr(0, word.find('='));
+    const auto below = p.command->get_subcommands(nullptr);
+    if (const auto* option = std::exchange(p.awaits_value, nullptr)) {
+      if (option->get_name() == "--node") p.node = word;
+    } else if (word == "--") {
+      break;
+    } else if (word.starts_with('-')) {
+      const auto* o = option_named(p.command, name);
+      if (o == nullptr && word.starts_with("--") && p.unknown_option.empty()) p.unknown_option = name;
+      if (o != nullptr && name == word && o->get_items_expected_max() > 0) p.awaits_value = o;
+      if (word.starts_with("--node=")) p.node = word.substr(name.size() + 1);
+    } else if (below.empty()) {
+      ++p.arguments;
+    } else if (const auto found = std::ranges::find_if(below, [&](const CLI::App* s) { return s->check_name(word); });
+               found != below.end()) {
+      p.command = *found;
+    } else {
+      p.unknown_command = word;
+      break;
+    }
+  }
+  return p;
+}
+
+std::optional<std::string> command_meant(const CLI::App* parent, const std::string& word) {
+  std::vector<std::string> known;
+  for (const auto* s : parent->get_subcommands(nullptr)) known.push_back(s->get_name());
+  for (const auto line : command_synonyms) {
+    const auto synonyms = CLI::detail::split(std::string(line), ' ');
+    const auto found = std::ranges::find_first_of(synonyms, known);
+    if (found != synonyms.end() && std::ranges::count(synonyms, word) > 0) return *found;
+  }
+  return nearest(word, known);
+}
+
+std::optional<std::string> option_meant(const CLI::App* command, const std::string& word) {
+  std::vector<std::string> known, longer;
+  const auto typed = word.substr(2);
+  for (const auto* o : options_at(command)) {
+    if (o->get_lnames().empty()) continue;
+    known.push_back(o->get_lnames().front());
+    if (known.back().starts_with(typed)) longer.push_back(known.back());
+  }
+  return longer.size() == 1 ? longer.front() : nearest(typed, known);
+}
+
+std::string no_such_command(const parse_position& p) {
+  const auto path = path_of_command(p.command);
+  const auto meant = command_meant(p.command, p.unknown_command);
+  return fmt::format("{} has no command '{}': {}", path, p.unknown_command,
+                     meant ? "did you mean " + *meant + "?" : "see " + path + " --help");
+}
+
+/// Returns the argument that the next word would be, or null.
+const CLI::Option* next_argument(const parse_position& p) {
+  auto index = p.arguments;
+  for (const auto* o : p.command->get_options())
+    if (o->get_positional() && (index-- == 0 || o->get_expected_max() > 1)) return o;
+  return nullptr;
+}
+
+std::vector<std::string> values_for(const CLI::Option& o, const std::string& node) {
+  const auto type = o.get_type_name();
+  if (const auto at = type.find(":{"); at != type.npos)
+    return CLI::detail::split(type.substr(at + 2, type.size() - at - 3), ',');
+  std::vector<std::string> names;
+  try {
+    if (o.get_name() == "--node") {
+      for (const auto& n : running_nodes()) names.push_back(n.name);
+    } else if (o.get_name() == "NODE" || o.get_name() == "NODES" || type == "NODE") {
+      for (const auto& m :
+           client(find_node(node, completion_timeout)).ask(wire::get_members{}, completion_timeout).members)
+        names.push_back(m.name);
+    }
+  } catch (const command_error&) {
+    return {};  // A completion must not print errors.
+  }
+  // Bash inserts a candidate without quoting it, and other machines choose these names.
+  std::erase_if(names, [](const std::string& name) { return shell_word(name) != name; });
+  return names;
+}
+
+/// Bash passes --name=value as three words.
+void drop_equals_signs(std::vector<std::string>& words) {
+  if (words.size() > 1 && words.back() == "=") words.emplace_back();
+  for (auto i = words.size(); i-- > 1;)
+    if (words[i] == "=" && words[i - 1].starts_with("--")) words.erase(words.begin() + static_cast<std::ptrdiff_t>(i));
+}
+
+}  // namespace
+
+std::string advice(const CLI::App& all, const std::vector<std::string>& words, bool has_program) {
+  const auto p = position_after(all, words);
+  const auto path = path_of_command(p.command);
+  if (const auto meant = p.unknown_option.empty() ? std::nullopt : option_meant(p.command, p.unknown_option))
+    return fmt::format("{} has no option {}: did you mean --{}?", path, p.unknown_option, *meant);
+  if (!p.unknown_command.empty()) return no_such_command(p);
+  if (has_program) return {};
+  const auto name = p.command->get_name();
+  if (name == "answer") return "write the command to run after --: coterie answer CHANNEL -- COMMAND";
+  if (name == "lead") return "write the command to run after --: coterie lead NAME -- COMMAND";
+  if (name == "exec" || name == "process" || name == "work")
+    return fmt::format("write the command that {} runs after --: {} NAME -- COMMAND", name, path);
+  return {};
+}
+
+std::string help_for(const std::vector<std::string>& names) {
+  const grammar g(names);
+  const auto p = position_after(g.app, names);
+  if (!p.unknown_command.empty()) throw command_error(wrong_usage, no_such_command(p));
+  const auto* parent = p.command->get_parent();
+  return p.command->help(parent == nullptr ? "" : path_of_command(parent));
+}
+
+std::string completions_for(std::vector<std::string> words) {
+  drop_equals_signs(words);
+  if (words.empty()) words.emplace_back();
+  const auto begun = words.back();
+  words.pop_back();
+  if (!words.empty() && words.front() == "help") words.erase(words.begin());
+  std::string prefix;
+  if (const auto equals = begun.find('='); begun.starts_with("--") && equals != begun.npos) {
+    words.push_back(begun.substr(0, equals));
+    prefix = begun.substr(0, equals + 1);
+  }
+
+  const grammar g(words);
+  const auto p = position_after(g.app, words);
+  std::string lines;
+  const auto offer = [&](const std::string& word, const std::string& help) {
+    const auto summary = help.substr(0, std::min({help.find("; "), help.find(". "), help.find(" [")}));
+    if ((prefix + word).starts_with(begun)) lines += prefix + word + (help.empty() ? "" : "\t") + summary + "\n";
+  };
+  if (p.awaits_value == nullptr && begun.starts_with('-')) {
+    for (const auto* o : options_at(p.command))
+      if (!o->get_positional()) offer(o->get_name(), o->get_description());
+  } else if (const auto* o = p.awaits_value != nullptr ? p.awaits_value : next_argument(p)) {
+    for (const auto& value : values_for(*o, p.node)) offer(value, "");
+  } else {
+    for (const auto* s : p.command->get_subcommands(nullptr))
+      if (!s->get_group().empty()) offer(s->get_name(), s->get_description());
+  }
+  return lines;
+}
+
+}  // namespace coterie::command
