@@ -35,6 +35,7 @@ nav:
       - Run a cluster: how-to/run-a-cluster.md
       - Production checklist: how-to/production-checklist.md
       - Docker and Kubernetes: how-to/kubernetes.md
+      - Inspect a cluster: how-to/inspect-a-cluster.md
       - Configure with environment variables: how-to/configure-with-environment-variables.md
       - Add and replace nodes: how-to/add-and-replace-nodes.md
       - Run across regions: how-to/multi-region.md

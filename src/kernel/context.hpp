@@ -10,9 +10,9 @@
 #include "base/counters.hpp"
 #include "base/histogram.hpp"
 #include "base/random.hpp"
-#include "kernel/members/seed_addresses.hpp"
 #include "kernel/options.hpp"
 #include "kernel/seam.hpp"
+#include "kernel/seed_addresses.hpp"
 
 namespace coterie::engine {
 

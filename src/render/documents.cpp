@@ -124,7 +124,7 @@ json to_json(const wire::member_info& m) {
           {"log", m.log},
           {"parent", or_null(m.parent)},
           {"depth", m.depth},
-          {"lag", or_null(m.lag)},
+          {"lag", m.lag ? json(*m.lag) : json(nullptr)},
           {"broken_links", links}};
 }
 

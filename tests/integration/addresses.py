@@ -64,6 +64,7 @@ def seed_names(folder: pathlib.Path) -> None:
         check("the founder restarts with that name", c.all_ready("ab", PATIENCE), status(c, "a"))
     finally:
         c.end()
+        subprocess.run(["umount", "/etc/hosts"], check=True)
 
 
 def expected_founders(folder: pathlib.Path) -> None:

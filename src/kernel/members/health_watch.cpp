@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "kernel/requests/outbox.hpp"
-
 namespace coterie::engine {
 
 namespace {
@@ -42,7 +40,8 @@ void health_watch::add_lag(health_report& report) {
     seen.add(symptom::lags);
     if (lacks(long_lag_seconds)) seen.add(symptom::lags_for_long);
   };
-  seconds_without_leader_ = outbox::quorum_contact(&*all_.replica, ctx_.now.steady) ? 0 : seconds_without_leader_ + 1;
+  const bool has_leader = all_.replica->leader() && core.has_quorum_contact(ctx_.now.steady);
+  seconds_without_leader_ = has_leader ? 0 : seconds_without_leader_ + 1;
   add(ctx_.self, core.applied(), seconds_without_leader_ > max_seconds_without_leader);
   // A new leader has no match index for a member that has not answered it yet.
   for (const auto& p : core.progress())

@@ -5,7 +5,7 @@
 
 #include "runtime/throttle_watch.hpp"
 #include "support/catch.hpp"
-#include "support/temporary_directory.hpp"
+#include "unit/runtime/places.hpp"
 
 namespace {
 

@@ -1,4 +1,4 @@
-#include "kernel/members/seed_addresses.hpp"
+#include "kernel/seed_addresses.hpp"
 
 #include <algorithm>
 #include <utility>
