@@ -184,9 +184,7 @@ void connection::read_body(std::size_t most, bool as_it_comes) {
   is_known_ = is_known_ || !x->who.id.empty();
   most_body_ = most;
   as_it_comes_ = as_it_comes;
-  if (!as_it_comes && x->asked.length > most)
-    throw oversized(fmt::format("the body is too large: it has {} bytes, and this route accepts at most {}",
-                                x->asked.length, most));
+  if (!as_it_comes) check_body_size(x->asked, most);
   has_reserved_ = false;
   x->asked.length > wire::small_payload ? reserve_body(x->asked.length) : begin_body();
 }
@@ -251,7 +249,7 @@ bool connection::read_more_body() {
 void connection::give_up(const problem& why) {
   keeps_alive_ = false;
   if (const auto x = exchange_) return x->cut(why);
-  answer(why);
+  answer_problem(why);
 }
 
 // ---- answers -------------------------------------------------------------------------------------------------------
@@ -272,22 +270,16 @@ void connection::answer(unsigned status, std::string_view type, std::string_view
   on_answered();
 }
 
-void connection::answer(const problem& p, std::string_view headers) {
-  const auto status = p.status();
-  answer(status, "application/problem+json", text_of(document_of(p)) + "\n",
-         fmt::format("{}{}{}", headers, status == 401 ? "WWW-Authenticate: Bearer\r\n" : "",
-                     p.passes ? "Retry-After: 1\r\n" : ""));
-}
-
-void connection::begin_stream() {
+void connection::begin_stream(std::string_view type) {
   streams_ = true;
   // nginx would keep lines back.
-  write_head(200, "application/x-ndjson",
+  write_head(200, type,
              is_old_ ? "X-Accel-Buffering: no\r\n" : "X-Accel-Buffering: no\r\nTransfer-Encoding: chunked\r\n");
 }
 
-void connection::write_line(std::string_view line) {
-  link_.write(is_old_ ? fmt::format("{}\n", line) : fmt::format("{:x}\r\n{}\n\r\n", line.size() + 1, line));
+void connection::write_part(std::string_view data, std::string_view suffix) {
+  link_.write(is_old_ ? fmt::format("{}{}", data, suffix)
+                      : fmt::format("{:x}\r\n{}{}\r\n", data.size() + suffix.size(), data, suffix));
   count_buffers();
 }
 

@@ -11,7 +11,7 @@
 #include "gateway/access.hpp"
 #include "gateway/hub.hpp"
 #include "gateway/parser.hpp"
-#include "gateway/problems.hpp"
+#include "gateway/requester.hpp"
 
 namespace coterie::gateway {
 
@@ -27,7 +27,7 @@ class link {
   ~link() = default;
 };
 
-class connection {
+class connection final : public requester {
  public:
   connection(hub&, link&, door);
   /// The client is gone, in order or not.
@@ -46,13 +46,11 @@ class connection {
   /// Charges the connection and its unsent bytes to this caller. Throws if the caller has too many connections.
   void charge_to(const std::shared_ptr<account>&);
   const std::shared_ptr<account>& payer() const { return account_; }
-  /// The exchange is admitted, and gets its body now: whole, or as it comes.
-  void read_body(std::size_t most, bool as_it_comes);
-  /// `headers` has whole lines.
-  void answer(unsigned status, std::string_view type, std::string_view body, std::string_view headers = {});
-  void answer(const problem&, std::string_view headers = {});
-  void begin_stream();
-  void write_line(std::string_view);
+  void read_body(std::size_t most, bool as_it_comes) override;
+  void answer(unsigned status, std::string_view type, std::string_view body, std::string_view headers) override;
+  void begin_stream(std::string_view type = "application/x-ndjson");
+  void write_part(std::string_view data, std::string_view suffix = {});
+  void write_line(std::string_view line) { write_part(line, "\n"); }
   void end_stream();
   /// The client does not take what it is sent.
   bool is_slow() const;

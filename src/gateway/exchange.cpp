@@ -27,7 +27,8 @@ constexpr std::string_view version_1 = "/v1/";
 constexpr std::size_t most_unwanted_body = 1'024;
 constexpr milliseconds max_wait_for_memory = 5s;
 constexpr std::size_t usual_response = 128u << 10;
-constexpr std::size_t max_waiting_bodies = 256;  // for each caller; each has been read up to 64 KiB
+constexpr std::size_t unreserved_item_response = 4u << 10;  // A full batch stays within 1 MiB.
+constexpr std::size_t max_waiting_bodies = 256;             // for each caller; each has been read up to 64 KiB
 constexpr std::size_t sizeable_body = 1'024, backlog_requests = 64;
 constexpr duration backlog_age = 1s;
 
@@ -63,9 +64,22 @@ exchange::exchange(hub& h, connection& c, request r)
       asked(std::move(r)),
       peer_pid(c.entrance().pid),
       client_(&c),
+      connection_(&c),
       peer_(c.entrance().peer),
       began_(h.now()),
       account_(c.payer()) {}
+
+exchange::exchange(const exchange& batch, requester& item, request r)
+    : all(batch.all),
+      asked(std::move(r)),
+      who(batch.who),
+      peer_pid(batch.peer_pid),
+      client_(&item),
+      connection_(nullptr),
+      peer_(batch.peer_),
+      began_(batch.began_),
+      token_lists_(batch.token_lists_),
+      account_(batch.account_) {}
 
 template <class F>
 void exchange::guard_run(F f) {
@@ -92,7 +106,11 @@ void exchange::admit() {
   all.exchanges.emplace(this, shared_from_this());
   guard_run([this] {
     if (all.options.monitoring) return serve_monitoring(*this);
-    const auto& door = client_->entrance();
+    if (connection_ == nullptr) {
+      find_route();
+      return let_in();
+    }
+    const auto& door = connection_->entrance();
     if (door.is_surplus)
       throw all.overloaded_by("this node has reached its connection limit: retry later, or use another node");
     check_site(asked, door, all.options.names);
@@ -103,6 +121,11 @@ void exchange::admit() {
     who = shown_in(asked);
     look_up_token();
   });
+}
+
+void exchange::refuse_as_item() const {
+  if (connection_ == nullptr)
+    refuse(errc::bad_argument, "a batch cannot contain a stream, a wait, a renewal or HEAD: send this request alone");
 }
 
 void exchange::find_route() {
@@ -138,10 +161,12 @@ void exchange::look_up_token() {
 
 void exchange::let_in() {
   is_in_ = true;
-  if (!who.id.empty()) account_ = all.shares.account_of(who.id, true);
-  body_memory_.move_to(account_);
-  response_memory_.move_to(account_);
-  client_->charge_to(account_);
+  if (connection_ != nullptr) {
+    if (!who.id.empty()) account_ = all.shares.account_of(who.id, true);
+    body_memory_.move_to(account_);
+    response_memory_.move_to(account_);
+    connection_->charge_to(account_);
+  }
   if (route_ == nullptr && other_methods_.empty())
     refuse(errc::not_found, "there is no such route: /v1/openapi.json lists all routes");
   if (route_ == nullptr)
@@ -149,6 +174,7 @@ void exchange::let_in() {
   if (route_->needs && who.may < *route_->needs)
     throw problem{"not_allowed", fmt::format("permission denied: this route requires the role {}",
                                              render::role_names.at(static_cast<std::size_t>(*route_->needs)))};
+  if (!route_->may_be_item || asked.method == "HEAD") refuse_as_item();
   const auto path = asked.path();
   if (const auto rest = std::string_view(asked.target).substr(path.size()); rest.size() > 1) {
     std::string allowed = route_->has_name() ? "timeout_ms name" : "timeout_ms";
@@ -259,7 +285,7 @@ void exchange::check_token() {
 
 // The wall clock may jump, so a distant expiry is checked periodically.
 void exchange::watch_expiry() {
-  if (client_ == nullptr) return;
+  if (client_ == nullptr || (activity_ && !activity_->ends_with_token())) return;
   need_token();
   if (who.ends != wall_time()) token_expiry_.set_in(std::min<milliseconds>(who.ends - all.node.now().wall, 4s));
 }
@@ -333,6 +359,7 @@ bool exchange::has_room_for(std::size_t size) const {
 // exceeds that limit does it reserve memory for the largest response, and run again.
 call_number exchange::call(wire::request r, std::optional<milliseconds> timeout, bool is_stream, hub::on_answer_of f) {
   const bool is_long_poll = waits_for_event(r);
+  if (is_long_poll) refuse_as_item();
   is_long_poll_ = is_long_poll_ || is_long_poll;
   const auto size = wire::response_limit(r);
   if (size <= wire::small_payload || is_finished_) return submit(std::move(r), timeout, is_stream, std::move(f));
@@ -348,7 +375,8 @@ call_number exchange::call(wire::request r, std::optional<milliseconds> timeout,
   auto* max_bytes = max_bytes_of(limited);
   if (max_bytes == nullptr) return reserve_response(size, std::move(read_all)), 0;
   const bool has_room = !is_long_poll && response_memory_.try_reserve(usual_response * wire::payload_copies);
-  *max_bytes = static_cast<std::uint32_t>(has_room ? usual_response : wire::small_payload);
+  const auto unreserved = connection_ != nullptr ? wire::small_payload : unreserved_item_response;
+  *max_bytes = static_cast<std::uint32_t>(has_room ? usual_response : unreserved);
   submit(std::move(limited), timeout, is_stream,
          [=, this, again = std::move(read_all)](const wire::response& a, bool last) {
            const auto* why = get_if<failure>(&a);
@@ -448,10 +476,11 @@ void exchange::write_end(const problem* p) {
   auto* const c = std::exchange(client_, nullptr);
   if (c == nullptr) return;
   if (!streams_ && p != nullptr)
-    return c->answer(*p, p->code == "other_method" ? "Allow: " + other_methods_ + "\r\n" : commit_header_);
-  if (!streams_) c->begin_stream();
-  c->write_line(text_of({{"type", "end"}, {"error", p != nullptr ? document_of(*p) : json()}}));
-  c->end_stream();
+    return c->answer_problem(*p, p->code == "other_method" ? "Allow: " + other_methods_ + "\r\n" : commit_header_);
+  if (!streams_) connection_->begin_stream();
+  if (has_lines_)
+    connection_->write_line(text_of({{"type", "end"}, {"error", p != nullptr ? document_of(*p) : json()}}));
+  connection_->end_stream();
 }
 
 void exchange::fail(const problem& p) {
@@ -485,19 +514,26 @@ void exchange::cut(const problem& p) {
 
 void exchange::begin() {
   if (client_ == nullptr || std::exchange(streams_, true)) return;
-  client_->begin_stream();
+  connection_->begin_stream();
   beat_.set_in(beat_period);
 }
 
 void exchange::say_text(std::string_view line) {
-  if (all.is_overdrawn(*account_) && asked.method == "GET" && client_ != nullptr && client_->is_slow())
+  if (all.is_overdrawn(*account_) && asked.method == "GET" && client_ != nullptr && connection_->is_slow())
     throw all.out_of_memory();
   begin();
   has_spoken_ = true;
-  if (client_ != nullptr) client_->write_line(line);
+  if (client_ != nullptr) connection_->write_line(line);
 }
 
-bool exchange::is_slow() const { return client_ == nullptr || client_->is_slow(); }
+void exchange::send_part(std::string_view type, std::string_view data) {
+  if (client_ == nullptr) return;
+  has_lines_ = false;
+  if (!std::exchange(streams_, true)) connection_->begin_stream(type);
+  connection_->write_part(data);
+}
+
+bool exchange::is_slow() const { return client_ == nullptr || connection_->is_slow(); }
 std::int64_t exchange::age_ms() const { return (all.now() - began_) / 1ms; }
 
 void exchange::on_beat() {

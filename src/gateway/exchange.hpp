@@ -16,6 +16,7 @@
 #include "gateway/hub.hpp"
 #include "gateway/problems.hpp"
 #include "gateway/request.hpp"
+#include "gateway/requester.hpp"
 #include "gateway/routes.hpp"
 #include "services/locks/types.hpp"
 
@@ -42,6 +43,7 @@ class activity {
   virtual void on_line(std::string_view) {}
   /// Nothing was said for some seconds.
   virtual void beat();
+  virtual bool ends_with_token() const { return true; }
 
  protected:
   exchange& x;
@@ -50,6 +52,8 @@ class activity {
 class exchange : public std::enable_shared_from_this<exchange> {
  public:
   exchange(hub&, connection&, request);
+  /// Creates an item of a batch. It has the same caller as the batch, and cannot stream.
+  exchange(const exchange& batch, requester&, request);
 
   hub& all;
   request asked;
@@ -103,6 +107,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   bool has_room_for(std::size_t size) const;
   /// Returns null if the caller already has its share of the table.
   quotas::slot take_slot(shared_table t) { return all.shares.take(t, account_); }
+  const std::shared_ptr<account>& payer() const { return account_; }
   /// For an alarm of its activity.
   std::function<void()> guarded(std::function<void()>);
 
@@ -118,6 +123,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   template <class Activity, class... Arguments>
   Activity& start(Arguments&&... a) {
     if (asked.method == "HEAD") refuse(errc::bad_argument, "HEAD is not supported for streaming responses: use GET");
+    refuse_as_item();
     auto made = std::make_unique<Activity>(*this, std::forward<Arguments>(a)...);
     auto& it = *made;
     activity_ = std::move(made);
@@ -127,6 +133,8 @@ class exchange : public std::enable_shared_from_this<exchange> {
   void begin();
   void say(const json& line) { say_text(text_of(line)); }
   void say_text(std::string_view line);
+  /// Sends a part of a stream that does not consist of JSON lines. It has no heartbeats and no last line.
+  void send_part(std::string_view type, std::string_view data);
   /// Says the last line, and finishes.
   void end();
   /// Says why, and is to its activity as if the client had vanished.
@@ -165,6 +173,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   void watch_expiry();
   template <class F>
   void guard_run(F);
+  void refuse_as_item() const;
   void find_route();
   void look_up_token();
   void let_in();
@@ -177,7 +186,8 @@ class exchange : public std::enable_shared_from_this<exchange> {
   void on_beat();
   void observe_latency() const;
 
-  connection* client_;  // null when it is answered, or the client is gone
+  requester* client_;             // null when it is answered, or the client is gone
+  connection* const connection_;  // It is valid as long as client_ is set, and null for an item of a batch.
   std::string peer_;
   const route* route_ = nullptr;
   const instant began_;
@@ -193,6 +203,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   alarm memory_deadline_{all, guarded([this] { on_waited_too_long(); })};
   alarm token_expiry_{all, guarded([this] { watch_expiry(); })};
   bool is_in_ = false, streams_ = false, has_spoken_ = false, is_finished_ = false, is_long_poll_ = false;
+  bool has_lines_ = true;
   bool has_written_ = false;  // The node has received a call that may change something.
   std::unique_ptr<activity> activity_;
 };

@@ -48,8 +48,8 @@ json schema_of(const shape& s) {
 json content_of(std::string_view types, const char* as_json = "application/json") {
   auto j = json::object();
   for (const auto type : parts_of(types, ' '))
-    if (type == "bytes")
-      j["application/octet-stream"] = json::object();
+    if (type == "bytes" || type.starts_with("application/"))
+      j[type == "bytes" ? "application/octet-stream" : std::string(type)] = json::object();
     else
       j[as_json] = member("schema", schema_of(type));
   return j;

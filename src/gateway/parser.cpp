@@ -12,6 +12,35 @@ namespace coterie::gateway {
 
 namespace bh = boost::beast::http;
 
+namespace {
+std::optional<std::string>* place_of(request& r, std::string_view name) {
+  if (name == "host") return &r.host;
+  if (name == "origin") return &r.origin;
+  if (name == "authorization") return &r.authorization;
+  if (name == "if-match") return &r.if_match;
+  if (name == "if-none-match") return &r.if_none_match;
+  if (name == "coterie-session") return &r.session;
+  if (name == "coterie-sequence") return &r.sequence;
+  if (name == "coterie-require-quorum") return &r.require_quorum;
+  return name == "idempotency-key" ? &r.idempotency_key : nullptr;
+}
+}  // namespace
+
+const char* add_header(request& r, std::string_view name, std::string_view value) {
+  const auto field = lowered(name);
+  if (field == "content-encoding" && lowered(value) != "identity")
+    return "Content-Encoding is not supported: send the body uncompressed";
+  if (field == "content-range") return "Content-Range is not supported: send the whole body";
+  if (field == "content-type") r.has_batch_type = lowered(value).starts_with(batch_media_type);
+  const auto append_to = [value](std::string& list) { list.append(list.empty() ? "" : ",").append(value); };
+  if (field == "traceparent") append_to(r.traceparent);
+  if (field == "tracestate") append_to(r.tracestate);
+  auto* const place = place_of(r, field);
+  if (place == nullptr || !std::exchange(*place, std::string(value))) return nullptr;
+  return "duplicate header: send Host, Origin, Authorization, If-Match, If-None-Match, Idempotency-Key and the "
+         "Coterie headers at most once each";
+}
+
 struct parser::beast final : bh::basic_parser<true> {
   using text = boost::beast::string_view;
   using error = boost::beast::error_code;
@@ -38,17 +67,6 @@ struct parser::beast final : bh::basic_parser<true> {
     head.target.erase(0, end);
     if (!head.target.starts_with('/')) head.target.insert(0, 1, '/');
   }
-  std::optional<std::string>* place_of(const std::string& name) {
-    if (name == "host") return &head.host;
-    if (name == "origin") return &head.origin;
-    if (name == "authorization") return &head.authorization;
-    if (name == "if-match") return &head.if_match;
-    if (name == "if-none-match") return &head.if_none_match;
-    if (name == "coterie-session") return &head.session;
-    if (name == "coterie-sequence") return &head.sequence;
-    if (name == "coterie-require-quorum") return &head.require_quorum;
-    return name == "idempotency-key" ? &head.idempotency_key : nullptr;
-  }
   // NOLINTNEXTLINE(modernize-use-override): only recent versions of Beast declare it
   void on_trailer_field_impl(bh::field, text, text, error&) {}
   void on_field_impl(bh::field known, text name, text value, error&) override {
@@ -57,21 +75,7 @@ struct parser::beast final : bh::basic_parser<true> {
     if (known == bh::field::expect) head.expects_continue = lowered(said) == "100-continue";
     if (known == bh::field::transfer_encoding && (std::exchange(names_coding, true) || lowered(said) != "chunked"))
       wrong = "unsupported Transfer-Encoding: only chunked is supported";
-    if (known == bh::field::content_encoding && lowered(said) != "identity")
-      wrong = "Content-Encoding is not supported: send the body uncompressed";
-    if (known == bh::field::content_type) head.has_batch_type = lowered(said).starts_with(batch_media_type);
-    if (known == bh::field::content_range) wrong = "Content-Range is not supported: send the whole body";
-    const auto field = lowered({name.data(), name.size()});
-    const auto append_to = [said](std::string& list) { list.append(list.empty() ? "" : ",").append(said); };
-    if (field == "traceparent") append_to(head.traceparent);
-    if (field == "tracestate") append_to(head.tracestate);
-    auto* const place = place_of(field);
-    if (place == nullptr) return;
-    if (*place)
-      wrong =
-          "duplicate header: send Host, Origin, Authorization, If-Match, If-None-Match, Idempotency-Key and the "
-          "Coterie headers at most once each";
-    *place = said;
+    if (const auto* problem = add_header(head, {name.data(), name.size()}, said)) wrong = problem;
   }
   void on_header_impl(error&) override {
     has_fields = true;

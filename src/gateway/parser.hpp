@@ -13,6 +13,9 @@ namespace coterie::gateway {
 
 inline constexpr std::size_t most_head_bytes = 16u << 10;
 
+/// Stores a header in the request, unless the API ignores it. Returns null, or the reason for refusing the request.
+const char* add_header(request&, std::string_view name, std::string_view value);
+
 class parser {
  public:
   parser();

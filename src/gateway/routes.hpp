@@ -32,14 +32,15 @@ struct route {
   std::string_view help;
   std::string_view options{};   ///< of shapes.hpp, with blanks between. All take timeout_ms, and `name` for theirs
   std::string_view required{};  ///< The options that must be present. `body` means that the body must not be empty.
-  std::string_view body{};      ///< a shape, `bytes`, or both with a blank between; empty = none
-  std::string_view answer{};    ///< a type of shapes.hpp, or `bytes`; empty = none
+  std::string_view body{};      ///< a shape, `bytes`, both with a blank between, or a media type; empty = none
+  std::string_view answer{};    ///< a type of shapes.hpp, `bytes`, or a media type; empty = none
   std::string_view lines{};     ///< the shapes in its stream, beside beats and the end
   unsigned status = 200;
   std::size_t most_body = 1u << 20;
   bool sees_all = false;      ///< it tells of all names: not for tokens that have some
   bool body_goes_on = false;  ///< a chunked body is lines, which come while it is answered
   bool sheddable = true;      ///< With a large body, it counts toward the caller's backlog and may be shed.
+  bool may_be_item = true;    ///< A batch may contain it, unless the request asks for a stream or a long poll.
   session_use session = session_use::none;
 
   bool has_name() const { return path.ends_with('/'); }

@@ -219,6 +219,12 @@ constexpr auto all_shapes = std::to_array<shape>({
      "The invalidations to apply before trusting the cache until `valid_ms` after the poll was sent. `reset` "
      "invalidates everything.",
      "lease:string? position:integer valid_ms:integer reset:boolean invalidated:[cache_change]"},
+    {"named_cache_poll", "The poll of one cache, with the fields of cache_poll.",
+     "name:string leases?:[cache_position] max_staleness_ms?:integer release?:boolean"},
+    {"cache_polls", "The polls of distinct caches.", "caches:[named_cache_poll]"},
+    {"cache_poll_result", "Either the fields of cache_lease, or an error that concerns only this cache.",
+     "lease?:string? position?:integer valid_ms?:integer reset?:boolean invalidated?:[cache_change] error?:problem"},
+    {"cache_lease_list", "One result for each poll, in the same order.", "items:[cache_poll_result]"},
 
     // Jobs
     {"job_order",

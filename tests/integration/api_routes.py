@@ -312,6 +312,23 @@ def the_cluster(nodes, a, b):
     same("a code is explained", a("GET", "errors/indeterminate").body["repeat"], "same_key")
 
 
+def batches(a, b):
+    def responses(node, items):
+        rest, found = node("POST", "batch", items).body, {}
+        while rest:
+            head, _, rest = rest.partition(b"\n")
+            index, status, size = map(int, head.split(b"\t")[0].split())
+            found[index], rest = (status, rest[:size]), rest[size:]
+        return [found[i] for i in range(len(found))]
+
+    values = [bytes([i]) * (i * 10) for i in range(255)]
+    puts = b"".join(b"PUT /v1/values/batch/%d %d\n%s" % (i, len(v), v) for i, v in enumerate(values))
+    same("each write of a batch has its own outcome",
+         [status for status, _ in responses(a, puts + b'PUT /v1/values/batch/x 0\tIf-Match: "7"\n')], [200] * 255 + [412])
+    check("a batch reads them on another node",
+          responses(b, b"".join(b"GET /v1/values/batch/%d 0\n" % i for i in range(255))) == [(200, v) for v in values])
+
+
 def described(a):
     document = a("GET", "openapi.json").body
     same("each route was called", door.described.uncalled(), [])
@@ -339,7 +356,7 @@ def main():
             nodes.wait(3, seconds="60s")
             check("the cluster has its level", eventually(lambda: all(nodes.json(n, "status")["level"] >= 6 for n in "abc"), 30))
             a, b = (door(nodes.folder / n / "api.sock") for n in "ab")
-            for part in (locks, elections, values, queues, journals, queue_entries, talk, jobs):
+            for part in (locks, elections, values, queues, journals, queue_entries, talk, jobs, batches):
                 part(a, b)
             session_routes.check_all(a, b, port)
             the_cluster(nodes, a, b)

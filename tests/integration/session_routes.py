@@ -114,6 +114,9 @@ def without_a_session(a, b):
         leases = [{"lease": got["lease"], "position": got["position"]}] if got["lease"] else []
         b("DELETE", "caches/s.users", key="ann")
     same("a cache lease brings invalidations", got["invalidated"][:1], [{"key": "ann"}])
+    polls = [{"name": "s.idle"}, {"name": ""}, {"name": "s.users", "leases": leases, "release": True}]
+    idle, invalid, released = a("POST", "leases/caches", {"caches": polls}).body["items"]
+    same("one poll serves several caches", [idle["reset"], invalid["error"]["code"], released["lease"]], [True, "bad_name", None])
     same("the node names its directories", a("GET", "directories").body, {"data": str(a.at.parent), "shared": None})
     same("it computes a schedule", a("POST", "schedule", {"cron": "30 2 * * *", "from": "2030-01-01T03:00:00Z", "count": 2}).body["times"],
          ["2030-01-02T02:30:00Z", "2030-01-03T02:30:00Z"])

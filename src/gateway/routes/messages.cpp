@@ -6,12 +6,15 @@
 
 #include "gateway/exchange.hpp"
 #include "gateway/routes/table.hpp"
+#include "machine/check.hpp"
 #include "render/items.hpp"
 #include "services/messages/protocol.hpp"
 
 namespace coterie::gateway {
 
 namespace {
+
+constexpr std::size_t max_polled_caches = 1'024;
 
 /// A slow client misses some, and sees that in their numbers.
 class message_lines final : public activity {
@@ -102,23 +105,64 @@ void ask(exchange& x) {
 
 void follow_cache(exchange& x) { x.start<cache_lines>(); }
 
-void renew_cache_lease(exchange& x) {
-  const auto body = x.body("cache_poll");
-  wire::poll_cache request{
-      x.name, {}, body.span("max_staleness_ms").value_or(wire::max_cache_lease), body.flag("release")};
+wire::poll_cache cache_poll_in(const arguments& body, std::string name) {
+  wire::poll_cache poll{
+      std::move(name), {}, body.span("max_staleness_ms").value_or(wire::max_cache_lease), body.flag("release")};
   for (const auto& one : body.list("leases", "cache_position")) {
     one.need({"lease", "position"});
-    request.leases.push_back({one.number("lease"), one.number("position")});
+    poll.leases.push_back({one.number("lease"), one.number("position")});
   }
-  x.ask(std::move(request), [&x](const wire::cache_lease& l) {
-    auto changes = json::array();
-    for (const auto& change : l.changes)
-      render::put_bytes(changes.emplace_back(json::object()), change.is_tag ? "mark" : "key", change.name);
-    x.reply({{"lease", l.at.lease == 0 ? json() : json(fmt::to_string(l.at.lease))},
-             {"position", l.at.position},
-             {"valid_ms", l.valid.count()},
-             {"reset", l.reset},
-             {"invalidated", std::move(changes)}});
+  return poll;
+}
+
+json lease_document(const wire::cache_lease& l) {
+  auto j = json::object();
+  if (!l.refusal.empty()) {
+    j["error"] = document_of(problem{"limit", l.refusal});
+    return j;
+  }
+  j["lease"] = l.at.lease == 0 ? json() : json(fmt::to_string(l.at.lease));
+  j["position"] = l.at.position;
+  j["valid_ms"] = l.valid.count();
+  j["reset"] = l.reset;
+  auto& changes = j["invalidated"] = json::array();
+  for (const auto& change : l.changes)
+    render::put_bytes(changes.emplace_back(json::object()), change.is_tag ? "mark" : "key", change.name);
+  return j;
+}
+
+void renew_cache_lease(exchange& x) {
+  x.ask(cache_poll_in(x.body("cache_poll"), x.name), [&x](const wire::cache_lease& l) { x.reply(lease_document(l)); });
+}
+
+// A cache that the caller may not use fails alone, so that it cannot disable the client's other caches.
+void renew_cache_leases(exchange& x) {
+  const auto body = x.body("cache_polls");
+  body.need({"caches"});
+  const auto caches = body.list("caches", "named_cache_poll");
+  if (caches.size() > max_polled_caches)
+    throw oversized(fmt::format("a poll may list at most {} caches", max_polled_caches));
+  wire::poll_caches request;
+  auto items = json::array();  // Null stands for the next lease.
+  for (const auto& one : caches) {
+    one.need({"name"});
+    auto poll = cache_poll_in(one, one.text("name"));
+    auto& item = items.emplace_back();
+    try {
+      x.check_reach(poll.cache);
+      if (const auto ok = machine::check_name("cache", poll.cache); !ok) throw problem_of(ok.error());
+      request.polls.push_back(std::move(poll));
+    } catch (const problem& p) {
+      item["error"] = document_of(p);
+    }
+  }
+  x.ask(std::move(request), [&x, items = std::move(items)](const wire::cache_lease_list& l) mutable {
+    auto next = l.leases.begin();
+    for (auto& item : items)
+      if (item.is_null()) item = lease_document(*next++);
+    auto response = json::object();
+    response["items"] = std::move(items);
+    x.reply(response);
   });
 }
 
@@ -147,13 +191,16 @@ std::span<const route> message_routes() {
       // This request waits for an application, so its age says nothing about the load of the node.
       {.method = "POST", .path = "questions/", .needs = role::write, .serve = ask,
        .help = "Send the body as a request to one node or all nodes, and collect their replies.",
-       .options = "node instances", .body = "bytes", .answer = "answer_list", .sheddable = false},
+       .options = "node instances", .body = "bytes", .answer = "answer_list", .sheddable = false, .may_be_item = false},
       {.method = "GET", .path = "caches/", .needs = role::read, .serve = follow_cache,
        .help = "Subscribe to a cache's invalidations. The subscription is active from the first reset line.",
        .lines = "reset_line invalidated_line verified_line"},
+      {.method = "POST", .path = "leases/caches", .needs = role::read, .serve = renew_cache_leases,
+       .help = "Poll up to 1,024 client caches in one request.", .required = "body", .body = "cache_polls",
+       .answer = "cache_lease_list", .sheddable = false, .may_be_item = false},
       {.method = "POST", .path = "leases/caches/", .needs = role::read, .serve = renew_cache_lease,
        .help = "Acknowledge and receive the invalidations of a client cache, and renew its lease.",
-       .body = "cache_poll", .answer = "cache_lease", .most_body = 8u << 10, .sheddable = false},
+       .body = "cache_poll", .answer = "cache_lease", .most_body = 8u << 10, .sheddable = false, .may_be_item = false},
       {.method = "DELETE", .path = "caches/", .needs = role::write, .serve = invalidate,
        .help = "Invalidate a key, a cache tag or the whole cache on all nodes.", .options = "key mark wait",
        .status = 204},

@@ -38,5 +38,6 @@ std::span<const route> result_routes();
 std::span<const route> session_routes();
 std::span<const route> instance_routes();
 std::span<const route> cluster_routes();
+std::span<const route> batch_routes();
 
 }  // namespace coterie::gateway

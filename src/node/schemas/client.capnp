@@ -386,6 +386,7 @@ struct Request $C.variant("wire") {
     setProgress @202 :SetProgress;
     followQuorum @205 :Void;
     watchMembers @206 :Void;
+    pollCaches @207 :List(PollCache) $C.member("polls");
   }
 }
 
@@ -773,5 +774,6 @@ struct Response $C.variant("wire") {
       change @140 :UInt8 $C.last("leader_lost");
       members @141 :List(Member);
     }
+    cacheLeaseList @142 :List(CacheLease) $C.member("leases");
   }
 }

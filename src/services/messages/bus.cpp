@@ -37,10 +37,9 @@ const std::vector<node_id>& bus::live() {
 
 // ---- caches --------------------------------------------------------------------------------------------------------
 
-bool bus::admit(call_id id, const std::string& cache) {
-  if (caches_.contains(cache) || caches_.size() < max_caches) return true;
-  ctx_.refuse(id, errc::limit, fmt::format("this node has reached its limit of {} registered caches", max_caches));
-  return false;
+std::string bus::refusal_of(const std::string& cache) const {
+  if (caches_.contains(cache) || caches_.size() < max_caches) return {};
+  return fmt::format("this node has reached its limit of {} registered caches", max_caches);
 }
 
 void bus::register_cache(call_id id, const wire::register_cache& r) {
@@ -51,7 +50,7 @@ void bus::register_cache(call_id id, const wire::register_cache& r) {
              fmt::format("cache {} has neither an expiry nor a limit: its memory use can grow without bound", r.cache));
   }
   if (r.local) return ctx_.reply(id, wire::done{});
-  if (!admit(id, r.cache)) return;
+  if (auto why = refusal_of(r.cache); !why.empty()) return ctx_.refuse(id, errc::limit, std::move(why));
   const bool is_told = r.max_staleness > 0ms;
   auto& cache = caches_[r.cache];
   cache.streams.emplace(id, is_told);
@@ -431,15 +430,18 @@ void bus::run_timers() {
 
 // ---- client caches --------------------------------------------------------------------------------------------------
 
-void bus::poll_cache(call_id id, const wire::poll_cache& p) {
-  if (auto ok = machine::check_name("cache", p.cache); !ok) return ctx_.reply(id, ok.error());
+void bus::poll_caches(call_id id, std::span<const wire::poll_cache> polls, bool is_list) {
+  for (const auto& p : polls)
+    if (auto ok = machine::check_name("cache", p.cache); !ok) return ctx_.reply(id, ok.error());
   if (!replica_ || replica_->machine().globals().level < level_with::cache_leases)
     return ctx_.refuse(id, errc::not_found,
                        fmt::format("cache leases need a formed cluster at feature level {}: see coterie cluster level",
                                    level_with::cache_leases));
-  if (!admit(id, p.cache)) return;
-  caches_.try_emplace(p.cache);
-  leases_.poll(id, p);
+  leases_.poll(id, polls, is_list, [this](const std::string& cache) {
+    auto refusal = refusal_of(cache);
+    if (refusal.empty()) caches_.try_emplace(cache);
+    return refusal;
+  });
 }
 
 void bus::acknowledge(node_id origin, const wire::invalidation_ack& a) {

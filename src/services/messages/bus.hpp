@@ -40,7 +40,7 @@ class bus {
   // caches
   void register_cache(call_id, const wire::register_cache&);
   void invalidate(call_id, const wire::invalidate_cache&, instant deadline);
-  void poll_cache(call_id, const wire::poll_cache&);
+  void poll_caches(call_id, std::span<const wire::poll_cache>, bool is_list);
   /// The first so many.
   std::vector<wire::cache_info> caches(std::size_t max) const;
   /// Calls f(name, digest of its settings) for those whose callers said it.
@@ -145,7 +145,8 @@ class bus {
   void stop_waiting_for(node_id);
   void excuse_failed();
   void repeat_awaited(node_id);
-  bool admit(call_id, const std::string& cache);
+  /// Returns an empty string if the cache is registered or may be, and otherwise describes the limit.
+  std::string refusal_of(const std::string& cache) const;
   void tell_verified();
   void run_timers();
   const std::vector<node_id>& live();

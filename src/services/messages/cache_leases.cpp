@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -14,12 +16,36 @@ constexpr std::chrono::milliseconds min_cache_lease = 500ms;
 constexpr int polls_per_lease = 4;
 }  // namespace
 
-void cache_leases::poll(call_id id, const wire::poll_cache& request) {
-  if (request.max_staleness < min_cache_lease)
-    return ctx_.refuse(id, errc::bad_argument,
-                       fmt::format("a cache's maximum staleness must be at least {} ms", min_cache_lease.count()));
-  if (request.leases.size() > max_poll_leases)
-    return ctx_.refuse(id, errc::bad_argument, fmt::format("a poll may list at most {} leases", max_poll_leases));
+result<void> cache_leases::check(std::span<const wire::poll_cache> polls) const {
+  std::set<std::string_view> names;
+  for (const auto& p : polls) {
+    if (p.max_staleness < min_cache_lease)
+      return fail(errc::bad_argument,
+                  fmt::format("a cache's maximum staleness must be at least {} ms", min_cache_lease.count()));
+    if (p.leases.size() > max_poll_leases)
+      return fail(errc::bad_argument, fmt::format("a poll may list at most {} leases", max_poll_leases));
+    if (!names.insert(p.cache).second)
+      return fail(errc::bad_argument, fmt::format("the poll lists the cache '{}' twice", p.cache));
+  }
+  return {};
+}
+
+void cache_leases::poll(call_id id, std::span<const wire::poll_cache> polls, bool is_list, const admission& admit) {
+  if (auto ok = check(polls); !ok) return ctx_.reply(id, ok.error());
+  const bool at_once = std::ranges::any_of(polls, &wire::poll_cache::release);
+  auto& call = calls_[id];
+  call.is_list = is_list;
+  bool waits = false;
+  for (const auto& p : polls) {
+    call.caches.push_back(p.cache);
+    auto& refusal = call.response.leases.emplace_back().refusal = admit(p.cache);
+    if (refusal.empty()) refusal = begin(id, p, at_once);
+    waits = waits || (refusal.empty() && !p.release);
+  }
+  if (!waits) respond(id, {});
+}
+
+std::string cache_leases::begin(call_id id, const wire::poll_cache& request, bool at_once) {
   auto& c = caches_[request.cache];
   touch(c);
   const auto own = std::ranges::find_if(
@@ -27,27 +53,28 @@ void cache_leases::poll(call_id id, const wire::poll_cache& request) {
   const auto from = own == request.leases.end() ? wire::cache_position() : *own;
   if (request.release) {
     c.leases.erase(from.lease);
-    return ctx_.reply(id, wire::cache_lease{});
+    return {};
   }
   if (from.lease != 0) {
     auto& acknowledged = c.leases.at(from.lease).acknowledged;
     acknowledged = std::max(acknowledged, from.position);
   }
   if (c.polls.size() >= max_cache_clients || (from.lease == 0 && c.leases.size() >= max_cache_clients))
-    return ctx_.refuse(
-        id, errc::limit,
-        fmt::format("this node has reached its limit of {} clients of one cache: use another node", max_cache_clients));
+    return fmt::format("this node has reached its limit of {} clients of one cache: use another node",
+                       max_cache_clients);
   const duration staleness = std::min(request.max_staleness, wire::max_cache_lease);
   // Behind a load balancer, the client must return to each of its nodes before the lease there expires.
   const auto wait = staleness / (polls_per_lease * std::max<std::ptrdiff_t>(1, std::ssize(request.leases)));
-  c.polls.emplace(id, pending_poll{from, staleness, ctx_.now.steady, ctx_.now.steady + wait});
-  cache_of_.emplace(id, request.cache);
+  const auto now = ctx_.now.steady;
+  c.polls.emplace(id, pending_poll{from, staleness, now, at_once ? now : now + wait});
+  return {};
 }
 
 bool cache_leases::cancel(call_id id) {
-  const auto found = cache_of_.extract(id);
-  if (!found) return false;
-  caches_.at(found.mapped()).polls.erase(id);
+  const auto call = calls_.extract(id);
+  if (!call) return false;
+  for (const auto& name : call.mapped().caches)
+    if (const auto c = caches_.find(name); c != caches_.end()) c->second.polls.erase(id);
   return true;
 }
 
@@ -80,14 +107,26 @@ bool cache_leases::hold(const acknowledgement& a) {
 
 std::vector<cache_leases::acknowledgement> cache_leases::settle(const verification& verified) {
   const auto now = ctx_.now.steady;
+  std::set<call_id> due;
+  for (auto& [name, c] : caches_) {
+    if (c.wake > now) continue;
+    drop_expired(c);
+    if (c.polls.empty()) continue;
+    const auto as_of = verified(name);
+    for (const auto& [id, p] : c.polls) {
+      const bool has_news = c.leases.contains(p.from.lease) ? p.from.position < c.position : p.expiry(as_of) > now;
+      if (has_news || p.due <= now) due.insert(id);
+    }
+  }
+  for (const auto id : due) respond(id, verified);
+
   std::vector<acknowledgement> released;
   wake_ = never;
   for (auto it = caches_.begin(); it != caches_.end();) {
     auto& c = it->second;
     if (c.wake <= now) {
       c.wake = never;
-      std::erase_if(c.leases, [&](const auto& entry) { return entry.second.expiry <= now; });
-      if (!c.polls.empty()) respond(c, verified(it->first));
+      for (const auto& [id, p] : c.polls) c.wake = std::min(c.wake, p.due);
       release(c, released);
     }
     wake_ = std::min(wake_, c.wake);
@@ -96,21 +135,30 @@ std::vector<cache_leases::acknowledgement> cache_leases::settle(const verificati
   return released;
 }
 
-void cache_leases::respond(leased_cache& c, instant verified) {
-  const auto now = ctx_.now.steady;
-  for (auto it = c.polls.begin(); it != c.polls.end();) {
-    const auto& p = it->second;
-    const auto expiry = std::min(p.arrived, verified) + p.max_staleness;
-    const bool has_news = c.leases.contains(p.from.lease) ? p.from.position < c.position : expiry > now;
-    if (has_news || p.due <= now) {
-      ctx_.reply(it->first, grant(c, p, expiry));
-      cache_of_.erase(it->first);
-      it = c.polls.erase(it);
-    } else {
-      c.wake = std::min(c.wake, p.due);
-      ++it;
-    }
+void cache_leases::drop_expired(leased_cache& c) const {
+  std::erase_if(c.leases, [&](const auto& entry) { return entry.second.expiry <= ctx_.now.steady; });
+}
+
+void cache_leases::respond(call_id id, const verification& verified) {
+  auto call = std::move(calls_.extract(id).mapped());
+  auto& leases = call.response.leases;
+  std::size_t change_bytes = 0;
+  for (std::size_t i = 0; i < leases.size(); ++i) {
+    const auto c = caches_.find(call.caches[i]);
+    if (c == caches_.end()) continue;
+    const auto p = c->second.polls.extract(id);
+    if (!p) continue;
+    touch(c->second);
+    drop_expired(c->second);
+    leases[i] = grant(c->second, p.mapped(), p.mapped().expiry(verified(c->first)));
+    // A response carries no more changes than one cache retains. The client clears the remaining caches instead.
+    change_bytes += leases[i].payload_size();
+    if (change_bytes > max_change_history_bytes && !std::exchange(leases[i].changes, {}).empty())
+      leases[i].reset = true;
   }
+  if (call.is_list) return ctx_.reply(id, std::move(call.response));
+  if (!leases.front().refusal.empty()) return ctx_.refuse(id, errc::limit, leases.front().refusal);
+  ctx_.reply(id, std::move(leases.front()));
 }
 
 wire::cache_lease cache_leases::grant(leased_cache& c, const pending_poll& p, instant expiry) {

@@ -2,9 +2,11 @@
 // responds to their polls, and holds back the node's acknowledgement of an invalidation while a client may lack it.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <map>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -22,12 +24,15 @@ class cache_leases {
   };
   /// Returns the time as of which this node knows all invalidations of a cache, or instant::min().
   using verification = std::function<instant(const std::string& cache)>;
+  /// Registers a cache and returns an empty string, or describes the limit that prevents it.
+  using admission = std::function<std::string(const std::string& cache)>;
 
   /// `was_grantor` means that leases from before the restart may still be valid.
   cache_leases(context& c, bool was_grantor)
       : ctx_(c), inherited_until_(was_grantor ? c.now.steady + wire::max_cache_lease : instant::min()) {}
 
-  void poll(call_id, const wire::poll_cache&);
+  /// Responds with a cache_lease_list, or without `is_list` with the cache_lease of the only poll.
+  void poll(call_id, std::span<const wire::poll_cache>, bool is_list, const admission&);
   bool cancel(call_id);
   void record(const std::string& cache, const std::optional<std::string>& key, const std::string& mark);
   /// Returns false if no client can lack a recorded invalidation. Otherwise, settle() returns the acknowledgement
@@ -48,6 +53,13 @@ class cache_leases {
     wire::cache_position from;
     duration max_staleness{};
     instant arrived, due;
+
+    instant expiry(instant verified) const { return std::min(arrived, verified) + max_staleness; }
+  };
+  struct open_call {
+    std::vector<std::string> caches;
+    wire::cache_lease_list response;  // It has one lease for each cache.
+    bool is_list = false;
   };
   struct held_acknowledgement {
     acknowledgement what;
@@ -65,14 +77,17 @@ class cache_leases {
   };
 
   void touch(leased_cache& c) { wake_ = c.wake = ctx_.now.steady; }
-  void respond(leased_cache&, instant verified);
+  result<void> check(std::span<const wire::poll_cache>) const;
+  std::string begin(call_id, const wire::poll_cache&, bool at_once);
+  void drop_expired(leased_cache&) const;
+  void respond(call_id, const verification&);
   wire::cache_lease grant(leased_cache&, const pending_poll&, instant expiry);
   void release(leased_cache&, std::vector<acknowledgement>& out);
 
   context& ctx_;
   const instant inherited_until_;
   std::map<std::string, leased_cache> caches_;
-  std::map<call_id, std::string> cache_of_;
+  std::map<call_id, open_call> calls_;
   std::size_t held_count_ = 0;
   instant wake_ = never;
 };

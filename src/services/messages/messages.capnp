@@ -43,6 +43,7 @@ struct CacheLease {
   valid @1 :Int64;  # milliseconds
   reset @2 :Bool;
   changes @3 :List(CacheChange);
+  refusal @4 :Text $C.omitEmpty;
 }
 
 # key null (not the same as empty) = the whole cache.

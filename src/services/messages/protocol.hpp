@@ -62,10 +62,21 @@ struct cache_lease {
   milliseconds valid{0};  ///< It counts from the time at which the client sent the poll.
   bool reset = false;     ///< The client must clear its cache.
   std::vector<cache_change> changes{};
+  std::string refusal{};  ///< In a list, this describes the limit that prevented a lease.
 
   std::size_t payload_size() const {
     std::size_t n = 0;
     for (const auto& change : changes) n += change.size();
+    return n;
+  }
+};
+
+struct cache_lease_list {
+  std::vector<cache_lease> leases{};  ///< They are in the order of the polls.
+
+  std::size_t payload_size() const {
+    std::size_t n = 0;
+    for (const auto& lease : leases) n += item_overhead + lease.payload_size();
     return n;
   }
 };
@@ -119,8 +130,8 @@ struct question_out {
   std::size_t payload_size() const { return body.size(); }
 };
 
-using message_responses =
-    type_list<invalidation_out, cache_verified, cache_list, message_out, node_answer, question_out, cache_lease>;
+using message_responses = type_list<invalidation_out, cache_verified, cache_list, message_out, node_answer,
+                                    question_out, cache_lease, cache_lease_list>;
 template <listed_in<message_responses> T>
 struct response_list<T> : message_responses {};
 
@@ -172,6 +183,14 @@ struct poll_cache {
   static constexpr operation traits() {
     return {access_mode::privileged_read, prerequisite::none, first_level, admitted::normally};
   }
+};
+
+/// Polls several distinct caches. The node responds for all of them as soon as it would respond for one.
+struct poll_caches {
+  std::vector<poll_cache> polls{};
+
+  using response_type = cache_lease_list;
+  static constexpr operation traits() { return poll_cache::traits(); }
 };
 
 /// Lists the caches that are registered on this node.
@@ -245,7 +264,7 @@ struct answer_question {
 };
 
 using message_requests = type_list<register_cache, invalidate_cache, list_caches, publish, listen, ask_nodes,
-                                   take_questions, answer_question, poll_cache>;
+                                   take_questions, answer_question, poll_cache, poll_caches>;
 template <listed_in<message_requests> T>
 struct request_list<T> : message_requests {};
 

@@ -12,7 +12,10 @@ void message_service::on_call(const admitted_call& c, wire::request& r) {
                [&](const wire::invalidate_cache& x) {
                  x.guard ? invalidate_fenced(c, x) : bus.invalidate(c.id, x, c.deadline);
                },
-               [&](const wire::poll_cache& x) { bus.poll_cache(c.id, x); },
+               [&](const wire::poll_cache& x) {
+                 bus.poll_caches(c.id, {&x, 1}, false);
+               },
+               [&](const wire::poll_caches& x) { bus.poll_caches(c.id, x.polls, true); },
                [&](const wire::list_caches&) { k.ctx.reply(c.id, wire::cache_list{bus.caches(~0ull)}); },
                [&](const wire::publish& x) { bus.publish(c.id, x); },
                [&](const wire::listen& x) { bus.listen(c.id, x); },

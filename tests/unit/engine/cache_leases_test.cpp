@@ -155,3 +155,35 @@ TEST_CASE("cache polls are refused if they are invalid or the feature level is t
   active_nodes released(1, o);
   CHECK(refusal(released.ask(0, wire::poll_cache{"c"})) == errc::not_found);
 }
+
+TEST_CASE("one poll renews the leases of all its caches when one of them changes") {
+  leased_cluster w(2);
+  const auto first = expect<wire::cache_lease_list>(w.ask(1, wire::poll_caches{{{"idle"}, {"c"}}})).leases;
+  REQUIRE((first.size() == 2 && first[0].reset && first[1].reset));
+  const auto polling = w.call(1, wire::poll_caches{{{"idle", {first[0].at}}, {"c", {first[1].at}}}});
+  w.run(100ms);
+  CHECK(w.answers(polling).list.empty());
+
+  const auto id = w.invalidate(0);
+  REQUIRE(w.run_until([&] { return w.answers(polling).over; }, 50ms));
+  const auto news = expect<wire::cache_lease_list>(w.answers(polling).list.front()).leases;
+  CHECK((news[0].at.lease == first[0].at.lease && news[0].valid > 1s && news[0].changes.empty() && !news[0].reset));
+  CHECK(news[1].changes.size() == 1);
+  CHECK_FALSE(w.completes(id, 200ms));
+  w.call(1, wire::poll_caches{
+                {{"idle", {news[0].at}}, {.cache = "c", .leases = {news[1].at}, .release = GENERATE(false, true)}}});
+  CHECK(w.completes(id, 20ms));
+}
+
+TEST_CASE("a poll of several caches carries a bounded amount of changes, and resets the other caches") {
+  leased_cluster w(1);
+  const auto first = expect<wire::cache_lease_list>(w.ask(0, wire::poll_caches{{{"a"}, {"b"}}})).leases;
+  for (const auto* cache : {"a", "b"})
+    for (int i = 0; i < 100; ++i) w.call(0, wire::invalidate_cache{cache, std::string(1'000, 'k')});
+  w.run(100ms);
+  const auto news =
+      expect<wire::cache_lease_list>(w.ask(0, wire::poll_caches{{{"a", {first[0].at}}, {"b", {first[1].at}}}})).leases;
+  CHECK((news[0].changes.size() == 100 && !news[0].reset));
+  CHECK((news[1].changes.empty() && news[1].reset && news[1].at.position == 100));
+  CHECK(is<failure>(w.ask(0, wire::poll_caches{{{"a"}, {"a"}}})));
+}
