@@ -22,7 +22,7 @@ constexpr std::uint64_t longest_span_ms = 10ULL * 366 * 24 * 3'600'000;
   refuse(errc::bad_argument, fmt::format("'{}' must be {}", name, what));
 }
 
-[[noreturn]] void is_unknown(std::string_view name, const std::vector<std::string_view>& known) {
+[[noreturn]] void is_unknown(std::string_view name, std::span<const std::string_view> known) {
   refuse(errc::bad_argument, fmt::format("unknown parameter or field '{:.64}': expected one of {}", name,
                                          fmt::join(known.begin(), known.end(), ", ")));
 }
@@ -113,6 +113,7 @@ class bounded_json {
 std::optional<std::uint64_t> decimal_in(std::string_view text) { return number_in<std::uint64_t>(text); }
 
 std::string decoded(std::string_view text) {
+  if (text.find('%') == text.npos) return std::string(text);
   std::string out;
   for (std::size_t i = 0; i < text.size(); ++i) {
     const auto byte = text[i] == '%' ? byte_at(text, i + 1) : text[i];
@@ -126,15 +127,14 @@ std::string decoded(std::string_view text) {
   return out;
 }
 
-arguments arguments::of_query(std::string_view query, std::string_view allowed) {
+arguments arguments::of_query(std::string_view query, std::span<const std::string_view> allowed) {
   arguments out;
   for (const auto part : parts_of(query, '&')) {
     std::string pair(part);
     std::ranges::replace(pair, '+', ' ');
     const auto end = pair.find('=');
     const auto name = decoded(std::string_view(pair).substr(0, end));
-    if (const auto known = parts_of(allowed, ' '); std::ranges::find(known, name) == known.end())
-      is_unknown(name, known);
+    if (std::ranges::find(allowed, name) == allowed.end()) is_unknown(name, allowed);
     if (out.all_.contains(name)) is_not(name, "specified only once");
     out.all_[name] = end == pair.npos ? "true" : decoded(std::string_view(pair).substr(end + 1));
   }

@@ -11,6 +11,7 @@
 #include <limits>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -33,8 +34,8 @@ std::optional<std::uint64_t> decimal_in(std::string_view);
 class arguments {
  public:
   arguments() = default;
-  /// Names that `allowed` does not have, with blanks between, are refused: `wait` for `wait_ms` must not wait for ever.
-  static arguments of_query(std::string_view query, std::string_view allowed);
+  /// Names that `allowed` does not have are refused: `wait` for `wait_ms` must not wait for ever.
+  static arguments of_query(std::string_view query, std::span<const std::string_view> allowed);
   /// An object with the members of that shape (shapes.hpp), and no others. An empty text is one without any.
   static arguments of_json(std::string_view text, std::string_view shape);
 

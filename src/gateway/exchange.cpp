@@ -9,6 +9,7 @@
 #include "base/limit_kind.hpp"
 #include "gateway/connection.hpp"
 #include "gateway/page.hpp"
+#include "gateway/route_index.hpp"
 #include "gateway/session_headers.hpp"
 #include "gateway/shapes.hpp"
 #include "render/items.hpp"
@@ -133,15 +134,18 @@ void exchange::find_route() {
   const auto path = asked.path().substr(version_1.size());
   const auto method = asked.method == "HEAD" ? std::string_view("GET") : asked.method;
   const bool named_apart = asked.target.find("?name=") != path.npos || asked.target.find("&name=") != path.npos;
-  for (const auto& r : routes()) {
-    const bool fits = r.has_name()
-                          ? path.starts_with(r.path) || (named_apart && path == r.path.substr(0, r.path.size() - 1))
-                          : path == r.path;
+  for (const auto& [r, parameters] : routes_near(path)) {
+    const bool fits = r->has_name()
+                          ? path.starts_with(r->path) || (named_apart && path == r->path.substr(0, r->path.size() - 1))
+                          : path == r->path;
     if (!fits) continue;
-    other_methods_ += fmt::format("{}{}", other_methods_.empty() ? "" : ", ", r.method);
-    if (r.method == method) route_ = &r;
+    if (r->method == method) {
+      route_ = r;
+      parameters_ = parameters;
+    } else if (route_ == nullptr) {
+      other_methods_.append(other_methods_.empty() ? "" : ", ").append(r->method);
+    }
   }
-  if (route_ != nullptr) other_methods_ = std::string();
 }
 
 // A token that was made a moment ago may not have reached this node.
@@ -176,12 +180,8 @@ void exchange::let_in() {
                                              render::role_names.at(static_cast<std::size_t>(*route_->needs)))};
   if (!route_->may_be_item || asked.method == "HEAD") refuse_as_item();
   const auto path = asked.path();
-  if (const auto rest = std::string_view(asked.target).substr(path.size()); rest.size() > 1) {
-    std::string allowed = route_->has_name() ? "timeout_ms name" : "timeout_ms";
-    for (const auto option : parts_of(route_->options, ' '))
-      if (option == lowered(option)) allowed.append(" ").append(option);
-    query = arguments::of_query(rest.substr(1), allowed);
-  }
+  if (const auto rest = std::string_view(asked.target).substr(path.size()); rest.size() > 1)
+    query = arguments::of_query(rest.substr(1), parameters_);
   timeout_ = query.span("timeout_ms");
   if (route_->has_name()) {
     name = decoded(path.substr(std::min(version_1.size() + route_->path.size(), path.size())));

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -190,6 +191,7 @@ class exchange : public std::enable_shared_from_this<exchange> {
   connection* const connection_;  // It is valid as long as client_ is set, and null for an item of a batch.
   std::string peer_;
   const route* route_ = nullptr;
+  std::span<const std::string_view> parameters_;  // those that the route accepts
   const instant began_;
   std::optional<milliseconds> timeout_;
   std::uint64_t token_lists_ = 0;                    // as the hub counted them when the token was taken

@@ -12,6 +12,7 @@ sources = files(
   'problems.cpp',
   'quotas.cpp',
   'requester.cpp',
+  'route_index.cpp',
   'session_headers.cpp',
   'shapes.cpp',
   'routes/batch.cpp',

@@ -22,7 +22,8 @@ using bits_256 = std::array<unsigned char, 32>;
 bits_256 sha_256(std::string_view text) {
   begin_openssl();
   bits_256 out{};
-  const int done = EVP_Digest(text.data(), text.size(), out.data(), nullptr, EVP_sha256(), nullptr);
+  static EVP_MD* const sha = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+  const int done = EVP_Digest(text.data(), text.size(), out.data(), nullptr, sha, nullptr);
   COTERIE_ASSERT(done == 1);
   return out;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 #include <iterator>
+#include <optional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -26,14 +27,15 @@ std::string_view take_until(std::string_view& text, char separator) {
   return part;
 }
 
-/// Removes one item from the front of `rest`.
-request take_item(std::string_view& rest, std::size_t index) {
+/// Removes one item from the front of `rest`. Returns nothing if its first line is too long, which fails only that
+/// item.
+std::optional<request> take_item(std::string_view& rest, std::size_t index) {
   const auto require = [index](bool holds, std::string_view what) {
     if (!holds) refuse(errc::bad_argument, fmt::format("item {} of the batch is invalid: {}", index, what));
   };
   auto head = take_until(rest, '\n');
   if (head.ends_with('\r')) head.remove_suffix(1);
-  require(head.size() <= most_head_bytes, "its first line is too long");
+  const bool is_too_long = head.size() > most_head_bytes;
   require(std::ranges::none_of(head, [](unsigned char c) { return (c < ' ' && c != '\t') || c == 0x7f; }),
           "its first line contains a control character");
   auto start = take_until(head, '\t');
@@ -55,11 +57,11 @@ request take_item(std::string_view& rest, std::size_t index) {
   item.length = *length;
   item.body = rest.substr(0, *length);
   rest.remove_prefix(*length);
-  return item;
+  return is_too_long ? std::nullopt : std::optional(std::move(item));
 }
 
-std::vector<request> items_of(std::string_view body) {
-  std::vector<request> items;
+std::deque<std::optional<request>> items_of(std::string_view body) {
+  std::deque<std::optional<request>> items;
   for (;;) {
     body.remove_prefix(std::min(body.find_first_not_of("\r\n"), body.size()));
     if (body.empty()) return items;
@@ -74,7 +76,7 @@ class request_batch final : public activity {
  public:
   using activity::activity;
 
-  void run(std::vector<request> requests) {
+  void run(std::deque<std::optional<request>> requests) {
     unanswered_ = requests.size();
     flush_.set_in(0s);
     for (auto& r : requests) items_.emplace_back(*this, items_.size()).begin(std::move(r));
@@ -90,9 +92,13 @@ class request_batch final : public activity {
     item(const item&) = delete;
     item& operator=(const item&) = delete;
 
-    void begin(request r) {
+    void begin(std::optional<request> r) {
+      if (!r)
+        return answer_problem(
+            {"limit", fmt::format("the item's first line is too large: the limit is {} bytes", most_head_bytes),
+             nullptr, false, 431});
       const auto started = exchange_ =
-          std::make_shared<exchange>(batch_.x, static_cast<requester&>(*this), std::move(r));
+          std::make_shared<exchange>(batch_.x, static_cast<requester&>(*this), std::move(*r));
       started->admit();
     }
 

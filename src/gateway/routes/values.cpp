@@ -44,7 +44,7 @@ bool matches_revision(std::string_view tags, std::uint64_t revision) {
 }
 
 void reply_revision(exchange& x, std::uint64_t revision) {
-  x.reply("application/json", text_of({{"key", x.name}, {"revision", revision}}) + "\n",
+  x.reply("application/json", fmt::format("{{\"key\":{},\"revision\":{}}}\n", text_of(x.name), revision),
           fmt::format("ETag: \"{}\"\r\n", revision));
 }
 

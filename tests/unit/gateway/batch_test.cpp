@@ -95,6 +95,13 @@ TEST_CASE("batch: no item starts if one is malformed") {
   CHECK(s.calls.empty());
 }
 
+TEST_CASE("batch: an item with an overlong name fails alone") {
+  stage s;
+  const player c(s, batch_of("GET /v1/values/" + std::string(20'000, 'a') + " 0\nGET /v1/values/a 0\n"));
+  s.pass(0s);
+  CHECK((c.has("\n0 431 ") && s.calls.size() == 1));
+}
+
 TEST_CASE("batch: it has at most 256 items") {
   stage s;
   const player c(s, batch_of(repeated("GET /v1/values/a 0\n", 257)));
