@@ -101,18 +101,21 @@ def use(folder, site, examples, word):
     sys.path.insert(0, str(site))
     from python_cases import caches, failures, instances, processes, scripted, servers, services
     from python_cases import batches, concurrency, direct, fallbacks, queues, session_races, support
+    from python_cases import bursts, cache_polls, lanes, layers, native, network
 
     with support.live_cluster(folder) as nodes:
         with support.without_sessions():
-            run_cases(scripted, word, folder)
-        for module in (session_races, caches, queues, batches, direct, fallbacks):
+            for module in (scripted, network):
+                run_cases(module, word, folder)
+        for module in (layers, session_races, caches, cache_polls, queues, batches, lanes, direct,
+                       fallbacks):
             run_cases(module, word, folder)
         if not check("three nodes are ready", nodes.is_ready(), nodes.logs()):
             return
         for path, prints in examples if word in "readme" else []:
             program = start(sys.executable, "-X", "dev", path, env=nodes.for_programs("ab"))
             ends_well(f"the README's {path.stem} prints what it says", program, prints)
-        for module in (services, processes, servers, instances, concurrency):
+        for module in (services, processes, servers, instances, concurrency, bursts, native):
             run_cases(module, word, nodes)
 
     # The service cases expect an empty cluster.

@@ -5,7 +5,7 @@ import enum
 import time
 
 import coterie
-from coterie._core import adds
+from coterie._core.services import adds
 
 from .session_mock import SessionNode
 from .support import PATIENCE, equal, raises, until
@@ -31,6 +31,10 @@ def expect(node, *messages):
     equal([entry["message"] for entry in sent.json["entries"]] if "batch" in sent.query
           else [sent.body.decode()], list(messages))
     return sent
+
+
+def waiting_adds(node):
+    return [lane._waiting for lane in node.cluster._inner._client.part(adds.Adds)._lanes.values()]
 
 
 def ids(futures):
@@ -68,7 +72,7 @@ def case_a_full_queue_splits_a_batch_and_only_a_single_add_waits_for_room(folder
 def case_an_unsent_add_reports_a_full_queue_only_if_that_delayed_it(folder):
     def start_overdue(count):
         call, = start(node, "overdue")
-        [waiting] = (lane._waiting for lane in node.cluster._inner._client.adds._lanes.values())
+        [waiting] = waiting_adds(node)
         until(lambda: len(waiting) == count)
         list(waiting)[-1].deadline = time.monotonic()
         return call
@@ -157,7 +161,7 @@ def case_cancellations_and_deadlines_affect_only_their_own_add(folder):
         a, b = start(node, "a", "b")
         sent = expect(node, "a", "b")
         c, d, e = start(node, "c", "d", "e")
-        [waiting] = (lane._waiting for lane in node.cluster._inner._client.adds._lanes.values())
+        [waiting] = waiting_adds(node)
         until(lambda: len(waiting) == 3)
         list(waiting)[1].deadline = time.monotonic()
         a.cancel()

@@ -7,11 +7,10 @@ import itertools
 import signal
 import sys
 import threading
-import warnings
 from unittest import mock
 
 import coterie
-from coterie._core.connections import DirectConnection
+from coterie._core.transport.connections import BlockingConnection
 
 from .support import PATIENCE, beside, equal, raises, until
 
@@ -23,7 +22,7 @@ def case_direct_calls_over_tls_do_not_need_the_event_loop(nodes):
         assert "certificate" in str(raises(coterie.Unavailable, cluster.values.get, "direct"))
     with coterie.connect(nodes.url, token=token, ca=nodes.pem, timeout=PATIENCE,
                          session_ttl=PATIENCE) as cluster:
-        cluster._inner._client.attempt_time = PATIENCE / 3
+        cluster._inner._client.transport.attempt_time = PATIENCE / 3
         values, large = cluster.values, bytes(range(256)) * 2000
         values.put("direct", large)
         equal(values.get("direct").value, large)
@@ -41,10 +40,9 @@ def case_an_interrupt_at_any_line_of_a_direct_write_leaves_the_client_usable(nod
         return interrupt
 
     gc.collect()  # The finalizer of an earlier case's client would swallow an interrupt.
-    with nodes.connect() as cluster, warnings.catch_warnings():
-        warnings.filterwarnings("ignore", "coroutine .* was never awaited")
+    with nodes.connect() as cluster:
         cluster.values.put("interrupted", "")
-        window = cluster._inner._client.sessions.latest._window
+        window = cluster._inner._client.sessions.latest.window
         for target in itertools.count():
             equal(cluster.values.get("interrupted.missing"), None)
             lines = itertools.count()
@@ -59,18 +57,18 @@ def case_an_interrupt_at_any_line_of_a_direct_write_leaves_the_client_usable(nod
 
 
 def case_a_signal_handler_can_fill_the_window_behind_the_write_that_it_interrupted(nodes):
-    def write_and_run_handler(connection, data):
+    def write_and_run_handler(connection, data, timing):
         patch.stop()
-        connection._write(data)
-        connection._poller.poll(PATIENCE * 1000)
+        response = connection.exchange(data, timing)
         for _ in range(10):
             cluster.queue("handler").add("")
+        return response
 
     with nodes.connect() as cluster:
         cluster.values.put("handler", "")
         client = cluster._inner._client
-        client.sessions.latest._window.size, client.attempt_time = 4, 0.2
-        patch = mock.patch.object(DirectConnection, "_write", write_and_run_handler)
+        client.sessions.latest.window.size, client.transport.attempt_time = 4, 0.2
+        patch = mock.patch.object(BlockingConnection, "exchange", write_and_run_handler)
         patch.start()
         with contextlib.suppress(coterie.Indeterminate):  # A slow node can time out.
             cluster.values.put("handler", "")

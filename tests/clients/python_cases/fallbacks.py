@@ -5,7 +5,8 @@ from datetime import datetime, timedelta, timezone
 from unittest import mock
 
 import coterie
-from coterie._core import fallbacks, retries
+from coterie._core.common import fallbacks, runtime
+from coterie._core.transport import retries
 
 from .scripted import HELD
 from .session_mock import VALID, SessionNode, entries
@@ -165,7 +166,7 @@ def case_a_lock_waiter_moves_to_a_session_and_a_drain_covers_an_earlier_lock(fol
 def case_a_watch_follows_the_quorum_and_continues_locally_without_one(folder):
     with SessionNode(folder) as a, SessionNode(folder) as b, \
             coterie.connect([a.path, b.path], timeout=PATIENCE, session_ttl=VALID) as cluster, \
-            mock.patch.object(retries.log, "warning") as warning:
+            mock.patch.object(runtime.log, "warning") as warning:
         starting = beside(cluster.journal("j").follow)
         a.next("GET journals").stream(entry_line(1)).end(error=NO_QUORUM)
         moved = b.next("GET journals").stream(entry_line(2))

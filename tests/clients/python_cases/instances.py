@@ -6,6 +6,7 @@ from datetime import datetime, timedelta, timezone
 from queue import Queue
 
 import coterie
+from coterie._core.services.local_jobs import local_jobs
 
 from .support import PATIENCE, beside, equal, raises, take, until
 
@@ -96,7 +97,7 @@ def case_a_local_job_survives_failures_and_skips_the_times_of_a_passive_instance
         cluster.jobs.schedule_local("sweep", handler, every=1)
         first = runs.get(timeout=PATIENCE)
         cluster.instance.passivate(0)
-        feed = cluster._inner._client.local_jobs["sweep"]
+        feed = cluster._inner._client.part(local_jobs)["sweep"]
         until(lambda: feed._after > first.scheduled + timedelta(seconds=2))
         assert first.stop.is_set() and runs.empty()
         cluster.instance.activate()
@@ -105,7 +106,7 @@ def case_a_local_job_survives_failures_and_skips_the_times_of_a_passive_instance
         with cluster.jobs.schedule_local("sweep", runs.put, at=past):
             second.stop.set()
             equal(runs.get(timeout=PATIENCE).scheduled, past)
-            until(lambda: not cluster._inner._client.local_jobs)
+            until(lambda: not cluster._inner._client.part(local_jobs))
 
     async def main():
         ticks = asyncio.Queue()

@@ -9,7 +9,7 @@ import tempfile
 from unittest import mock
 
 import coterie
-from coterie._core import nodes as places
+from coterie._core.transport import nodes as places
 from nodes import COTERIE
 
 from .support import PATIENCE, equal, raises, until, without_sessions
@@ -161,7 +161,7 @@ sys.stdin.read()
 
 def case_every_exit_handler_still_has_the_session(nodes):
     with nodes.connect("b") as other, program(nodes, """
-coterie._core.process.identity = lambda: None  # The node must not detect the exit by itself.
+coterie._core.common.process.identity = lambda: None  # The node must not detect the exit by itself.
 cluster = coterie.connect(timeout=90, session_ttl=600, application="late", instance="one")
 cluster.journal("late").append("skipped")
 cluster.journal("late").reset("index")
@@ -181,7 +181,7 @@ def case_a_normal_exit_closes_the_session(nodes):
     with nodes.connect("b") as other, program(nodes, """
 import asyncio, warnings
 warnings.simplefilter("ignore", ResourceWarning)
-coterie._core.process.identity = lambda: None  # The node must not detect the exit by itself.
+coterie._core.common.process.identity = lambda: None  # The node must not detect the exit by itself.
 options = dict(timeout=90, session_ttl=600, application="exiting")
 async def main():
     await (await coterie.aio.connect(**options)).lock("exiting.aio")

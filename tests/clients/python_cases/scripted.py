@@ -11,7 +11,9 @@ import time
 from unittest import mock
 
 import coterie
-from coterie._core import client, holds, http, retries, validity
+from coterie._core.common import validity
+from coterie._core.services import holds
+from coterie._core.transport import connections, failover, parser, retries, transport
 
 from .support import PATIENCE, beside, equal, raises, take, until
 
@@ -157,10 +159,10 @@ def case_a_refused_connection_is_reported_or_the_next_node_is_used(folder):
 def case_opening_a_stream_gets_only_the_remaining_time(folder):
     with script(folder) as node, mock.patch.object(retries.Tries, "left", return_value=0):
         for call in (lambda: node.cluster.lock("x"), lambda: take(node.cluster.values.watch("x"))):
-            with mock.patch.object(http.Connection, "ask",
-                                   side_effect=coterie.Indeterminate("silent")) as ask:
+            with mock.patch.object(connections.Connection, "send",
+                                   side_effect=coterie.Indeterminate("silent")) as send:
                 raises(coterie.Unavailable, call)
-            ask.assert_called_once_with(mock.ANY, client.LATENESS)
+            send.assert_called_once_with(mock.ANY, (None, failover.LATENESS, mock.ANY))
 
 
 def case_a_lost_answer_is_not_repeated(folder):
@@ -202,7 +204,7 @@ def case_a_request_that_is_too_large_is_never_retried(folder):
 
 
 def case_an_invalidation_is_retried_after_a_lost_answer(folder):
-    with script(folder, b"", answer(200, {})) as node:
+    with script(folder, b"", b"HTTP/1.1 204 X\r\n\r\n") as node:
         node.cluster.cache("c").invalidate("k")
         equal(len(node.requests), 2)
 
@@ -264,9 +266,9 @@ def case_gaps_are_shown(folder):
 def case_a_silent_stream_and_an_endless_line_are_given_up(folder):
     begun = STREAM + lines({"type": "beat", "after": 1})
     gap = stays_open(STREAM + lines({"type": "gap", "first": 2, "last": 3}))
-    for first, limit in ((begun, mock.patch.object(client, "SILENCE", 0.1)),
+    for first, limit in ((begun, mock.patch.object(transport, "SILENCE", 0.1)),
                          (begun + b"ffff\r\n" + b"x" * 9999,
-                          mock.patch.object(http, "MOST_BODY", 999))):
+                          mock.patch.object(parser, "MAX_BODY", 999))):
         with limit, script(folder, stays_open(first), *[gap] * 50) as node:
             equal(take(node.cluster.journal("j").follow()), coterie.Gap(2, 3))
 
@@ -310,7 +312,7 @@ def case_a_run_stops_when_its_validity_ends_and_its_loss_is_reported_despite_a_l
 
 
 def case_what_is_no_address_or_token_is_refused_and_not_shown(folder):
-    for address in ("", "nowhere:7420", "ftp://x", "http://", "http://x:port", "http://x/path",
+    for address in ("", "nowhere:7420", "ftp://x", "http://", "http://x:port", "http://x/a path",
                     "https://me:secret@x", "http://x?token=secret", []):
         assert "secret" not in str(raises(coterie.BadArgument, coterie.connect, address))
     error = raises(coterie.BadArgument, coterie.connect, folder, token="secret\r\nX: y")
@@ -336,9 +338,9 @@ def case_a_shared_directory_must_be_mounted(folder):
 
 def case_a_worker_closes_its_stream_if_another_node_refuses_its_last_ticket(folder):
     ready = stays_open(STREAM + lines({"type": "ready", "ticket": "w.0"}))
-    with mock.patch.object(client, "SILENCE", 2 * PATIENCE), \
+    with mock.patch.object(transport, "SILENCE", 2 * PATIENCE), \
             script(folder, ready, answer(409, {"code": "lock_lost"})) as node:
         runner = node.cluster.jobs.runner("r")
-        runner._feed.client.patience = 2 * PATIENCE
+        runner._feed.transport.patience = 2 * PATIENCE
         runner.finish()
         until(lambda: node.closed == 2)

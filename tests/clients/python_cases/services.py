@@ -160,7 +160,7 @@ def case_closing_a_worker_waits_for_a_handler_that_outlasts_the_timeout(nodes):
         queue.add("one")
         worker = queue.work()
         task = take(worker)
-        client = worker._feed.client
+        client = worker._feed.transport
         with task, mock.patch.object(logging.getLogger("coterie"), "warning") as warning:
             with mock.patch.object(client, "timeout", 0), mock.patch.object(client, "patience", 2):
                 worker.close()  # does not wait for its caller
@@ -174,7 +174,7 @@ def case_a_handler_can_close_its_own_client(nodes):
         cluster.queue("own").add("one")
         worker = cluster.queue("own").work()
         with take(worker):
-            worker._feed.client.timeout = worker._feed.client.patience = 0.05
+            worker._feed.transport.timeout = worker._feed.transport.patience = 0.05
             cluster.close()
         raises(coterie.Closed, cluster.status)
 

@@ -8,12 +8,15 @@ from http.client import parse_headers
 from unittest import mock
 from urllib.parse import parse_qsl, urlsplit
 
-from coterie._core import client, fallbacks, session
+from coterie._core.common import fallbacks
+from coterie._core.session import session
+from coterie._core.transport import failover, replies, transport
 
 from .scripted import STREAM, answer, lines, script
 from .support import PATIENCE, beside, until
 
 VALID = 600  # The seconds for which the mock's sessions are valid.
+CODES = {400: "bad_argument", 403: "not_allowed", 404: "not_found"}
 
 
 class Exchange:
@@ -24,7 +27,9 @@ class Exchange:
             self.headers = parse_headers(stream)
             self.body = stream.read(int(self.headers.get("Content-Length", 0)))
         url = urlsplit(target)
+        self.path = url.path
         self.route = f"{method} {url.path[4:].rstrip('/')}"
+        self.field = replies.required_field(method, url.path[4:])
         self.query = dict(parse_qsl(url.query))
         self.sequence = self.headers["Coterie-Sequence"]
         self.handle = self.headers["Coterie-Session"]
@@ -35,9 +40,23 @@ class Exchange:
         return json.loads(self.body)
 
     def respond(self, status=200, committed=None, **body):
+        """Responds as a node does, with a default for what the route or the status requires."""
         index = "" if committed is None else f"Coterie-Index: {committed}\r\n"
+        if status >= 400:
+            body = {"code": CODES.get(status), **body}
+        elif self.field:
+            body = {self.field: None, **body}
+        else:
+            status = 202
+        return self.send(answer(status, body, "Connection: close\r\n" + index))
+
+    def intercept(self, status):
+        """Responds as a proxy does."""
+        return self.send(b"HTTP/1.1 %d X\r\nRetry-After: 600\r\n\r\n<html>" % status)
+
+    def send(self, data):
         with self.peer, contextlib.suppress(OSError):
-            self.peer.sendall(answer(status, body, "Connection: close\r\n" + index))
+            self.peer.sendall(data)
         return self
 
     def state(self, index, locks=None, **more):
@@ -69,7 +88,12 @@ class Exchange:
 
 
 class SessionNode(script):
-    """Attempts never time out. The client sends a renewal as soon as the last one has returned."""
+    """Attempts never time out. The client sends a renewal as soon as the last one has returned.
+
+    Like a node of 0.4.0, it refuses the `unknown_routes`.
+    """
+
+    unknown_routes = ("/v1/batch", "/v1/leases/caches")
 
     def __init__(self, folder, **options):
         super().__init__(folder, sessions=True, session_ttl=VALID, **options)
@@ -79,8 +103,8 @@ class SessionNode(script):
 
     def __enter__(self):
         clock = time.clock_gettime
-        for patch in ((client, "ATTEMPT_TIME", PATIENCE), (session, "LAPSE_GRACE", 0),
-                      (client, "SILENCE", VALID), (fallbacks, "CHECK_INTERVAL", VALID),
+        for patch in ((failover, "ATTEMPT_TIME", PATIENCE), (session, "LAPSE_GRACE", 0),
+                      (transport, "SILENCE", VALID), (fallbacks, "CHECK_INTERVAL", VALID),
                       (time, "clock_gettime", lambda which: clock(which) + self.skipped)):
             self.patches.enter_context(mock.patch.object(*patch))
         return super().__enter__()
@@ -94,7 +118,11 @@ class SessionNode(script):
             super().__exit__()
 
     def talk(self, peer):
-        exchange = Exchange(peer)
+        self.receive(Exchange(peer))
+
+    def receive(self, exchange):
+        if exchange.path in self.unknown_routes:
+            return exchange.respond(404)
         self.all.append(exchange)
         self.arrived.setdefault(exchange.route, queue.Queue()).put(exchange)
         if self.is_ending:
@@ -109,7 +137,7 @@ class SessionNode(script):
     def check_fallbacks(self, streams=0, cluster=None):
         """Starts the periodic check now, once this many streams run on a fallback."""
         cluster = cluster or self.cluster
-        tracker = cluster._inner._client.fallbacks
+        tracker = cluster._inner._client.transport.fallbacks
         until(lambda: len(tracker._probes) == streams)
         return beside(cluster._thread.run, tracker.check)
 

@@ -6,7 +6,8 @@ from datetime import datetime
 from unittest import mock
 
 import coterie
-from coterie._core import lifecycle, retries
+from coterie._core.session import lifecycle
+from coterie._core.transport import retries
 
 from .session_mock import VALID, SessionNode, entries
 from .support import PATIENCE, beside, equal, raises, take, until
@@ -71,7 +72,7 @@ def case_an_ambiguous_write_is_retried_until_its_outcome_is_committed(folder):
     with SessionNode(folder) as node:
         writing = beside(node.cluster.values.put, "k", "v", if_revision=1)
         node.open()
-        attempts = [node.next("PUT values").drop(), node.next("PUT values").respond(502),
+        attempts = [node.next("PUT values").drop(), node.next("PUT values").intercept(502),
                     node.next("PUT values").respond(503, code="no_quorum", repeat="safe"),
                     node.next("PUT values").respond(412, committed=5, code="other_revision")]
         raises(coterie.OtherRevision, writing.result, PATIENCE)
@@ -91,7 +92,7 @@ def case_only_unsent_writes_continue_in_the_next_session(folder):
         first_key = node.open(window=1).json["key"]
         attempt = node.next("PUT values")
         unsent = beside(node.cluster.values.put, "unsent", "")
-        until(lambda: node.cluster._inner._client.sessions.latest._window.waiters)
+        until(lambda: node.cluster._inner._client.sessions.latest.window.waiters)
         attempt.respond(410, code="session_ended")
         raises(coterie.Indeterminate, sent.result, PATIENCE)
         equal(node.next("POST session/close").respond().sequence, "0 1 1")
@@ -150,14 +151,14 @@ def case_a_write_is_resent_only_after_its_session_is_closed(folder):
 def case_a_named_instance_runs_no_local_job_before_it_knows_its_state(folder):
     runs, times = [], ["2020-01-01T00:00:00Z"]
     with SessionNode(folder, instance="one") as node:
-        client = node.cluster._inner._client
-        client.attempt_time = 0  # An unnamed instance would not wait at all.
+        transport = node.cluster._inner._client.transport
+        transport.attempt_time = 0  # An unnamed instance would not wait at all.
         with mock.patch.object(retries.Tries, "begin_attempt", return_value=PATIENCE):
             starting = beside(node.cluster.jobs.schedule_local, "job", runs.append,
                               at=datetime.fromisoformat("2020-01-01T00:00:00+00:00"))
             node.next("POST schedule").respond(times=times)
             starting.result(PATIENCE)
-            client.attempt_time = PATIENCE
+            transport.attempt_time = PATIENCE
             node.open(active=False)
             node.next("POST schedule").respond(times=[])
         equal(runs, [])
@@ -302,10 +303,19 @@ def case_a_delivery_after_its_stop_request_or_its_worker_is_requeued(folder):
 def case_a_release_is_retried_when_a_proxy_refuses_it(folder):
     with SessionNode(folder) as node:
         releasing = beside(node.lock().release)
-        for status in (429, 404, 408):
-            equal(node.next("DELETE session/locks").respond(status).sequence, "2 1 0")
+        for status in (429, 404, 408, 403, 400, 413, 302, 200):
+            equal(node.next("DELETE session/locks").intercept(status).sequence, "2 1 0")
         node.next("DELETE session/locks").respond(committed=11, released=True)
         releasing.result(PATIENCE)
+
+
+def case_a_registration_is_retried_when_its_success_has_no_log_index(folder):
+    with SessionNode(folder) as node:
+        starting = beside(node.cluster.queue("q").work)
+        node.open()
+        node.next("PUT session/queues").intercept(204)
+        equal(node.next("PUT session/queues").respond(committed=10).sequence, "1 0 0")
+        starting.result(PATIENCE)
 
 
 def case_only_an_exit_with_a_failure_counts_against_an_entry(folder):

@@ -10,7 +10,7 @@ from concurrent.futures import Future
 from unittest import mock
 
 import coterie
-from coterie._core import nodes as places
+from coterie._core.transport import nodes as places
 from nodes import cluster, eventually
 from ports import free_ports
 

@@ -1,6 +1,6 @@
 """The blocking, thread-safe client for coterie. Start with `connect`.
 
-Use `coterie.aio` with asyncio. All durations are in seconds.
+Use `coterie.aio` with asyncio. A duration is a number of seconds or a timedelta.
 """
 
 from . import aio
@@ -16,10 +16,10 @@ from .errors import (
     OtherRevision, Timeout, Unavailable)
 from .records import (
     Add, Answer, Append, Asked, BrokenLink, CacheStats, Change, Committed, Complete, Consumer,
-    DueRun, Enqueue, Entries, Entry, EntryFilter, EntryState, EntryStatus, Event, Gap, Guard,
-    Holder, IfCurrent, InstanceInfo, InstanceState, Invalidated, Invalidation, Job, Leader, Listed,
-    LockInfo, Member, MemberChange, MemberEvent, MemberRole, MemberSnapshot, MemberState, Message,
-    Missed, NewEntry, NewTask, Page, PastRun, Put, QueueControls, QueueEntry, QueueInfo,
+    DueRun, Duration, Enqueue, Entries, Entry, EntryFilter, EntryState, EntryStatus, Event, Gap,
+    Guard, Holder, IfCurrent, InstanceInfo, InstanceState, Invalidated, Invalidation, Job, Leader,
+    Listed, LockInfo, Member, MemberChange, MemberEvent, MemberRole, MemberSnapshot, MemberState,
+    Message, Missed, NewEntry, NewTask, Page, PastRun, Put, QueueControls, QueueEntry, QueueInfo,
     QueueOptions, Remove, RemovePrefix, Removed, Reset, RunOutput, Scheduled, Status, Step, Token,
     Touch, Value, Verified, WorkerInfo)
 
@@ -27,14 +27,14 @@ __version__ = "0.5.0"
 __all__ = [
     "Add", "Admin", "Answer", "Append", "Asked", "BadArgument", "Batch", "BrokenLink", "Busy",
     "Cache", "CacheStats", "CachedReference", "Change", "Channel", "Closed", "Cluster", "Committed",
-    "Complete", "Consumer", "DueRun", "Enqueue", "Entries", "Entry", "EntryFilter", "EntryState",
-    "EntryStatus", "Error", "Event", "Exists", "Gap", "Guard", "Hold", "Holder", "IfCurrent",
-    "Indeterminate", "Instance", "InstanceInfo", "InstanceState", "Invalidated", "Invalidation",
-    "Job", "Jobs", "Journal", "Leader", "Limit", "Listed", "LoadingCache", "LocalJob", "LockInfo",
-    "LockLost", "Member", "MemberChange", "MemberEvent", "MemberRole", "MemberSnapshot",
-    "MemberState", "Message", "Missed", "NewEntry", "NewTask", "NotAllowed", "NotFound",
-    "OtherRevision", "Page", "PastRun", "Put", "Question", "Queue", "QueueControls", "QueueEntry",
-    "QueueInfo", "QueueOptions", "Remove", "RemovePrefix", "Removed", "Reset", "Run", "RunOutput",
-    "Scheduled", "Status", "Step", "Subscription", "Task", "Timeout", "Token", "Touch",
+    "Complete", "Consumer", "DueRun", "Duration", "Enqueue", "Entries", "Entry", "EntryFilter",
+    "EntryState", "EntryStatus", "Error", "Event", "Exists", "Gap", "Guard", "Hold", "Holder",
+    "IfCurrent", "Indeterminate", "Instance", "InstanceInfo", "InstanceState", "Invalidated",
+    "Invalidation", "Job", "Jobs", "Journal", "Leader", "Limit", "Listed", "LoadingCache",
+    "LocalJob", "LockInfo", "LockLost", "Member", "MemberChange", "MemberEvent", "MemberRole",
+    "MemberSnapshot", "MemberState", "Message", "Missed", "NewEntry", "NewTask", "NotAllowed",
+    "NotFound", "OtherRevision", "Page", "PastRun", "Put", "Question", "Queue", "QueueControls",
+    "QueueEntry", "QueueInfo", "QueueOptions", "Remove", "RemovePrefix", "Removed", "Reset", "Run",
+    "RunOutput", "Scheduled", "Status", "Step", "Subscription", "Task", "Timeout", "Token", "Touch",
     "Unavailable", "Value", "Values", "Verified", "Watch", "Work", "Worker", "WorkerInfo", "aio",
     "connect"]

@@ -1,11 +1,14 @@
-"""Frozen data classes for arguments and results. Durations are in seconds and times in UTC."""
+"""Frozen data classes for arguments and results. Results have seconds, and times in UTC."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
 from enum import Enum
-from typing import Any, Literal, Optional, Sequence, Union
+from typing import TYPE_CHECKING, Any, Literal, Optional, Sequence, Union
+
+# An argument that is a duration takes a number of seconds or a timedelta.
+Duration = Union[float, timedelta]
 
 # ---- locks and elections
 
@@ -114,7 +117,7 @@ class Put:
 
     key: str
     value: Union[bytes, str]
-    ttl: Optional[float] = None
+    ttl: Optional[Duration] = None
 
 
 @dataclass(frozen=True)
@@ -140,7 +143,7 @@ class Add:
 
     key: str
     amount: int = 1
-    ttl: Optional[float] = None
+    ttl: Optional[Duration] = None
 
 
 @dataclass(frozen=True)
@@ -151,7 +154,7 @@ class Touch:
     """
 
     key: str
-    ttl: Optional[float] = None
+    ttl: Optional[Duration] = None
 
 
 @dataclass(frozen=True)
@@ -223,9 +226,9 @@ class NewTask:
     key: Optional[str] = None
     group: Optional[str] = None
     priority: Optional[int] = None
-    delay: Optional[float] = None
-    expires: Optional[float] = None
-    handler_timeout: Optional[float] = None
+    delay: Optional[Duration] = None
+    expires: Optional[Duration] = None
+    handler_timeout: Optional[Duration] = None
     traceparent: Optional[str] = None
     not_before: Optional[datetime] = None
 
@@ -355,6 +358,20 @@ class QueueOptions:
     most_bytes: Optional[int] = None
     warn_length: Optional[int] = None
     warn_age: Optional[float] = None
+
+    if TYPE_CHECKING:  # The class is also a result, so its fields always hold seconds.
+        def __init__(
+            self, attempts: int | None = None, pause: Duration | None = None,
+            longest_pause: Duration | None = None, key_window: Duration | None = None,
+            most_entries: int | None = None, most_bytes: int | None = None,
+            warn_length: int | None = None, warn_age: Duration | None = None,
+        ) -> None:
+            ...
+
+    def __post_init__(self) -> None:
+        for name, value in vars(self).items():
+            if isinstance(value, timedelta):
+                object.__setattr__(self, name, value.total_seconds())
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Callable, Generic, Iterable
 
 from .. import aio
-from .._core.cache_store import Bounds, Cached, Lookup
+from .._core.services.cache_store import Bounds, Cached, Lookup
 from ..aio._caches import K, LocalCache, V
 from .facade import Facade
 
@@ -26,10 +26,10 @@ class LoadingCache(LocalCache[K, V]):
         Concurrent callers share one load, including its exception. A value is not cached if its key
         was invalidated during the load.
         """
-        feed, text = self._feeds.get(), self._encode_key(key)
-        if not feed.is_ready():
-            self._cluster._thread.run(feed.prepare)
-        lookup = Lookup(feed.store, text)
+        replica, text = self._replicas.get(), self._encode_key(key)
+        if not replica.is_ready():
+            self._cluster._thread.run(replica.prepare)
+        lookup = Lookup(replica.store, text)
         while load := lookup.load_to_await():
             load.finished.wait()
         if isinstance(lookup.found, Cached):

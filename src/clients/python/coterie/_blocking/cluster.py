@@ -3,35 +3,41 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Callable, Iterable, Literal, Mapping
+from typing import Callable, Iterable, Literal, Mapping, cast
 
 from .. import aio
-from .._core.cache_feed import MAX_STALENESS
-from .._core.cache_store import Bounds, encode_key
-from .._core.directories import DataFolder, SharedFolder, locate
-from .._core.finding import Addresses, Trust
+from .._core.common.runtime import ErrorHandler
+from .._core.services import values
+from .._core.services.cache_feed import MAX_STALENESS
+from .._core.services.cache_store import bounds_of, encode_key
+from .._core.services.directories import DataFolder, SharedFolder, locate
+from .._core.services.finding import Addresses, Trust
 from ..aio._caches import MAX_ENTRIES, K, V
+from ..errors import Error
+from ..records import Duration, Value
 from . import lifetime
 from .caches import CachedReference, LoadingCache
-from .facade import Facade, call, direct_call, listing
+from .direct import direct_call
+from .facade import Facade, call, listing
 from .holds import holding
 from .instance import Instance
 from .jobs import Jobs
 from .streams import watching, working
-from .thread import LoopThread
+from .thread import LoopThread, in_thread
 from .work import Question, Task, batch_or_gap
 
 
 def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = None,
-            timeout: float = 30, application: str | None = None, instance: str | None = None,
+            timeout: Duration = 30, application: str | None = None, instance: str | None = None,
             tags: Mapping[str, str] | None = None, advertise: str | None = None,
-            session_ttl: float = 15, sessions: bool | None = None,
-            job_concurrency: int | None = None, follow_node: bool = False) -> Cluster:
+            session_ttl: Duration = 15, sessions: bool | None = None,
+            job_concurrency: int | None = None, follow_node: bool = False,
+            start_offline: bool = False, on_error: ErrorHandler | None = None) -> Cluster:
     """Creates a blocking, thread-safe client. Close it with `with` or `close()`.
 
-    `nodes` lists nodes of one cluster, each as http://HOST:PORT, https://HOST:PORT, or the path of
-    a Unix socket or data directory. It defaults to the environment variable COTERIE_API. If that is
-    not set, the client discovers the nodes running on this machine.
+    `nodes` lists nodes of one cluster, each as http[s]://HOST:PORT[/PREFIX] or the path of a Unix
+    socket or data directory. It defaults to the environment variable COTERIE_API. If that is not
+    set, the client discovers the nodes running on this machine.
 
     `token` is the API token (default: COTERIE_TOKEN). `ca` is a PEM file of trusted CA certificates
     or an SSLContext (default: COTERIE_CA if set, otherwise the system's CAs). `timeout` limits each
@@ -46,6 +52,12 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
     `advertise`. `job_concurrency` limits the client's concurrent job runs. With `follow_node`, the
     client is inactive while its first node is passive.
 
+    With `start_offline`, watches, workers, local jobs and the instance's registration start even if
+    the cluster is unreachable, and attach when it returns. Calls still raise Unavailable.
+
+    `on_error` receives errors that keep recurring in the background, at most one of each code in
+    ten seconds. It runs in its own thread. By default, they are logged.
+
     Raises BadArgument for an invalid setting or if the nodes discovered on this machine belong to
     different clusters, and Unavailable if no local node is found. Nodes that you list are not
     contacted until the first call.
@@ -55,24 +67,42 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
         inner = thread.run(lambda: aio.connect(
             nodes, token=token, ca=ca, timeout=timeout, application=application, instance=instance,
             tags=tags, advertise=advertise, session_ttl=session_ttl, sessions=sessions,
-            job_concurrency=job_concurrency, follow_node=follow_node))
+            job_concurrency=job_concurrency, follow_node=follow_node, start_offline=start_offline,
+            on_error=None if on_error is None else _in_own_thread(on_error)))
     except BaseException:
         thread.stop()
         raise
     return Cluster(lifetime.manage(thread, inner._owner), inner)
 
 
+def _in_own_thread(handler: ErrorHandler) -> ErrorHandler:
+    """Lets the handler block and use the client, which it cannot do on the event loop."""
+    async def run(error: Error) -> None:
+        await in_thread(lambda: handler(error))
+    return run
+
+
 class Values(Facade[aio.Values]):
     __doc__ = aio.Values.__doc__
 
-    get = direct_call(aio.Values.get)
-    put = direct_call(aio.Values.put)
-    remove = direct_call(aio.Values.remove)
+    get = direct_call(aio.Values.get, values.get)
+    put = direct_call(aio.Values.put, values.put)
+    remove = direct_call(aio.Values.remove, values.remove)
+    put_many = call(aio.Values.put_many)
     items = listing(aio.Values.items)
     keys = listing(aio.Values.keys)
-    transact = direct_call(aio.Values.transact)
+    transact = direct_call(aio.Values.transact, values.transact)
     watch = watching(aio.Values.watch)
     watch_key = watching(aio.Values.watch_key)
+
+    def get_many(self, keys: Iterable[str | bytes], *, stale: bool = False,
+                 max_age: Duration | None = None) -> dict[str, Value]:
+        # A lazy iterable may block or use the client, so it must not run on the event loop.
+        listed = keys if isinstance(keys, (str, bytes)) else list(keys)
+        return self._thread.run(lambda: self._inner.get_many(
+            cast("Iterable[str]", listed), stale=stale, max_age=max_age))
+
+    get_many.__doc__ = aio.Values.get_many.__doc__
 
 
 class Queue(Facade[aio.Queue]):
@@ -198,8 +228,8 @@ class Cluster(Facade[aio.Cluster]):
 
     def loading_cache(
         self, name: str, loader: Callable[[K], V], *, max_entries: int = MAX_ENTRIES,
-        expire_after_write: float | None = None, expire_after_access: float | None = None,
-        max_staleness: float = MAX_STALENESS, encode_key: Callable[[K], str] = encode_key,
+        expire_after_write: Duration | None = None, expire_after_access: Duration | None = None,
+        max_staleness: Duration = MAX_STALENESS, encode_key: Callable[[K], str] = encode_key,
         tags: Callable[[K, V], Iterable[str]] | None = None,
     ) -> LoadingCache[K, V]:
         """Creates a cache that calls `loader` for missing keys. Create it once and keep it.
@@ -211,15 +241,15 @@ class Cluster(Facade[aio.Cluster]):
         Keys may be strings, bytes, integers, UUIDs or enums. For other types, `encode_key` must
         return a string that identifies the key in every process.
         """
-        bounds = Bounds(max_entries, expire_after_write, expire_after_access, max_staleness)
+        bounds = bounds_of(max_entries, expire_after_write, expire_after_access, max_staleness)
         return LoadingCache(self, name, loader, bounds, encode_key, tags)
 
     def cached_reference(self, name: str, loader: Callable[[], V], *,
-                         expire_after_write: float | None = None,
-                         expire_after_access: float | None = None,
-                         max_staleness: float = MAX_STALENESS) -> CachedReference[V]:
+                         expire_after_write: Duration | None = None,
+                         expire_after_access: Duration | None = None,
+                         max_staleness: Duration = MAX_STALENESS) -> CachedReference[V]:
         """Creates a cache of the one value that `loader` returns. Create it once and keep it."""
-        bounds = Bounds(1, expire_after_write, expire_after_access, max_staleness)
+        bounds = bounds_of(1, expire_after_write, expire_after_access, max_staleness)
         return CachedReference(LoadingCache(self, name, lambda _: loader(), bounds, str))
 
     def data_directory(self, folder: DataFolder | None = None) -> Path:

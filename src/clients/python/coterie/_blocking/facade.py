@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import functools
-from typing import TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, Generic
-from typing import Iterator, TypeVar
+from typing import TYPE_CHECKING, AsyncIterator, Awaitable, Callable, Generic, Iterator, TypeVar
 
 from .thread import LoopThread
 
@@ -31,15 +30,6 @@ def call(method: Callable[Concatenate[A, P], Awaitable[T]]
          ) -> Callable[Concatenate[Facade[A], P], T]:
     def blocking(self: Facade[A], /, *args: P.args, **options: P.kwargs) -> T:
         return self._thread.run(lambda: method(self._inner, *args, **options))
-    functools.update_wrapper(blocking, method)
-    return blocking
-
-
-def direct_call(method: Callable[Concatenate[A, P], Coroutine[Any, Any, T]]
-                ) -> Callable[Concatenate[Facade[A], P], T]:
-    """Like `call`, for a method that only awaits one read or write. See `_core.client`."""
-    def blocking(self: Facade[A], /, *args: P.args, **options: P.kwargs) -> T:
-        return self._thread.run_direct(lambda: method(self._inner, *args, **options))
     functools.update_wrapper(blocking, method)
     return blocking
 

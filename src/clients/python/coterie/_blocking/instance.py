@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import contextlib
-import threading
 from typing import Callable
 
 from .. import aio
-from .._core.lifecycle import StateEvents
-from .._core.retries import log
+from .._core.common.runtime import log
+from .._core.session.lifecycle import StateEvents
 from ..aio._instance import InstanceFacts
 from ..errors import Closed
 from ..records import InstanceState
 from .facade import Facade, call
-from .thread import LoopThread
+from .thread import LoopThread, start_handler
 
 
 class Subscription:
@@ -53,8 +52,8 @@ class Instance(Facade[aio.Instance], InstanceFacts):
                     except Exception:
                         log.exception("a state listener raised an exception")
 
-        thread, events = self._thread, StateEvents(self._client)
+        thread, events = self._thread, StateEvents(self._client.lifecycle, self._client.streams)
         thread.run(events.open, undo=lambda _: events.close())
         subscription = Subscription(thread, events)
-        threading.Thread(target=notify, name="coterie-listener", daemon=True).start()
+        start_handler("coterie-listener", notify)
         return subscription

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import threading
 from datetime import date, datetime
 from typing import Callable, Iterable
 
 from .. import aio
-from .._core.local_jobs import LocalJobFeed
+from .._core.services.local_jobs import LocalJobFeed
 from ..aio._jobs import DstGap, DstOverlap, schedule_of
 from ..errors import Closed, LockLost
+from ..records import Duration
 from .facade import Facade, call, listing
 from .streams import Worker, working
+from .thread import start_handler
 from .work import Run
 
 
@@ -50,7 +51,7 @@ class Jobs(Facade[aio.Jobs]):
 
     def schedule_local(
         self, id: str, handler: Callable[[Run], object], *, cron: str | None = None,
-        every: float | None = None, at: datetime | None = None, zone: str | None = None,
+        every: Duration | None = None, at: datetime | None = None, zone: str | None = None,
         begin: datetime | None = None, end: datetime | None = None, dst_gap: DstGap | None = None,
         dst_overlap: DstOverlap | None = None, except_dates: Iterable[date | str] = (),
     ) -> LocalJob:
@@ -72,5 +73,5 @@ class Jobs(Facade[aio.Jobs]):
                                dst_gap=dst_gap, dst_overlap=dst_overlap, except_dates=except_dates)
         worker = Worker(self._thread, LocalJobFeed(self._inner._client, id, schedule),
                         functools.partial(Run, self._thread))
-        threading.Thread(target=serve, name="coterie-job", daemon=True).start()
+        start_handler("coterie-job", serve)
         return LocalJob(worker)

@@ -6,9 +6,9 @@ import atexit
 import weakref
 from typing import Callable
 
-from .._core.client import Client
-from .._core.owner import Owner, when_collected
-from .._core.process import PerProcess
+from .._core.common.process import PerProcess
+from .._core.services.client import Client
+from .._core.services.owner import Owner, when_collected
 from .thread import LoopThread
 
 _threads: weakref.WeakKeyDictionary[Client, LoopThread] = weakref.WeakKeyDictionary()
@@ -41,7 +41,7 @@ def manage(first: LoopThread, owner: Owner) -> Callable[[], LoopThread]:
     """Returns a function that returns the client's thread, and starts one in a forked child."""
     def attach(thread: LoopThread) -> LoopThread:
         client = owner.client
-        _threads[client] = client.thread = thread
+        _threads[client] = thread
         when_collected(owner, lambda: thread.begin_stopping(client.close))
         return thread
 

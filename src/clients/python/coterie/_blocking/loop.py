@@ -7,18 +7,21 @@ import contextlib
 import selectors
 from typing import Any
 
-from .._core import native
+from .._core.common import native
 
 
-class _Selector(selectors.PollSelector):
-    @staticmethod
-    def _selector_cls() -> Any:
-        return native.original("select", "poll")()
+def _unpatched_selector() -> selectors.BaseSelector:
+    class Selector(selectors.PollSelector):
+        @staticmethod
+        def _selector_cls() -> Any:
+            return native.original("select", "poll")()
+
+    return Selector()
 
 
 class Loop(asyncio.SelectorEventLoop):
     def __init__(self) -> None:
-        super().__init__(_Selector() if native.uses_gevent() else None)
+        super().__init__(_unpatched_selector() if native.uses_gevent() else None)
         self._lookups: dict[object, asyncio.Future[Any]] = {}
 
     async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:

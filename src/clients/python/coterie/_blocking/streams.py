@@ -7,9 +7,11 @@ import functools
 from typing import TYPE_CHECKING, Any, Callable, Generic, Iterator, TypeVar
 
 from .. import aio
-from .._core.feed import Feed, as_it_is
-from .._core.work import WorkFeed
+from .._core.common.shapes import in_seconds
+from .._core.services.feed import Feed, as_it_is
+from .._core.services.work import WorkFeed
 from ..errors import Closed
+from ..records import Duration
 from .facade import A, Facade
 from .thread import LoopThread
 
@@ -37,13 +39,13 @@ class Watch(Generic[T]):
         self._is_kept = False
         thread.run(feed.open, undo=lambda _: feed.close())
 
-    def take(self, timeout: float | None = None) -> T | None:
+    def take(self, timeout: Duration | None = None) -> T | None:
         """Waits for the next item and returns it, or returns None after `timeout` seconds.
 
         Raises Closed if the stream has been closed. If the stream has failed permanently, raises
         the cause, such as NotAllowed for a revoked token.
         """
-        item = self._thread.run(lambda: self._feed.take(timeout), undo=self._put_back)
+        item = self._thread.run(lambda: self._feed.take(in_seconds(timeout)), undo=self._put_back)
         return None if item is None else self._dress(item)
 
     async def _put_back(self, item: object) -> None:

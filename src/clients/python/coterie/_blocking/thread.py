@@ -6,24 +6,45 @@ import asyncio
 import contextlib
 import os
 import sys
-from typing import Any, Awaitable, Callable, Coroutine, Generator, Generic, TypeVar
+import threading
+from typing import Any, Awaitable, Callable, TypeVar
 
-from .._core import native
-from .._core.process import INHERITED
+from .._core.common import native
+from .._core.common.process import INHERITED
+from .._core.session.handlers import registration_context
 from ..errors import Closed
 from .loop import Loop
 
 T = TypeVar("T")
 
 
-class _Suspended(Generic[T]):
-    """Continues a coroutine that has already started, which a plain `await` refuses to do."""
+def start_handler(name: str, run: Callable[[], object]) -> threading.Thread:
+    """Starts a daemon thread for an application's handler, with the caller's context variables."""
+    thread = threading.Thread(target=registration_context().run, args=(run,), name=name,
+                              daemon=True)
+    thread.start()
+    return thread
 
-    def __init__(self, coroutine: Coroutine[Any, Any, T]) -> None:
-        self._coroutine = coroutine
 
-    def __await__(self) -> Generator[Any, None, T]:
-        return self._coroutine.__await__()
+async def in_thread(run: Callable[[], object]) -> None:
+    """Like `asyncio.to_thread`, but in a daemon thread that is independent of gevent."""
+    loop, context = asyncio.get_running_loop(), registration_context()
+    finished: asyncio.Future[None] = loop.create_future()
+    errors: list[Exception] = []
+
+    def serve() -> None:
+        try:
+            context.run(run)
+        except Exception as error:
+            errors.append(error)
+        finally:
+            with contextlib.suppress(RuntimeError):  # The loop has been closed.
+                loop.call_soon_threadsafe(finished.set_result, None)
+
+    native.start_thread(serve)
+    await asyncio.shield(finished)
+    if errors:
+        raise errors.pop()
 
 
 class LoopThread:
@@ -107,28 +128,6 @@ class LoopThread:
                 self.soon(abandon)
             raise
         raise errors.pop() if errors else Closed("the client is closed")
-
-    def run_direct(self, make: Callable[[], Coroutine[Any, Any, T]]) -> T:
-        """Runs a coroutine in the calling thread, and moves it to the event loop if it suspends."""
-        if native.is_patched():  # Blocking on a socket would stop all greenlets.
-            return self.run(make)
-        unmoved = [make()]  # The thread that removes the coroutine owns it.
-        try:
-            while True:
-                unmoved[0].send(None)
-                try:
-                    return self.run(lambda: _Suspended(unmoved.pop()))
-                except Closed:
-                    # Without a loop, the call finishes here: it must report what it may have done.
-                    if not unmoved:
-                        raise
-        except StopIteration as finished:
-            result: T = finished.value
-            return result
-        except BaseException:
-            with contextlib.suppress(IndexError):
-                unmoved.pop().close()
-            raise
 
     def _start(self, what: Awaitable[T]) -> asyncio.Future[T]:
         task = asyncio.ensure_future(what)

@@ -8,11 +8,11 @@ import threading
 from typing import Any, TypeVar
 
 from .. import aio
-from .._core import handlers
-from .._core.progress import Progress
-from .._core.work import Piece
+from .._core.services.progress import Progress
+from .._core.services.work import Piece
+from .._core.session import handlers
 from ..errors import Closed, Error
-from ..records import Asked, DueRun, Entries, Gap, QueueEntry
+from ..records import Asked, DueRun, Duration, Entries, Gap, QueueEntry
 from .facade import Facade, call
 from .thread import LoopThread
 
@@ -121,7 +121,7 @@ class Batch(Work, Entries):
         """Marks the entries up to and including `id` as processed. The rest are redelivered."""
         self._thread.run(lambda: aio.Batch(self._piece).done_upto(id))
 
-    def failed_at(self, id: int, *, backoff: float | None = None) -> None:
+    def failed_at(self, id: int, *, backoff: Duration | None = None) -> None:
         """Marks the entries before `id` as processed. The rest are redelivered after `backoff`."""
         self._thread.run(lambda: aio.Batch(self._piece).failed_at(id, backoff=backoff))
 

@@ -1,10 +1,10 @@
 """The asyncio client for coterie. Start with `connect`.
 
 Its objects are not thread-safe: use them only on the event loop that created the client. Import
-data classes and exceptions from `coterie`. All durations are in seconds.
+data classes and exceptions from `coterie`. A duration is a number of seconds or a timedelta.
 """
 
-from .._core.waiting import Signal
+from .._core.common.waiting import Signal
 from ._admin import Admin
 from ._caches import CachedReference, LoadingCache
 from ._cluster import Cluster, connect

@@ -5,10 +5,10 @@ from __future__ import annotations
 from datetime import datetime
 from typing import AsyncIterator, Literal, Mapping, Sequence
 
-from .._core.http import Request
-from .._core.owner import Service
-from .._core.shapes import Json, encoded, ms, parse, rfc3339
-from ..records import Status, Token
+from .._core.common.shapes import Json, encoded, in_seconds, ms, parse, rfc3339
+from .._core.services.owner import Service
+from .._core.transport.http import Path, Request
+from ..records import Duration, Status, Token
 
 
 class Admin(Service):
@@ -19,7 +19,7 @@ class Admin(Service):
 
     async def break_lock(self, name: str, fence: int) -> None:
         """Takes a lock from the holder with this fencing token, which may still be using it."""
-        await self._client.call(Request("DELETE", "locks", name, {"fence": fence}))
+        await self._client.json(Request("DELETE", "locks", name, {"fence": fence}))
 
     async def passivate_instance(self, application: str, instance: str) -> None:
         """Makes an instance passive, without waiting for it to drain."""
@@ -30,20 +30,21 @@ class Admin(Service):
         await self._set_passive(application, instance, False)
 
     async def _set_passive(self, application: str, instance: str, is_passive: bool) -> None:
-        await self._client.call(Request("PATCH", "instances", f"{application}/{instance}",
+        await self._client.json(Request("PATCH", "instances", f"{application}/{instance}",
                                         body=encoded({"passive": is_passive})))
 
     async def revoke_session(self, session: int) -> None:
         """Refuses further renewals of a session. What it holds is freed when its TTL expires."""
-        await self._client.call(Request("DELETE", "sessions", str(session)))
+        await self._client.json(Request("DELETE", "sessions", str(session)))
 
     async def activate_node(self) -> Status:
         """Puts the node back into service, and returns its status."""
         return await self._patch("node", {"active": True})
 
-    async def passivate_node(self, drain: float = 30) -> Status:
+    async def passivate_node(self, drain: Duration = 30) -> Status:
         """Drains the node and returns its status. Its job runs have `drain` seconds to finish."""
-        return await self._patch("node", {"active": False, "drain_ms": ms(drain)}, drain)
+        return await self._patch("node", {"active": False, "drain_ms": ms(drain)},
+                                 in_seconds(drain))
 
     async def set_node_tags(self, tags: Mapping[str, str | None]) -> Status:
         """Sets the given tags of the node, and returns its status. None removes a tag."""
@@ -58,13 +59,14 @@ class Admin(Service):
         return await self._patch("cluster", {"leader": to})
 
     async def _patch(self, route: str, changes: Json, lasts: float = 0) -> Status:
-        request = Request("PATCH", route, body=encoded(changes))
-        reply = await self._client.call(request, lasts, only_at=self._client.nodes[0])
+        request = Request("PATCH", route, body=encoded(changes), path=Path.ALONE)
+        transport = self._client.transport
+        reply = await transport.call(request, lasts, only_at=transport.nodes[0])
         return parse(Status, reply.json)
 
     async def remove_member(self, name: str) -> None:
         """Removes a member that is permanently down from the cluster."""
-        await self._client.call(Request("DELETE", "members", name))
+        await self._client.json(Request("DELETE", "members", name))
 
     def tokens(self) -> AsyncIterator[Token]:
         """Iterates over the API tokens, without their secrets."""
@@ -79,4 +81,4 @@ class Admin(Service):
 
     async def remove_token(self, id: str) -> None:
         """Revokes an API token, along with its streams and sessions."""
-        await self._client.call(Request("DELETE", "tokens", id))
+        await self._client.json(Request("DELETE", "tokens", id))

@@ -5,10 +5,10 @@ from __future__ import annotations
 import weakref
 from typing import Awaitable, Callable, Generic, Iterable, TypeVar
 
-from .._core.cache_feed import CacheFeed
-from .._core.cache_store import Bounds, Cached, Lookup
-from .._core.owner import Owner, when_collected
-from .._core.process import PerProcess
+from .._core.common.process import PerProcess
+from .._core.services.cache_feed import Replica
+from .._core.services.cache_store import Bounds, Cached, Lookup
+from .._core.services.owner import Owner, when_collected
 from ..records import CacheStats
 from ._messages import Cache
 
@@ -25,25 +25,25 @@ class LocalCache(Generic[K, V]):
                  tags: Callable[[K, V], Iterable[str]] | None) -> None:
         cache = weakref.ref(self)
 
-        def new_feed(inherited: object = None) -> CacheFeed[V]:
-            feed: CacheFeed[V] = CacheFeed(owner.client, name, bounds)
-            when_collected(cache(), lambda: feed.client.schedule(feed._abort))
-            return feed
+        def new_replica(inherited: object = None) -> Replica[V]:
+            replica: Replica[V] = Replica(owner.client, name, bounds)
+            when_collected(cache(), lambda: replica.client.schedule(replica.unsubscribe))
+            return replica
 
         self.name = name
-        self._feeds: PerProcess[CacheFeed[V]] = PerProcess(new_feed(), new_feed)
+        self._replicas: PerProcess[Replica[V]] = PerProcess(new_replica(), new_replica)
         self._invalidations = Cache(owner, name)
         self._encode_key = encode_key
         self._tags = tags or (lambda key, value: ())
 
     def peek(self, key: K) -> V | None:
         """Returns the key's cached value, or None. It never calls the loader."""
-        entry = self._feeds.get().store.peek(self._encode_key(key))
+        entry = self._replicas.get().store.peek(self._encode_key(key))
         return entry.value if entry else None
 
     def stats(self) -> CacheStats:
         """Returns the statistics of this cache object in this process."""
-        return self._feeds.get().store.stats()
+        return self._replicas.get().store.stats()
 
 
 class LoadingCache(LocalCache[K, V]):
@@ -65,10 +65,10 @@ class LoadingCache(LocalCache[K, V]):
         Concurrent callers share one load, including its exception. A value is not cached if its key
         was invalidated during the load.
         """
-        feed, text = self._feeds.get(), self._encode_key(key)
-        if not feed.is_ready():
-            await feed.prepare()
-        lookup = Lookup(feed.store, text)
+        replica, text = self._replicas.get(), self._encode_key(key)
+        if not replica.is_ready():
+            await replica.prepare()
+        lookup = Lookup(replica.store, text)
         while load := lookup.load_to_await():
             await load.wait()
         if isinstance(lookup.found, Cached):

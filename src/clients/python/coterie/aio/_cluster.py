@@ -6,18 +6,19 @@ import asyncio
 from pathlib import Path
 from typing import AsyncIterator, Awaitable, Callable, Iterable, Literal, Mapping
 
-from .._core.cache_feed import MAX_STALENESS
-from .._core.cache_store import Bounds, encode_key
-from .._core.directories import DataFolder, SharedFolder, locate
-from .._core.finding import Addresses, Trust, client_for
-from .._core.http import Request
-from .._core.options import session_options
-from .._core.owner import Owner, Service
-from .._core.session_locks import acquire
-from .._core.shapes import Json, as_bytes, ms, parse
-from .._core.watches import EventWatch, InstanceWatch, LeaderWatch, MemberWatch, event_of
-from ..records import Event, InstanceInfo, Leader, LockInfo, Member, MemberEvent, Missed, QueueInfo
-from ..records import Status
+from .._core.common.runtime import ErrorHandler
+from .._core.common.shapes import Json, as_bytes, in_seconds, ms, parse
+from .._core.services.cache_feed import MAX_STALENESS
+from .._core.services.cache_store import bounds_of, encode_key
+from .._core.services.directories import DataFolder, SharedFolder, locate
+from .._core.services.finding import Addresses, Trust, client_for
+from .._core.services.owner import Owner, Service
+from .._core.services.session_locks import acquire
+from .._core.services.watches import EventWatch, InstanceWatch, LeaderWatch, MemberWatch, event_of
+from .._core.session.options import session_options
+from .._core.transport.http import Request
+from ..records import Duration, Event, InstanceInfo, Leader, LockInfo, Member, MemberEvent, Missed
+from ..records import QueueInfo, Status
 from ._admin import Admin
 from ._caches import MAX_ENTRIES, CachedReference, K, LoadingCache, V
 from ._holds import Hold, Opening
@@ -31,15 +32,16 @@ from ._values import Values
 
 
 def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = None,
-            timeout: float = 30, application: str | None = None, instance: str | None = None,
+            timeout: Duration = 30, application: str | None = None, instance: str | None = None,
             tags: Mapping[str, str] | None = None, advertise: str | None = None,
-            session_ttl: float = 15, sessions: bool | None = None,
-            job_concurrency: int | None = None, follow_node: bool = False) -> Opening[Cluster]:
+            session_ttl: Duration = 15, sessions: bool | None = None,
+            job_concurrency: int | None = None, follow_node: bool = False,
+            start_offline: bool = False, on_error: ErrorHandler | None = None) -> Opening[Cluster]:
     """Creates a client on the running event loop. Use it with `async with` or `await`.
 
-    `nodes` lists nodes of one cluster, each as http://HOST:PORT, https://HOST:PORT, or the path of
-    a Unix socket or data directory. It defaults to the environment variable COTERIE_API. If that is
-    not set, the client discovers the nodes running on this machine.
+    `nodes` lists nodes of one cluster, each as http[s]://HOST:PORT[/PREFIX] or the path of a Unix
+    socket or data directory. It defaults to the environment variable COTERIE_API. If that is not
+    set, the client discovers the nodes running on this machine.
 
     `token` is the API token (default: COTERIE_TOKEN). `ca` is a PEM file of trusted CA certificates
     or an SSLContext (default: COTERIE_CA if set, otherwise the system's CAs). `timeout` limits each
@@ -54,6 +56,12 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
     `advertise`. `job_concurrency` limits the client's concurrent job runs. With `follow_node`, the
     client is inactive while its first node is passive.
 
+    With `start_offline`, watches, workers, local jobs and the instance's registration start even if
+    the cluster is unreachable, and attach when it returns. Calls still raise Unavailable.
+
+    `on_error` receives errors that keep recurring in the background, at most one of each code in
+    ten seconds. It may be a coroutine function. By default, they are logged.
+
     Raises BadArgument for an invalid setting or if the nodes discovered on this machine belong to
     different clusters, and Unavailable if no local node is found. Nodes that you list are not
     contacted until the first call.
@@ -62,8 +70,9 @@ def connect(nodes: Addresses = None, *, token: str | None = None, ca: Trust = No
         options = session_options(
             enabled=sessions, application=application, instance=instance, tags=tags,
             advertise=advertise, job_concurrency=job_concurrency, follow_node=follow_node,
-            ttl=session_ttl)
-        return Cluster(Owner(await client_for(nodes, token, ca, timeout, options)))
+            ttl=in_seconds(session_ttl), start_offline=start_offline)
+        client = await client_for(nodes, token, ca, in_seconds(timeout), options, on_error)
+        return Cluster(Owner(client))
     return Opening(make)
 
 
@@ -81,9 +90,9 @@ class Cluster(Service):
         self.instance = Instance(owner)
         self.admin = Admin(owner)
 
-    def lock(self, name: str, *, wait: float | None = None, shared: bool = False,
+    def lock(self, name: str, *, wait: Duration | None = None, shared: bool = False,
              permits: int | None = None, label: str | None = None,
-             delay: float | None = None) -> Opening[Hold]:
+             delay: Duration | None = None) -> Opening[Hold]:
         """Acquires a distributed lock and returns its Hold. The lock is not reentrant.
 
         Raises Busy if the lock is not acquired within `wait` seconds. None waits indefinitely, and
@@ -97,7 +106,7 @@ class Cluster(Service):
         return self._hold(Request("POST", "locks", name, query), query, wait)
 
     def campaign(self, election: str, *, label: str = "",
-                 wait: float | None = None) -> Opening[Hold]:
+                 wait: Duration | None = None) -> Opening[Hold]:
         """Joins a leader election, waits until elected, and returns the leadership as a Hold.
 
         Release the Hold to resign. `label` is visible to all observers, e.g. the leader's address.
@@ -108,11 +117,12 @@ class Cluster(Service):
 
     lead = campaign
 
-    def _hold(self, fallback: Request, query: Json, wait: float | None) -> Opening[Hold]:
-        request = Request("POST", "session/locks", fallback.name, {**query, "try": wait == 0})
+    def _hold(self, fallback: Request, query: Json, wait: Duration | None) -> Opening[Hold]:
+        seconds = in_seconds(wait)
+        request = Request("POST", "session/locks", fallback.name, {**query, "try": seconds == 0})
 
         async def make() -> Hold:
-            return Hold(await acquire(self._client, request, fallback, wait))
+            return Hold(await acquire(self._client, request, fallback, seconds))
         return Opening(make)
 
     async def lock_info(self, name: str, *, stale: bool = False) -> LockInfo:
@@ -156,8 +166,8 @@ class Cluster(Service):
 
     def loading_cache(
         self, name: str, loader: Callable[[K], Awaitable[V]], *, max_entries: int = MAX_ENTRIES,
-        expire_after_write: float | None = None, expire_after_access: float | None = None,
-        max_staleness: float = MAX_STALENESS, encode_key: Callable[[K], str] = encode_key,
+        expire_after_write: Duration | None = None, expire_after_access: Duration | None = None,
+        max_staleness: Duration = MAX_STALENESS, encode_key: Callable[[K], str] = encode_key,
         tags: Callable[[K, V], Iterable[str]] | None = None,
     ) -> LoadingCache[K, V]:
         """Creates a cache that calls `loader` for missing keys. Create it once and keep it.
@@ -169,15 +179,15 @@ class Cluster(Service):
         Keys may be strings, bytes, integers, UUIDs or enums. For other types, `encode_key` must
         return a string that identifies the key in every process.
         """
-        bounds = Bounds(max_entries, expire_after_write, expire_after_access, max_staleness)
+        bounds = bounds_of(max_entries, expire_after_write, expire_after_access, max_staleness)
         return LoadingCache(self._owner, name, loader, bounds, encode_key, tags)
 
     def cached_reference(self, name: str, loader: Callable[[], Awaitable[V]], *,
-                         expire_after_write: float | None = None,
-                         expire_after_access: float | None = None,
-                         max_staleness: float = MAX_STALENESS) -> CachedReference[V]:
+                         expire_after_write: Duration | None = None,
+                         expire_after_access: Duration | None = None,
+                         max_staleness: Duration = MAX_STALENESS) -> CachedReference[V]:
         """Creates a cache of the one value that `loader` returns. Create it once and keep it."""
-        bounds = Bounds(1, expire_after_write, expire_after_access, max_staleness)
+        bounds = bounds_of(1, expire_after_write, expire_after_access, max_staleness)
         return CachedReference(LoadingCache(self._owner, name, lambda _: loader(), bounds, str))
 
     async def instances(self, application: str | None = None) -> list[InstanceInfo]:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import Any, AsyncContextManager, Awaitable, Callable, Generator, Generic, TypeVar
 
-from .._core.holds import Held
-from .._core.waiting import Interruption
+from .._core.common.waiting import Interruption
+from .._core.services.holds import Held
 from ..errors import LockLost
 from ..records import Guard
 

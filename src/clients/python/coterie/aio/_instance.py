@@ -5,10 +5,11 @@ from __future__ import annotations
 import inspect
 from typing import Callable
 
-from .._core.lifecycle import DRAIN, StateEvents
-from .._core.owner import Service
-from .._core.retries import log
-from ..records import InstanceState
+from .._core.common.runtime import log
+from .._core.services.owner import Service
+from .._core.session.handlers import registration_context
+from .._core.session.lifecycle import DRAIN, StateEvents
+from ..records import Duration, InstanceState
 
 
 class InstanceFacts(Service):
@@ -27,7 +28,7 @@ class InstanceFacts(Service):
     @property
     def active(self) -> bool:
         """Whether the instance gets locks and work. Call `register` to keep this up to date."""
-        return self._client.sessions.lifecycle.is_active
+        return self._client.lifecycle.is_active
 
 
 class Subscription:
@@ -58,9 +59,9 @@ class Instance(InstanceFacts):
 
         Raises Unavailable if the instance stays inactive because its nodes are passive.
         """
-        await self._client.sessions.lifecycle.activate()
+        await self._client.lifecycle.activate()
 
-    async def passivate(self, drain: float = DRAIN) -> None:
+    async def passivate(self, drain: Duration = DRAIN) -> None:
         """Stops taking locks, job runs and queue entries, and waits until this client has drained.
 
         The client sets the `ending` event of its locks, and gives their holders and running
@@ -69,7 +70,7 @@ class Instance(InstanceFacts):
         This applies to all processes that share the instance's name. A named instance stays passive
         after a restart.
         """
-        await self._client.sessions.lifecycle.passivate(drain)
+        await self._client.lifecycle.passivate(drain)
 
     async def on_state(self, listener: Callable[[InstanceState], object]) -> Subscription:
         """Calls `listener` with "passivating", "passive", "activating" and "active", in order.
@@ -85,7 +86,7 @@ class Instance(InstanceFacts):
                 except Exception:
                     log.exception("a state listener raised an exception")
 
-        events = StateEvents(self._client)
+        events = StateEvents(self._client.lifecycle, self._client.streams)
         await events.open()
-        self._client.spawn(notify())
+        self._client.spawn(notify(), registration_context())
         return Subscription(events)

@@ -5,14 +5,15 @@ from __future__ import annotations
 from datetime import date, datetime
 from typing import Any, AsyncIterator, Awaitable, Callable, Iterable, Literal, Mapping
 
-from .._core.deliveries import Source
-from .._core.http import Request
-from .._core.local_jobs import LocalJobFeed
-from .._core.owner import Service
-from .._core.session_work import DeliveryFeed
-from .._core.shapes import Json, as_text, encoded, ms, parse, rfc3339
+from .._core.common.shapes import Json, as_text, encoded, ms, parse, rfc3339
+from .._core.services.deliveries import Source
+from .._core.services.local_jobs import LocalJobFeed
+from .._core.services.owner import Service
+from .._core.services.session_work import DeliveryFeed
+from .._core.session.handlers import registration_context
+from .._core.transport.http import Request
 from ..errors import NotFound
-from ..records import Job, PastRun, RunOutput, Scheduled
+from ..records import Duration, Job, PastRun, RunOutput, Scheduled
 from ._streams import Worker
 from ._work import Run
 
@@ -20,7 +21,7 @@ DstGap = Literal["shift", "skip", "at_transition"]
 DstOverlap = Literal["automatic", "first", "both"]
 
 
-def schedule_of(*, every: float | None, at: datetime | None, begin: datetime | None,
+def schedule_of(*, every: Duration | None, at: datetime | None, begin: datetime | None,
                 end: datetime | None, except_dates: Iterable[date | str],
                 **strings: str | None) -> Json:
     return {**strings, "every_ms": ms(every), "at": rfc3339(at), "begin": rfc3339(begin),
@@ -52,17 +53,17 @@ class Jobs(Service):
     """
 
     async def put(
-        self, id: str, *, runner: str, cron: str | None = None, every: float | None = None,
+        self, id: str, *, runner: str, cron: str | None = None, every: Duration | None = None,
         at: datetime | None = None, after: str | None = None, zone: str | None = None,
         begin: datetime | None = None, end: datetime | None = None,
         params: Mapping[str, Any] | None = None, tags: Mapping[str, str] | None = None,
         dst_gap: DstGap | None = None, dst_overlap: DstOverlap | None = None,
         on_misfire: Literal["fire_once", "skip", "fire_all"] | None = None,
         on_overlap: Literal["skip", "allow", "queue_one", "cancel_running"] | None = None,
-        catch_up: float | None = None, jitter: float | None = None, retries: int | None = None,
-        retry_pause: float | None = None, keep: float | None = None, rerun_if_lost: bool = False,
-        on_failure: str | None = None, replace: bool = True,
-        except_dates: Iterable[date | str] = (),
+        catch_up: Duration | None = None, jitter: Duration | None = None,
+        retries: int | None = None, retry_pause: Duration | None = None,
+        keep: Duration | None = None, rerun_if_lost: bool = False, on_failure: str | None = None,
+        replace: bool = True, except_dates: Iterable[date | str] = (),
     ) -> Scheduled:
         """Creates or replaces a job, and returns its version and next run time.
 
@@ -83,7 +84,7 @@ class Jobs(Service):
         `retry_pause`. `rerun_if_lost` restarts an interrupted run. `on_failure` names a runner to
         call after the final failure. `keep` is how long a finished job is retained.
 
-        Durations are in seconds. Raises BadArgument if the schedule is invalid.
+        Raises BadArgument if the schedule is invalid.
         """
         schedule = schedule_of(cron=cron, every=every, at=at, zone=zone, begin=begin, end=end,
                                dst_gap=dst_gap, dst_overlap=dst_overlap, except_dates=except_dates)
@@ -162,7 +163,7 @@ class Jobs(Service):
 
     async def schedule_local(
         self, id: str, handler: Callable[[Run], Awaitable[object]], *, cron: str | None = None,
-        every: float | None = None, at: datetime | None = None, zone: str | None = None,
+        every: Duration | None = None, at: datetime | None = None, zone: str | None = None,
         begin: datetime | None = None, end: datetime | None = None, dst_gap: DstGap | None = None,
         dst_overlap: DstOverlap | None = None, except_dates: Iterable[date | str] = (),
     ) -> LocalJob:
@@ -182,5 +183,5 @@ class Jobs(Service):
         schedule = schedule_of(cron=cron, every=every, at=at, zone=zone, begin=begin, end=end,
                                dst_gap=dst_gap, dst_overlap=dst_overlap, except_dates=except_dates)
         worker = await Worker(LocalJobFeed(self._client, id, schedule), Run)
-        self._client.spawn(serve())
+        self._client.spawn(serve(), registration_context())
         return LocalJob(worker)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Iterable, Literal
 
-from .._core.cursors import CursorFeed, cursor_of
-from .._core.http import Request, key_or_new
-from .._core.owner import Owner, Service
-from .._core.shapes import Json, as_bytes, encoded, guarded, json_of, ms, parse
-from .._core.watches import JournalWatch
-from .._core.work import WorkFeed
-from ..records import Consumer, Entry, Gap, Guard, NewEntry, Page
+from .._core.common.shapes import Json, as_bytes, encoded, guarded, json_of, ms, parse
+from .._core.services.cursors import CursorFeed, cursor_of
+from .._core.services.owner import Owner, Service
+from .._core.services.watches import JournalWatch
+from .._core.services.work import WorkFeed
+from .._core.transport.http import Request, key_or_new
+from ..records import Consumer, Duration, Entry, Gap, Guard, NewEntry, Page
 from ._streams import Watch, Worker
 from ._work import Batch
 
@@ -116,7 +116,7 @@ class Journal(Service):
         """Deletes a position that the node stores. The consumer must not be running."""
         await self._at_node("DELETE", "consumers", consumer=consumer)
 
-    async def set_retention(self, seconds: float) -> None:
+    async def set_retention(self, seconds: Duration) -> None:
         """Sets how long the journal keeps its entries. The minimum is one second."""
         await self._patch({"retention_ms": ms(seconds)})
 
@@ -129,5 +129,6 @@ class Journal(Service):
 
     async def _at_node(self, method: str, route: str, **query: object) -> Json:
         """Calls the node that stores the cursors. Another node would have different positions."""
-        client, request = self._client, Request(method, route, self.name, query)
-        return (await client.call(request, only_at=client.cursor_node or client.node)).json
+        transport, request = self._client.transport, Request(method, route, self.name, query)
+        node = self._client.cursor_node or transport.node
+        return (await transport.call(request, only_at=node)).json

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from .._core.http import Request
-from .._core.owner import Owner, Service
-from .._core.shapes import as_bytes, ms, parse
-from .._core.watches import CacheWatch, MessageWatch
-from .._core.work import WorkFeed
+from .._core.common.shapes import as_bytes, in_seconds, ms, parse
+from .._core.services.owner import Owner, Service
+from .._core.services.watches import CacheWatch, MessageWatch
+from .._core.services.work import WorkFeed
+from .._core.transport.http import Path, Request
 from ..errors import BadArgument
-from ..records import Answer, Invalidation, Message, Missed
+from ..records import Answer, Duration, Invalidation, Message, Missed
 from ._streams import Watch, Worker
 from ._work import Question
 
@@ -22,7 +22,7 @@ class Channel(Service):
 
     async def publish(self, body: bytes | str) -> None:
         """Sends a message to the channel's current subscribers, with at-most-once delivery."""
-        await self._client.call(Request("POST", "messages", self.name, body=as_bytes(body),
+        await self._client.json(Request("POST", "messages", self.name, body=as_bytes(body),
                                         new_query=self._client.identity))
 
     def listen(self, *, remote: bool = False) -> Watch[Message | Missed]:
@@ -37,25 +37,25 @@ class Channel(Service):
         return Watch(MessageWatch(self._client, request))
 
     async def ask(self, body: bytes | str = b"", *, node: str | None = None,
-                  wait: float = 5) -> list[Answer]:
+                  wait: Duration = 5) -> list[Answer]:
         """Sends a request to all nodes, or only to `node`, and returns one Answer per node.
 
         If a node does not reply within `wait` seconds, the `result` of its Answer is "late".
         """
         query = {"node": node, "timeout_ms": ms(wait)}
-        request = Request("POST", "questions", self.name, query, as_bytes(body))
-        reply = await self._client.call(request, lasts=wait)
+        request = Request("POST", "questions", self.name, query, as_bytes(body), path=Path.ALONE)
+        reply = await self._client.transport.call(request, lasts=in_seconds(wait))
         return [parse(Answer, one) for one in reply.json["items"]]
 
-    async def ask_instances(self, body: bytes | str = b"", *, wait: float = 5) -> list[Answer]:
+    async def ask_instances(self, body: bytes | str = b"", *, wait: Duration = 5) -> list[Answer]:
         """Sends a request to every instance that has a handler, and returns one Answer for each.
 
         An Answer without `instance` comes from a handler that has no instance name, or describes a
         node whose instances could not be asked within `wait` seconds.
         """
         request = Request("POST", "questions", self.name, {"timeout_ms": ms(wait)}, as_bytes(body),
-                          new_query={"instances": True})
-        reply = await self._client.call(request, lasts=wait)
+                          new_query={"instances": True}, path=Path.ALONE)
+        reply = await self._client.transport.call(request, lasts=in_seconds(wait))
         return [parse(Answer, one) for one in reply.json["items"] if one["result"] != "nobody"]
 
     def questions(self) -> Worker[Question]:
@@ -97,8 +97,9 @@ class Cache(Service):
             cache.on_own_invalidation(self.name, key, tag)
         query = {"key": key, "mark": tag, "wait": wait}
         request = Request("DELETE", "caches", self.name, query, is_idempotent=True,
-                          needs_quorum=wait)
-        await self._client.call(request, lasts=self._client.patience if wait else 0)
+                          needs_quorum=wait, path=Path.ALONE if wait else Path.SHARED)
+        transport = self._client.transport
+        await transport.call(request, lasts=transport.patience if wait else 0)
 
     def watch(self) -> Watch[Invalidation]:
         """Returns a watch that yields the invalidations of this cache.

@@ -4,26 +4,27 @@ from __future__ import annotations
 
 import math
 import time
-from dataclasses import replace
 from datetime import datetime
 from typing import AsyncIterator, Iterable
 
-from .._core.deliveries import Source
-from .._core.features import requires
-from .._core.http import Request, key_or_new
-from .._core.owner import Owner, Service
-from .._core.queue_codec import entry_json, filter_query, is_binary, valid_traceparent
-from .._core.retries import Tries
-from .._core.session_work import DeliveryFeed
-from .._core.shapes import Json, as_bytes, as_text, encoded, json_of, ms, parse, rfc3339
-from .._core.start_times import Convert, check_start, write_entries
+from .._core.common.shapes import (
+    Json, as_bytes, as_text, encoded, in_seconds, json_of, ms, parse, rfc3339)
+from .._core.compat import Convert, requires, with_longest_pause, with_start_times
+from .._core.services.adds import Adds
+from .._core.services.deliveries import Source
+from .._core.services.owner import Owner, Service
+from .._core.services.queue_codec import (
+    check_start, entry_json, filter_query, is_binary, valid_traceparent)
+from .._core.services.session_work import DeliveryFeed
+from .._core.transport.http import Path, Reply, Request, key_or_new
+from .._core.transport.retries import Tries
 from ..errors import BadArgument, NotFound, Timeout
-from ..records import EntryFilter, EntryStatus, NewTask, QueueEntry, QueueInfo, QueueOptions
+from ..records import (
+    Duration, EntryFilter, EntryStatus, NewTask, QueueEntry, QueueInfo, QueueOptions)
 from ._streams import Worker
 from ._work import Task
 
 MAX_POLL = 5.0  # One request of `wait` lasts at most this many seconds.
-DEFAULT_LONGEST_PAUSE = 3600
 
 _FINAL_STATES = ("completed", "dead", "cancelled", "expired")
 
@@ -37,8 +38,8 @@ class Queue(Service):
 
     async def add(self, message: str | bytes, *, type: str | None = None, key: str | None = None,
                   group: str | None = None, priority: int | None = None,
-                  delay: float | None = None, expires: float | None = None,
-                  handler_timeout: float | None = None, traceparent: str | None = None,
+                  delay: Duration | None = None, expires: Duration | None = None,
+                  handler_timeout: Duration | None = None, traceparent: str | None = None,
                   not_before: datetime | None = None) -> int:
         """Adds an entry and returns its id once it is durable. Raises Limit if the queue is full.
 
@@ -66,7 +67,7 @@ class Queue(Service):
                           {"Traceparent": trace} if trace else {},
                           key=key, is_key_automatic=key is None)
         with requires("binary messages and handler timeouts"):
-            return await self._client.adds.add(request)
+            return await self._client.part(Adds).add(request)
 
     async def add_all(self, entries: Iterable[NewTask | str | bytes], *,
                       key: str | None = None) -> list[int]:
@@ -84,7 +85,9 @@ class Queue(Service):
 
         tasks = [entry_json(one) for one in entries]
         with requires("binary messages, handler timeouts and trace contexts"):
-            return list((await write_entries(self._client, build)).json["ids"])
+            reply: Reply = await self._client.perform(
+                with_start_times(self._client.transport.fallbacks, build))
+        return list(reply.json["ids"])
 
     def work(self, concurrency: int = 1, *, at_a_time: int | None = None) -> Worker[Task]:
         """Returns a worker that yields the queue's entries as Task objects.
@@ -108,9 +111,7 @@ class Queue(Service):
 
     async def configure(self, options: QueueOptions) -> QueueOptions:
         """Replaces the queue's options cluster-wide, and returns them with defaults filled in."""
-        if options.longest_pause is None and (options.pause or 0) > DEFAULT_LONGEST_PAUSE:
-            # Nodes before 0.5.0 would cut the backoff to their default maximum.
-            options = replace(options, longest_pause=options.pause)
+        options = with_longest_pause(options)
         request = Request("PUT", "queues", self.name, body=encoded(json_of(options)))
         return parse(QueueOptions, await self._client.write(request))
 
@@ -123,9 +124,9 @@ class Queue(Service):
         await self._control({"paused": False})
 
     async def set_controls(self, *, max_concurrency: int | None = None,
-                           rate_limit: int | None = None, rate_period: float | None = None,
-                           handler_timeout: float | None = None,
-                           result_ttl: float | None = None) -> None:
+                           rate_limit: int | None = None, rate_period: Duration | None = None,
+                           handler_timeout: Duration | None = None,
+                           result_ttl: Duration | None = None) -> None:
         """Changes the given controls and keeps the others. A value of 0 switches a control off.
 
         Across the cluster, at most `max_concurrency` entries are active, and at most `rate_limit`
@@ -159,12 +160,13 @@ class Queue(Service):
         except NotFound:
             return None
 
-    async def wait(self, id: int, timeout: float | None = None) -> EntryStatus:
+    async def wait(self, id: int, timeout: Duration | None = None) -> EntryStatus:
         """Waits until the entry is completed, dead, cancelled or expired, and returns its status.
 
         Raises Timeout after `timeout` seconds; a failover can delay that. Raises NotFound if the
         entry does not exist, and BadArgument if the queue has no result TTL.
         """
+        timeout = in_seconds(timeout)
         deadline = math.inf if timeout is None else time.monotonic() + timeout
         while True:
             status = await self._look_up(id, min(max(deadline - time.monotonic(), 0), MAX_POLL))
@@ -175,12 +177,14 @@ class Queue(Service):
                               f"{timeout} s: wait again, or cancel it")
 
     async def _look_up(self, id: int, wait: float | None = None) -> EntryStatus:
-        client, lasts = self._client, wait or 0
+        transport, lasts = self._client.transport, wait or 0
         request = Request("GET", "entry", self.name, {"id": id, "wait_ms": ms(wait)},
-                          needs_quorum=wait is not None)
-        tries = Tries(client, client.timeout + lasts, urgent=client.options.enabled)
+                          needs_quorum=wait is not None,
+                          path=Path.SHARED if wait is None else Path.ALONE)
+        tries = Tries(transport, transport.timeout + lasts, urgent=self._client.options.enabled)
         with requires("looking up queue entries"):
-            return parse(EntryStatus, (await client.call(request, lasts, tries=tries)).json)
+            reply = await transport.call(request, lasts, tries=tries)
+        return parse(EntryStatus, reply.json)
 
     async def retry_now(self, id: int) -> bool:
         """Makes a delayed or dead-lettered entry ready. Returns False for any other entry."""

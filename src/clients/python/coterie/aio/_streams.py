@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import Any, AsyncIterator, Callable, Generator, Generic, TypeVar
 
-from .._core.feed import Feed, as_it_is
-from .._core.work import WorkFeed
+from .._core.common.shapes import in_seconds
+from .._core.services.feed import Feed, as_it_is
+from .._core.services.work import WorkFeed
 from ..errors import Closed
+from ..records import Duration
 
 T = TypeVar("T")
 S = TypeVar("S", bound="Watch[Any]")
@@ -24,13 +26,13 @@ class Watch(Generic[T]):
         self._dress = dress
         self._is_kept = False
 
-    async def take(self, timeout: float | None = None) -> T | None:
+    async def take(self, timeout: Duration | None = None) -> T | None:
         """Waits for the next item and returns it, or returns None after `timeout` seconds.
 
         Raises Closed if the stream has been closed. If the stream has failed permanently, raises
         the cause, such as NotAllowed for a revoked token.
         """
-        item = await self._feed.take(timeout)
+        item = await self._feed.take(in_seconds(timeout))
         return None if item is None else self._dress(item)
 
     async def close(self) -> None:

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from typing import AsyncIterator, Literal, Mapping
+from typing import AsyncIterator, Iterable, Literal, Mapping
 
-from .._core.features import requires
-from .._core.http import Request
-from .._core.owner import Service
-from .._core.shapes import as_bytes, as_text, guarded, ms
-from .._core.start_times import Convert, write_entries
-from .._core.transactions import transaction_body
-from .._core.watches import ValueWatch
-from ..errors import NotFound
-from ..records import Change, Committed, Guard, Step, Value
+from .._core.common.shapes import as_text
+from .._core.services import values
+from .._core.services.many import call_each
+from .._core.services.owner import Service
+from .._core.services.watches import ValueWatch
+from .._core.transport.http import Request
+from ..errors import BadArgument, Closed, Indeterminate, Unavailable
+from ..records import Change, Committed, Duration, Guard, Step, Value
 from ._streams import Watch
 
 
@@ -20,22 +19,29 @@ class Values(Service):
     """The cluster's replicated key-value store. Reads are linearizable by default."""
 
     async def get(self, key: str | bytes, *, stale: bool = False,
-                  max_age: float | None = None) -> Value | None:
+                  max_age: Duration | None = None) -> Value | None:
         """Returns the key's value and revision, or None if the key does not exist.
 
         With `stale=True`, the node answers from its local replica. Such a read works without a
         quorum, but may return outdated data. Setting `max_age` also allows a stale read, but the
         read fails unless the replica is known to be at most that many seconds out of date.
         """
-        key = as_text(key)
-        request = Request("GET", "values", key, {"stale": stale, "max_age_ms": ms(max_age)})
-        try:
-            reply = await self._client.call(request)
-        except NotFound:
-            return None
-        return Value(key, reply.body, int(reply.headers["etag"].removeprefix("W/").strip('"')))
+        client = self._client
+        return await client.perform(values.get(client, key, stale=stale, max_age=max_age))
 
-    async def put(self, key: str | bytes, value: bytes | str, *, ttl: float | None = None,
+    async def get_many(self, keys: Iterable[str | bytes], *, stale: bool = False,
+                       max_age: Duration | None = None) -> dict[str, Value]:
+        """Returns the values of the keys that exist, in the order of `keys`.
+
+        Each key is read as with `get`, so the result is not a snapshot. The reads share requests.
+        """
+        if isinstance(keys, (str, bytes)):
+            raise BadArgument("get_many takes several keys: pass a list, or call get")
+        found: dict[str, Value | None] = dict.fromkeys(map(as_text, keys))
+        await call_each(list(found), lambda key: self.get(key, stale=stale, max_age=max_age), found)
+        return {key: value for key, value in found.items() if value}
+
+    async def put(self, key: str | bytes, value: bytes | str, *, ttl: Duration | None = None,
                   if_revision: int | None = None, guard: Guard | None = None,
                   ephemeral: bool = False) -> int:
         """Sets the key and returns its new revision.
@@ -47,13 +53,27 @@ class Values(Service):
         0 means that the key must not exist. If you pass a lock's `guard`, the call raises LockLost
         if you no longer hold that lock.
         """
-        query = {"ttl_ms": ms(ttl), "ephemeral": ephemeral, **guarded(guard)}
-        request = Request("PUT", "values", as_text(key), query, as_bytes(value),
-                          _condition(if_revision))
-        if ephemeral:
-            self._client.keep_until_closed()
-        reply = await self._client.sessions.write(request, "ephemeral=True" if ephemeral else None)
-        return int(reply.json["revision"])
+        client = self._client
+        return await client.perform(values.put(
+            client, key, value, ttl=ttl, if_revision=if_revision, guard=guard, ephemeral=ephemeral))
+
+    async def put_many(self, items: Mapping[str, bytes | str], *,
+                       ttl: Duration | None = None) -> dict[str, int]:
+        """Sets the keys, and returns the new revision of each. The writes share requests.
+
+        Each key is written as with `put`, in no particular order. Unlike `transact`, this is not
+        atomic: after an error, some keys may be set. Only Unavailable means that none is.
+        """
+        items = dict(items)
+        revisions: dict[str, int] = {}
+        try:
+            await call_each(items, lambda key: self.put(key, items[key], ttl=ttl), revisions)
+        except (Unavailable, Closed) as error:
+            if not revisions:
+                raise
+            raise Indeterminate(f"only {len(revisions)} of {len(items)} keys were set: "
+                                f"{error}") from error
+        return {key: revisions[key] for key in items}
 
     async def remove(self, key: str | bytes, *, if_revision: int | None = None,
                      guard: Guard | None = None) -> bool:
@@ -62,12 +82,9 @@ class Values(Service):
         With `if_revision`, raises OtherRevision unless the key has that revision. If you pass a
         lock's `guard`, the call raises LockLost if you no longer hold that lock.
         """
-        try:
-            await self._client.write(Request("DELETE", "values", as_text(key), guarded(guard),
-                                             headers=_condition(if_revision)))
-        except NotFound:
-            return False
-        return True
+        client = self._client
+        return await client.perform(
+            values.remove(client, key, if_revision=if_revision, guard=guard))
 
     def items(self, prefix: str = "", *, stale: bool = False) -> AsyncIterator[Value]:
         """Iterates in key order over the values whose keys start with `prefix`.
@@ -98,14 +115,9 @@ class Values(Service):
         key must not exist. If you pass a lock's `guard`, the call raises LockLost if you no longer
         hold that lock.
         """
-        def build(convert: Convert) -> Request:
-            return Request("POST", "transactions", query=guarded(guard),
-                           body=transaction_body(steps, if_revisions or {}, convert))
-
-        with requires("queues and journals in transactions"):
-            reply = (await write_entries(self._client, build)).json
-        return Committed(reply["revision"], reply["result"], tuple(reply.get("enqueued", ())),
-                         tuple(reply.get("appended", ())))
+        client = self._client
+        return await client.perform(
+            values.transact(client, *steps, if_revisions=if_revisions, guard=guard))
 
     def watch(self, prefix: str = "", *,
               after: int | Literal["now"] | None = None) -> Watch[Change]:
@@ -123,9 +135,3 @@ class Values(Service):
         """Returns a watch of a single key. It yields the same events as `watch`."""
         query = {"watch": True, "after": after}
         return Watch(ValueWatch(self._client, Request("GET", "values", key, query)))
-
-
-def _condition(revision: int | None) -> dict[str, str]:
-    if revision is None:
-        return {}
-    return {"If-Match": f'"{revision:d}"'} if revision else {"If-None-Match": "*"}

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any, TypeVar
 
-from .._core import handlers
-from .._core.progress import Progress
-from .._core.waiting import Interruption
-from .._core.work import Piece
+from .._core.common.waiting import Interruption
+from .._core.services.progress import Progress
+from .._core.services.work import Piece
+from .._core.session import handlers
 from ..errors import BadArgument
-from ..records import Asked, DueRun, Entries, QueueEntry
+from ..records import Asked, DueRun, Duration, Entries, QueueEntry
 
 S = TypeVar("S", bound="Work")
 
@@ -44,7 +44,7 @@ class Work:
         """
         await self._piece.settle("done", message)
 
-    async def retry(self, message: str = "", *, backoff: float | None = None) -> None:
+    async def retry(self, message: str = "", *, backoff: Duration | None = None) -> None:
         """Reports a failure that should be retried, with `message` as the reason.
 
         A queue entry or journal batch is redelivered after `backoff` seconds, or after the default
@@ -68,7 +68,7 @@ class Work:
         """
         await self._piece.settle("back")
 
-    async def again(self, message: str = "", *, pause: float | None = None) -> None:
+    async def again(self, message: str = "", *, pause: Duration | None = None) -> None:
         """Alias of `retry`, with `pause` in place of `backoff`."""
         await self.retry(message, backoff=pause)
 
@@ -130,7 +130,7 @@ class Batch(Work, Entries):
         """Marks the entries up to and including `id` as processed. The rest are redelivered."""
         await self._piece.settle("done", upto=id)
 
-    async def failed_at(self, id: int, *, backoff: float | None = None) -> None:
+    async def failed_at(self, id: int, *, backoff: Duration | None = None) -> None:
         """Marks the entries before `id` as processed. The rest are redelivered after `backoff`."""
         ids = [entry.id for entry in self.entries]
         if id not in ids:

@@ -11,7 +11,7 @@ import sys
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generic, TypeVar, overload
 
-from .. import BadArgument
+from .. import BadArgument, Duration
 from .._shared import cluster
 from ._entries import to_json
 from ._execution import Handler, RetryPolicy, TaskContext
@@ -70,9 +70,9 @@ class TaskFunction(Generic[P, R]):
         """Calls `enqueue` without blocking the event loop. Cancelling it may still add the task."""
         return await asyncio.to_thread(lambda: self.enqueue(*args, **kwargs))
 
-    def using(self, *, delay: float | None = None, at: datetime | None = None,
+    def using(self, *, delay: Duration | None = None, at: datetime | None = None,
               queue: str | None = None, priority: int | None = None, key: str | None = None,
-              group: str | None = None, expires: float | None = None,
+              group: str | None = None, expires: Duration | None = None,
               traceparent: str | None = None) -> TaskFunction[P, R]:
         """Returns a copy whose `enqueue` uses these options. See `Queue.add` for their meaning.
 
@@ -106,20 +106,20 @@ def task(function: Callable[P, R], /) -> TaskFunction[P, R]:
 
 
 @overload
-def task(*, name: str | None = ..., queue: str = ..., retries: int = ..., backoff: float = ...,
-         max_backoff: float = ...,
+def task(*, name: str | None = ..., queue: str = ..., retries: int = ..., backoff: Duration = ...,
+         max_backoff: Duration = ...,
          retry_on: type[BaseException] | tuple[type[BaseException], ...] = ...,
-         priority: int | None = ..., timeout: float | None = ..., cron: str | None = ...,
-         zone: str | None = ..., every: float | None = ...,
+         priority: int | None = ..., timeout: Duration | None = ..., cron: str | None = ...,
+         zone: str | None = ..., every: Duration | None = ...,
          ) -> Callable[[Callable[P, R]], TaskFunction[P, R]]:
     ...
 
 
 def task(function: Any = None, /, *, name: str | None = None, queue: str = "default",
-         retries: int = 0, backoff: float = 10, max_backoff: float = 3600,
+         retries: int = 0, backoff: Duration = 10, max_backoff: Duration = 3600,
          retry_on: type[BaseException] | tuple[type[BaseException], ...] = Exception,
-         priority: int | None = None, timeout: float | None = None, cron: str | None = None,
-         zone: str | None = None, every: float | None = None) -> Any:
+         priority: int | None = None, timeout: Duration | None = None, cron: str | None = None,
+         zone: str | None = None, every: Duration | None = None) -> Any:
     """Makes a function or coroutine function a background task, which runs at least once.
 
     `name` identifies the task in its `queue`, and defaults to MODULE.FUNCTION. An exception of the

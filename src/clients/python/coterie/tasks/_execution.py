@@ -9,7 +9,8 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, Callable
 
-from .. import BadArgument, Task
+from .. import BadArgument, Duration, Task
+from .._core.common.shapes import in_seconds
 from ._entries import (
     current_attempt, describe, failure_text, has_timed_out, last_failure, parse_message, to_json)
 
@@ -45,14 +46,14 @@ def current_task() -> TaskContext | None:
 @dataclass(frozen=True)
 class RetryPolicy:
     retries: int = 0
-    backoff: float = 10
-    max_backoff: float = 3600
+    backoff: Duration = 10
+    max_backoff: Duration = 3600
     retry_on: type[BaseException] | tuple[type[BaseException], ...] = Exception
 
     def __post_init__(self) -> None:
         if not isinstance(self.retries, int) or self.retries < 0:
             raise BadArgument(f"invalid retries {self.retries!r}: use a whole number, 0 or more")
-        for seconds in (self.backoff, self.max_backoff):
+        for seconds in (in_seconds(self.backoff), in_seconds(self.max_backoff)):
             if not 0 <= seconds <= _MAX_BACKOFF:
                 raise BadArgument(f"invalid backoff {seconds!r}: use 0 to {_MAX_BACKOFF} seconds")
         kinds = self.retry_on if isinstance(self.retry_on, tuple) else (self.retry_on,)
@@ -64,7 +65,8 @@ class RetryPolicy:
         return attempt <= self.retries and isinstance(error, self.retry_on)
 
     def delay_after(self, attempt: int) -> float:
-        delay = min(self.backoff * (1 << min(attempt - 1, 64)), max(self.max_backoff, self.backoff))
+        first, longest = in_seconds(self.backoff), in_seconds(self.max_backoff)
+        delay = min(first * (1 << min(attempt - 1, 64)), max(longest, first))
         return delay * random.SystemRandom().uniform(0.8, 1.2)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from .. import BadArgument, EntryStatus, Error, Limit
+from .. import BadArgument, Duration, EntryStatus, Error, Limit
 from .._shared import cluster
 from ._entries import last_failure, prepare_queue
 
@@ -36,7 +36,7 @@ class TaskResult:
         """Cancels a waiting task, or asks a running one to stop. Returns False if it has ended."""
         return cluster().queue(self._queue).cancel(self._entry)
 
-    def get(self, timeout: float | None = None) -> Any:
+    def get(self, timeout: Duration | None = None) -> Any:
         """Waits for the task, including its retries, and returns its return value.
 
         Raises TaskFailed if it was dead-lettered, was cancelled or expired, and Timeout after

@@ -33,7 +33,8 @@ def handling_stop_signals(handler: Callable[[int, object], None]) -> Iterator[No
                 signal.signal(number, signal.SIG_DFL)
         unblock()
 
-    os.register_at_fork(before=block, after_in_parent=unblock, after_in_child=reset_child)
+    if hasattr(os, "register_at_fork"):
+        os.register_at_fork(before=block, after_in_parent=unblock, after_in_child=reset_child)
     previous = {number: signal.signal(number, handler) for number in _SIGNALS}
     try:
         yield

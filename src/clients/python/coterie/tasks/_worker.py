@@ -10,7 +10,10 @@ import time
 from datetime import datetime
 from typing import Any, Callable, Coroutine, Iterable, TypeVar
 
-from .. import BadArgument, LockLost, Run, Task, Timeout, Work, Worker
+from .. import (
+    BadArgument, Duration, Indeterminate, LockLost, Run, Task, Timeout, Unavailable, Work, Worker)
+from .._blocking.thread import start_handler
+from .._core.common.shapes import in_seconds
 from .._shared import cluster
 from ._definition import TaskFunction, registry
 from ._entries import prepare_queue
@@ -21,6 +24,7 @@ W = TypeVar("W", bound=Work)
 DEFAULT_CONCURRENCY = 4
 _CATCH_UP = 24 * 3600
 _IDLE_POLL_INTERVAL = 0.02
+_START_RETRY = 1.0
 
 
 class TaskWorker:
@@ -29,6 +33,8 @@ class TaskWorker:
     `queues` defaults to the queues of all imported tasks, and each gets `concurrency` threads. With
     `schedules`, the worker also creates and serves the jobs of those queues' scheduled tasks.
     Leaving the block stops new deliveries, and waits for the running tasks.
+
+    If the client has `start_offline`, entering the block never waits for the cluster.
     """
 
     def __init__(self, queues: Iterable[str] = (), *, concurrency: int = DEFAULT_CONCURRENCY,
@@ -45,15 +51,18 @@ class TaskWorker:
         self._failure: BaseException | None = None
 
     def __enter__(self) -> TaskWorker:
-        if self._streams:
+        if self._threads:
             raise RuntimeError("cannot start a TaskWorker twice: create a new one")
+        steps: list[Callable[[], None]] = [
+            functools.partial(self._start_schedule, function) for function in registry.values()
+            if self._has_schedules and function._schedule and function.queue in self.queues]
+        steps += [functools.partial(self._start_queue, name) for name in self.queues]
         try:
-            for function in list(registry.values()):
-                if self._has_schedules and function._schedule and function.queue in self.queues:
-                    self._start_schedule(function)
-            for queue in map(cluster().queue, self.queues):
-                prepare_queue(queue)
-                self._start(queue.work(self._concurrency), self._execute, self._concurrency)
+            if cluster()._inner._client.options.start_offline:
+                self._threads.append(start_handler("coterie-start", lambda: self._insist(steps)))
+            else:
+                for step in steps:
+                    step()
         except BaseException:
             self.__exit__()
             raise
@@ -82,11 +91,12 @@ class TaskWorker:
         if failure:
             raise failure
 
-    def wait_until_idle(self, timeout: float = 60) -> None:
+    def wait_until_idle(self, timeout: Duration = 60) -> None:
         """Blocks until no task in the worker's queues is ready or running. It is meant for tests.
 
         It does not wait for delays or retry backoffs. Raises Timeout after `timeout` seconds.
         """
+        timeout = in_seconds(timeout)
         deadline, earlier_totals = time.monotonic() + timeout, None
         while True:
             queues = [cluster().queue(name).info() for name in self.queues]
@@ -116,6 +126,24 @@ class TaskWorker:
         except LockLost as error:
             log.warning("the outcome of task %s was ignored: %s", delivery.type, error)
 
+    def _insist(self, steps: list[Callable[[], None]]) -> None:
+        """Takes the steps of the start, and repeats each while the cluster is unreachable."""
+        while steps and not self._is_finishing:
+            try:
+                steps[0]()
+                del steps[0]
+            except (Unavailable, Indeterminate) as error:
+                log.warning("cannot start the worker yet: %s", error)
+                time.sleep(_START_RETRY)
+            except BaseException as error:
+                self._failure = self._failure or error
+                self.finish()
+
+    def _start_queue(self, name: str) -> None:
+        queue = cluster().queue(name)
+        prepare_queue(queue)
+        self._start(queue.work(self._concurrency), self._execute, self._concurrency)
+
     def _start_schedule(self, function: TaskFunction[..., Any]) -> None:
         # Each schedule has its own runner, so it stops firing once no worker's code declares it.
         jobs, name = cluster().jobs, f"{function.queue}/{function.name}"
@@ -132,10 +160,7 @@ class TaskWorker:
         if self._is_finishing:
             stream.finish()
         for _ in range(threads):
-            thread = threading.Thread(target=self._serve, args=(stream, handle),
-                                      name="coterie-task", daemon=True)
-            thread.start()
-            self._threads.append(thread)
+            self._threads.append(start_handler("coterie-task", lambda: self._serve(stream, handle)))
 
     def _serve(self, stream: Worker[W], handle: Callable[[W], None]) -> None:
         try:

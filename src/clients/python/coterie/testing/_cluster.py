@@ -13,7 +13,9 @@ from typing import Any, Callable, Iterator, Mapping, Sequence, TypeVar
 
 from .. import _shared
 from .._blocking.cluster import Cluster, connect
+from .._core.common.shapes import in_seconds
 from ..errors import BadArgument, Closed, Unavailable
+from ..records import Duration
 from ._node import LocalNode
 from ._ports import reserve_port
 
@@ -34,13 +36,14 @@ class LocalCluster:
     not ready within `timeout` seconds, the constructor raises Unavailable with the nodes' logs.
     """
 
-    def __init__(self, nodes: int = 1, *, args: Sequence[str] = (), timeout: float = 60) -> None:
+    def __init__(self, nodes: int = 1, *, args: Sequence[str] = (),
+                 timeout: Duration = 60) -> None:
         if nodes not in (1, 3, 5):
             raise BadArgument(f"invalid number of nodes {nodes!r}: use 1, 3 or 5")
         command = [_find_cli(), "run", "--cluster", f"test-{secrets.token_hex(8)}",
                    "--no-busy-wait", *args]
         self.nodes: list[LocalNode] = []
-        self._timeout = timeout
+        self._timeout = in_seconds(timeout)
         self._owner = os.getpid()
         self._probes: dict[LocalNode, Cluster] = {}
         self._cleanup = contextlib.ExitStack()

@@ -1,0 +1,1 @@
+"""Tasks, waiting, clocks and data conversion, which all other layers use."""

@@ -1,0 +1,139 @@
+"""Between records and the API's JSON."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import json
+import math
+from datetime import datetime, timedelta, timezone
+from typing import (
+    Any, Callable, Dict, TypeVar, Union, get_args, get_origin, get_type_hints, overload)
+
+from ...errors import BadArgument
+from ...records import Duration, Guard
+
+Json = Dict[str, Any]
+T = TypeVar("T")
+
+_ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+
+
+@overload
+def in_seconds(duration: Duration) -> float:
+    ...
+
+
+@overload
+def in_seconds(duration: Duration | None) -> float | None:
+    ...
+
+
+def in_seconds(duration: Duration | None) -> float | None:
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+
+
+def ms(duration: Duration | None) -> int | None:
+    """What is above zero stays so, for to the API zero has a meaning of its own."""
+    if duration is None:
+        return None
+    seconds = in_seconds(duration)
+    if not 0 <= seconds < math.inf:
+        raise BadArgument(f"invalid duration {seconds}: use a finite number of seconds, 0 or more")
+    return max(round(seconds * 1000), 1) if seconds else 0
+
+
+def rfc3339(time: datetime | None) -> str | None:
+    if time is None:
+        return None
+    if time.utcoffset() is None:
+        raise BadArgument(f"the datetime {time} has no time zone: set tzinfo or call astimezone()")
+    return time.astimezone(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+def time_of(text: str) -> datetime:
+    return datetime.fromisoformat(text.replace("Z", "+00:00"))
+
+
+def as_bytes(data: bytes | str) -> bytes:
+    return data.encode() if isinstance(data, str) else bytes(memoryview(data))
+
+
+def as_text(name: object) -> str:
+    return name.decode(errors="surrogateescape") if isinstance(name, bytes) else str(name)
+
+
+def bytes_member(name: str, data: bytes | str) -> Json:
+    return {name: data} if isinstance(data, str) else {name + "_hex": as_bytes(data).hex()}
+
+
+def guarded(guard: Guard | None) -> Json:
+    return {"lock": guard.lock, "fence": guard.fence} if guard else {}
+
+
+def encoded(members: Json) -> bytes:
+    """Without the members that are None."""
+    given = {name: value for name, value in members.items() if value is not None}
+    return _ENCODER.encode(given).encode()
+
+
+@functools.lru_cache(maxsize=None)
+def _members(kind: Any) -> dict[str, Any]:
+    """The type of each field, without Optional."""
+    return {name: get_args(hint)[0] if get_origin(hint) is Union else hint
+            for name, hint in get_type_hints(kind).items()}
+
+
+def json_of(record: Any) -> Json:
+    """Of a flat record, whose floats are durations."""
+    members: Json = {}
+    for name, value in vars(record).items():
+        if value is None:
+            continue
+        if name == "value":
+            members.update(bytes_member(name, value))
+        elif _members(record.__class__)[name] is float:
+            members[name + "_ms"] = ms(value)
+        elif isinstance(value, datetime):
+            members[name] = rfc3339(value)
+        else:
+            members[name] = value
+    return members
+
+
+def parse(kind: type[T], members: Json) -> T:
+    """Takes the fields of a record from NAME, NAME_ms or NAME_hex, and ignores the rest."""
+    fields: Json = {}
+    key: Any = kind
+    for name, name_ms, name_hex, is_bytes, convert in _readers(key):
+        if members.get(name_ms) is not None:
+            fields[name] = members[name_ms] / 1000
+        elif name_hex in members:
+            data = bytes.fromhex(members[name_hex])
+            fields[name] = data if is_bytes else data.decode(errors="surrogateescape")
+        else:
+            fields[name] = convert(members.get(name))
+    return kind(**fields)
+
+
+@functools.lru_cache(maxsize=None)
+def _readers(kind: Any) -> list[tuple[str, str, str, bool, Callable[[Any], Any]]]:
+    return [(name, name + "_ms", name + "_hex", hint is bytes, _converter(hint))
+            for name, hint in _members(kind).items()]
+
+
+def _converter(hint: Any) -> Callable[[Any], Any]:
+    if hint is bytes:
+        return lambda value: (value or "").encode()
+    if hint is bool:
+        return bool
+    if hint is int:
+        return lambda value: None if value is None else int(value)
+    if hint is datetime:
+        return lambda value: None if value is None else time_of(value)
+    if get_origin(hint) is list:
+        convert = _converter(get_args(hint)[0])
+        return lambda value: None if value is None else [convert(one) for one in value]
+    if isinstance(hint, type) and dataclasses.is_dataclass(hint):
+        return lambda value: None if value is None else parse(hint, value)
+    return lambda value: value

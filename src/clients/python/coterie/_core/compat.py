@@ -1,0 +1,128 @@
+"""All support for older nodes: how they refuse newer requests, and what replaces those."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from dataclasses import replace
+from typing import Any, Awaitable, Callable, Generator, Iterator, TypeVar
+
+from ..errors import BadArgument, Error, NotFound, Unavailable
+from ..records import QueueOptions
+from .common.fallbacks import Fallback, Fallbacks
+from .common.shapes import Json, ms, time_of
+
+R = TypeVar("R")
+T = TypeVar("T")
+
+# It returns the fields of a queue entry in the form that the cluster accepts.
+Convert = Callable[[Json], Json]
+
+DEFAULT_LONGEST_PAUSE = 3600
+
+NO_SESSIONS = Fallback("the cluster does not support sessions",
+                       "locks and work are tied to their connections, and journal consumers use "
+                       "their node's cursors")
+NO_LEASES = Fallback("the cluster does not support cache leases",
+                     "caches can serve outdated values beside a frozen node")
+NO_START_TIMES = Fallback("the cluster does not support not_before",
+                          "entries get the equivalent delay, which an outage prolongs")
+
+
+def no_client_ids(node: object) -> Fallback:
+    return Fallback(f"{node} is older than 0.4.0", "it cannot tell its clients apart")
+
+
+def no_batches(node: object) -> Fallback:
+    return Fallback(f"{node} does not accept batches", "each call takes its own request")
+
+
+def no_shared_polls(node: object) -> Fallback:
+    return Fallback(f"{node} does not accept one poll for many caches",
+                    "each cache takes its own connection")
+
+
+def lacks_route(error: Error) -> bool:
+    """Returns whether an address lacks a route that has no objects which could be missing.
+
+    A proxy in front of a new node may only let through what the clients of 0.4.0 sent.
+    """
+    return isinstance(error, NotFound) or error.problem.get("proxy_status") in (403, 404, 405, 413)
+
+
+def is_unsupported(error: Error, since: str) -> bool:
+    """Returns whether the node does not know the request's route, method or one of its fields."""
+    # The second wording is that of 0.4.0 and later, which have all features of that version.
+    lacks_field = ("' is not known here; these are: " in str(error)
+                   or since != "0.4.0" and str(error).startswith("unknown parameter or field"))
+    return (error.code == "other_method"
+            or isinstance(error, NotFound) and str(error).startswith("there is no such route")
+            or isinstance(error, BadArgument) and lacks_field)
+
+
+@contextlib.contextmanager
+def requires(feature: str, since: str = "0.4.0") -> Iterator[None]:
+    """Replaces such an error with one that names the feature and the first version that has it."""
+    try:
+        yield
+    except Error as error:
+        if is_unsupported(error, since):
+            raise Unavailable(f"the node does not support {feature}: upgrade all nodes to {since} "
+                              "or later") from error
+        raise
+
+
+async def with_client_id(fallbacks: Fallbacks[Any], node: object,
+                         send: Callable[[R], Awaitable[T]], request: R, without_id: R, *,
+                         is_stream: bool) -> T:
+    """Sends `request`, or `without_id` to a node before 0.4.0, which refuses the former."""
+    fallback = no_client_ids(node)
+    # A stream always tries the parameters, because it would go without them until it ends.
+    if fallback in fallbacks and not is_stream:
+        return await send(without_id)
+    try:
+        result = await send(request)
+        fallbacks.end(fallback)
+    except BadArgument:
+        result = await send(without_id)
+        fallbacks.begin(fallback)
+    return result
+
+
+def with_start_times(fallbacks: Fallbacks[Any],
+                     build: Callable[[Convert], R]) -> Generator[R, T, T]:
+    """Yields the write that `build` returns. `build` must pass each queue entry to its argument.
+
+    A cluster before 0.5.0 gets the equivalent delay instead of an entry's `not_before`.
+    """
+    has_start_time = False
+
+    def inspect(entry: Json) -> Json:
+        nonlocal has_start_time
+        has_start_time |= bool(entry.get("not_before"))
+        return entry
+
+    request = build(inspect)
+    if not has_start_time:
+        return (yield request)
+    if NO_START_TIMES in fallbacks:
+        return (yield build(_with_delay))
+    with contextlib.suppress(BadArgument, NotFound):  # A refusal has no effect.
+        return (yield request)
+    reply = yield build(_with_delay)
+    fallbacks.begin(NO_START_TIMES)
+    return reply
+
+
+def _with_delay(entry: Json) -> Json:
+    converted = dict(entry)
+    if start := converted.pop("not_before", None):
+        converted["delay_ms"] = ms(max(time_of(start).timestamp() - time.time(), 0))
+    return converted
+
+
+def with_longest_pause(options: QueueOptions) -> QueueOptions:
+    """Keeps nodes before 0.5.0 from cutting a long backoff to their default maximum."""
+    if options.longest_pause is None and (options.pause or 0) > DEFAULT_LONGEST_PAUSE:
+        return replace(options, longest_pause=options.pause)
+    return options

@@ -1,0 +1,1 @@
+"""Keys, locks, queues, journals, jobs and caches, on top of the transport and the session."""

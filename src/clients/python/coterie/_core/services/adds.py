@@ -1,0 +1,196 @@
+"""Combines concurrent adds to a queue into batches."""
+
+from __future__ import annotations
+
+import asyncio
+import copy
+import functools
+import json
+import time
+from collections import OrderedDict
+from dataclasses import replace
+from typing import Callable, NamedTuple
+
+from ...errors import Error, Indeterminate, Unavailable
+from ..common.shapes import Json, as_text
+from ..compat import Convert, with_start_times
+from ..transport.http import Reply, Request, check_key, key_or_new
+from ..transport.retries import Tries, is_committed, passes
+from .client import Client
+
+MAX_BATCH = 256
+MAX_BATCH_BYTES = 256 << 10
+
+
+class _Obstacle(NamedTuple):
+    """The latest temporary error in a lane, and when it occurred."""
+
+    error: Error
+    seen: float
+
+
+class _Add:
+    """One call. `request` adds its entry alone; an automatic key is chosen only when it is sent."""
+
+    def __init__(self, request: Request, timeout: float) -> None:
+        self.request = request
+        self.started = time.monotonic()
+        self.deadline = self.started + timeout
+        self.outcome: asyncio.Future[int] = asyncio.get_running_loop().create_future()
+        self.doubt: Indeterminate | None = None  # An earlier batch may have added the entry.
+
+    def entry(self) -> Json:
+        """Converts options to the same text as `Request.encoded`. For enums, JSON would differ."""
+        request = self.request
+        members: Json = {**request.query, "key": f"{request.key}" if request.key else None,
+                         "traceparent": request.headers.get("Traceparent")}
+        entry = {name: value if isinstance(value, int) else as_text(value)
+                 for name, value in members.items() if value is not None and value is not False}
+        entry["message"] = request.body.hex() if "binary" in entry else request.body.decode()
+        return entry
+
+    def fail(self, error: Exception) -> None:
+        if self.doubt:
+            self.doubt.__cause__ = error
+            if isinstance(error, Indeterminate) and is_committed(error):
+                self.doubt.key = None  # The cluster may have forgotten it.
+        if not self.outcome.done():
+            self.outcome.set_exception(self.doubt or error)
+
+    def time_out(self, obstacle: _Obstacle | None) -> None:
+        """Fails with the error that delayed this call, e.g. Limit if the queue was full."""
+        if obstacle and obstacle.seen >= self.started:
+            self.fail(copy.copy(obstacle.error))
+        else:
+            self.fail(Unavailable("the add timed out before it could be sent"))
+
+    def on_batch_error(self, error: Error, derived_key: str) -> None:
+        if isinstance(error, Indeterminate):
+            if self.request.is_key_automatic:
+                self.request = replace(self.request, key=derived_key, is_key_automatic=False)
+            if self.request.resent_after is None:
+                self.request = replace(self.request, resent_after=error.problem.get("resent_after"))
+            self.doubt = copy.copy(error)
+            self.doubt.key = self.request.key or None
+            if not self.request.key or is_committed(error):
+                self.fail(error)
+
+
+class _LaneKey(NamedTuple):
+    """The adds that can share a request. Automatic, explicit and missing keys cannot be mixed."""
+
+    queue: str
+    has_automatic_keys: bool
+    has_explicit_keys: bool
+
+
+class Adds:
+    """Routes each add to its lane. A lane exists only while it has adds."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._lanes: dict[_LaneKey, _Lane] = {}
+
+    async def add(self, request: Request) -> int:
+        """Returns the id of the request's entry."""
+        self._client.check_open()
+        if request.key:
+            check_key(request.key)
+        key = _LaneKey(as_text(request.name), request.is_key_automatic, bool(request.key))
+        if key not in self._lanes:
+            self._lanes[key] = _Lane(self._client, lambda: self._lanes.pop(key))
+        return await self._lanes[key].add(request)
+
+
+class _Lane:
+    """Keeps one request in flight, which preserves the order of the calls."""
+
+    def __init__(self, client: Client, on_empty: Callable[[], object]) -> None:
+        self._client = client
+        self._on_empty = on_empty
+        self._waiting: OrderedDict[_Add, None] = OrderedDict()
+        self._batch: list[_Add] = []
+        self._task: asyncio.Task[None] | None = None
+        self._obstacle: _Obstacle | None = None
+        asyncio.get_running_loop().call_soon(self._next_batch)
+
+    async def add(self, request: Request) -> int:
+        add = _Add(request, self._client.transport.timeout)
+        self._waiting[add] = None
+        try:
+            return await add.outcome
+        except asyncio.CancelledError:
+            self._waiting.pop(add, None)
+            if self._task and all(one.outcome.done() for one in self._batch):
+                self._task.cancel()
+            raise
+
+    def _next_batch(self, _: object = None) -> None:
+        for add in self._batch:
+            add.outcome.cancel()  # An outcome is missing only if the task was cancelled.
+        self._batch = _take_batch(self._waiting)
+        if self._batch:
+            # Closing the client must not cancel this task, which reports what may have been added.
+            self._task = asyncio.ensure_future(self._send(self._batch))
+            self._task.add_done_callback(self._next_batch)
+        else:
+            self._on_empty()
+
+    async def _send(self, batch: list[_Add]) -> None:
+        """Gives each add its outcome. A failed batch is halved until each error has one owner."""
+        now = time.monotonic()
+        for add in batch:
+            if add.deadline <= now:
+                add.time_out(self._obstacle)
+        batch = [add for add in batch if not add.outcome.done()]
+        if not batch:
+            return
+        key = key_or_new(None)
+        # A queue that is too full for the batch may have room for a part of it.
+        tries = Tries(self._client.transport, batch[0].deadline - now, urgent=True,
+                      retries_limits=len(batch) == 1)
+        try:
+            reply: Reply = await self._client.perform(with_start_times(
+                self._client.transport.fallbacks, functools.partial(_request_for, batch, key)),
+                tries)
+            for index, add in enumerate(batch):
+                if not add.outcome.done():
+                    add.outcome.set_result(int(reply.json["ids"][index]))
+            return
+        except Exception as error:
+            if isinstance(error, Error) and passes(error):
+                self._obstacle = _Obstacle(error, time.monotonic())
+            for index, add in enumerate(batch):
+                if isinstance(error, Error) and len(batch) > 1:
+                    add.on_batch_error(error, f"{key}/{index}")
+                else:
+                    add.fail(error)
+        await self._send(batch[:len(batch) // 2])
+        await self._send(batch[len(batch) // 2:])
+
+
+def _take_batch(waiting: OrderedDict[_Add, None]) -> list[_Add]:
+    batch: list[_Add] = []
+    size = 0
+    while waiting and len(batch) < MAX_BATCH:
+        add = next(iter(waiting))
+        if not add.outcome.done():
+            size += len(add.request.body)
+            if batch and size > MAX_BATCH_BYTES:
+                break
+            batch.append(add)
+        del waiting[add]
+    return batch
+
+
+def _request_for(batch: list[_Add], key: str, convert: Convert) -> Request:
+    """The node gives the key KEY/INDEX to each entry of a batch that has none."""
+    first = batch[0].request
+    if len(batch) == 1:
+        return replace(first, query=convert(first.query),
+                       key=key if first.is_key_automatic else first.key)
+    body = json.dumps({"entries": [convert(add.entry()) for add in batch]}).encode()
+    # A resent batch is a part of one earlier batch, so its adds have the same `resent_after`.
+    return Request("POST", "queues", first.name, {"batch": True}, body,
+                   key=key if first.key or first.is_key_automatic else None,
+                   is_key_automatic=first.is_key_automatic, resent_after=first.resent_after)

@@ -1,0 +1,148 @@
+"""Combines the lease polls of a client's caches into one request."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import NamedTuple
+
+from ...errors import Closed, Error, error_of
+from .. import compat
+from ..common.shapes import Json, encoded
+from ..common.validity import lease_clock
+from ..transport.http import Path, Request
+from ..transport.lanes import copy_of
+from ..transport.nodes import Node
+from ..transport.replies import foreign
+from .client import Client
+
+MAX_CACHES = 1024
+MAX_LEASES = 8  # With this many leases for each cache, a request stays below 1 MiB.
+MAX_NAME = 255
+
+
+class Polled(NamedTuple):
+    response: Json
+    sent: float  # The lease counts from this time of the lease clock.
+
+
+class _Poll(NamedTuple):
+    element: bytes
+    lasts: float
+    outcome: asyncio.Future[Polled]
+
+
+class _Group:
+    """Keeps one request open for caches with distinct names, for as long as they keep polling."""
+
+    def __init__(self, client: Client, groups: list[_Group], node: Node, waits: bool) -> None:
+        self.kind = node, waits
+        self.waiting: dict[str, _Poll] = {}
+        self.sent: dict[str, _Poll] = {}
+        self._transport = client.transport
+        self._groups = groups
+        self._task = client.spawn(self._run())
+        self._task.add_done_callback(self._end)
+        groups.append(self)
+
+    def has_room_for(self, name: str) -> bool:
+        return (name not in self.waiting and name not in self.sent
+                and len(self.waiting) + len(self.sent) < MAX_CACHES)
+
+    def withdraw(self, name: str, poll: _Poll) -> None:
+        """Closes the request when its last cache has gone."""
+        for polls in (self.waiting, self.sent):
+            if polls.get(name) is poll:
+                del polls[name]
+                if not self.waiting and not self.sent:
+                    self._task.cancel()
+                    self._end()
+
+    async def _run(self) -> None:
+        while self.waiting:
+            self.sent, self.waiting = self.waiting, {}
+            polls = list(self.sent.values())
+            try:
+                await self._exchange(polls)
+            except Error as error:
+                _fail(polls, error)
+            self.sent = {}
+            await asyncio.sleep(0)  # The caches apply their responses, and poll again.
+        self._end()
+
+    async def _exchange(self, polls: list[_Poll]) -> None:
+        (node, waits), sent = self.kind, lease_clock()
+        request = Request("POST", "leases/caches", path=Path.PINNED if waits else Path.ALONE,
+                          body=b'{"caches":[%b]}' % b",".join(poll.element for poll in polls))
+        reply = await self._transport.attempt(node, request, self._transport.attempt_time,
+                                              min(poll.lasts for poll in polls))
+        items = reply.json["items"]
+        if not isinstance(items, list) or len(items) != len(polls) or not all(
+                isinstance(item, dict) and item.keys() & {"lease", "error"} for item in items):
+            raise foreign(node, 200)
+        for poll, item in zip(polls, items):
+            if item.get("error"):
+                _fail([poll], error_of(item["error"]))
+            elif not poll.outcome.done():
+                poll.outcome.set_result(Polled(item, sent))
+
+    def _end(self, _: object = None) -> None:
+        if self in self._groups:
+            self._groups.remove(self)
+        _fail([*self.waiting.values(), *self.sent.values()], Closed("the client has stopped"))
+
+
+def _fail(polls: list[_Poll], error: Error) -> None:
+    for poll in polls:
+        if not poll.outcome.done():
+            poll.outcome.set_exception(copy_of(error))
+
+
+class CachePolls:
+    """Polls that a node answers at once have a request of their own, so that they never wait.
+
+    These are a cache's first poll and its release. After the first, the cache joins the others
+    when their open request returns.
+    """
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._groups: list[_Group] = []
+        self._sharing: set[Node] = set()  # These nodes have accepted a shared poll.
+
+    async def poll(self, node: Node, name: str, body: Json, waits: bool) -> Polled:
+        """Makes one attempt. Raises NotFound if the node grants no leases at all."""
+        transport, fallback = self._client.transport, compat.no_shared_polls(node)
+        lasts = body["max_staleness_ms"] / 4000
+        # An invalid name must not make the node refuse the other caches.
+        is_plain = name.isprintable() and len(name.encode()) <= MAX_NAME
+        if is_plain and fallback not in transport.fallbacks:
+            try:
+                # An old node closes the connection, which must therefore not be a pinned one.
+                polled = await self._poll_together(
+                    node, name, waits and node in self._sharing,
+                    _Poll(encoded({"name": name, **body}), lasts,
+                          asyncio.get_running_loop().create_future()))
+                self._sharing.add(node)
+                transport.fallbacks.end(fallback)
+                return polled
+            except Error as error:
+                if not compat.lacks_route(error):
+                    raise
+                self._sharing.discard(node)
+                transport.fallbacks.begin(fallback)
+        request = Request("POST", "leases/caches", name, body=encoded(body), path=Path.PINNED)
+        sent = lease_clock()
+        reply = await transport.attempt(node, request, transport.attempt_time, lasts)
+        return Polled(reply.json, sent)
+
+    async def _poll_together(self, node: Node, name: str, waits: bool, poll: _Poll) -> Polled:
+        usable = [one for one in self._groups
+                  if one.kind == (node, waits) and one.has_room_for(name)]
+        group = (min(usable, key=lambda one: bool(one.sent)) if usable
+                 else _Group(self._client, self._groups, node, waits))
+        group.waiting[name] = poll
+        try:
+            return await poll.outcome
+        except asyncio.CancelledError:
+            group.withdraw(name, poll)
+            raise

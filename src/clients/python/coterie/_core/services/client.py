@@ -1,0 +1,158 @@
+"""What all services of one client share, and the order in which it closes."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from typing import Any, AsyncIterator, Awaitable, Callable, Generator, Protocol, TypeVar, cast
+
+from ...errors import Error
+from ..common.runtime import Runtime
+from ..common.shapes import Json, parse
+from ..session import handlers
+from ..session.lifecycle import Lifecycle
+from ..session.options import SessionOptions
+from ..session.sessions import Sessions
+from ..transport.failover import Settings
+from ..transport.http import Reply, Request
+from ..transport.nodes import Node
+from ..transport.retries import Tries
+from ..transport.transport import Transport
+
+T = TypeVar("T")
+
+# An operation without I/O. It yields requests, and receives each one's reply or error. `perform`
+# drives it on the event loop, and the blocking client drives it in the calling thread.
+Operation = Generator[Request, Reply, T]
+
+EXIT_DRAIN = 2.0  # At exit, handlers in daemon threads have this long to finish.
+
+
+class CacheListener(Protocol):
+    def clear(self) -> None:
+        """Discards all cached values because the instance has been activated."""
+
+    def on_own_invalidation(self, name: str, key: str | None, tag: str | None) -> None:
+        """Is called before this client sends an invalidation of any cache."""
+
+
+class Client:
+    def __init__(self, runtime: Runtime, settings: Settings, options: SessionOptions) -> None:
+        self.runtime = runtime
+        self.options = options
+        self.transport = Transport(runtime, settings)
+        self.sessions = Sessions(self.transport, options)
+        self.lifecycle = Lifecycle(self.sessions, self._clear_caches)
+        self.caches: set[CacheListener] = set()
+        self.cursor_node: Node | None = None  # The node of the latest request-bound consumer.
+        self.identity = {"client": secrets.token_hex(16)} if options.enabled else {}
+        # They need the client in order to end. Workers go first, for handlers may hold locks.
+        self.workers: set[Callable[[], Awaitable[None]]] = set()
+        self.streams: set[Callable[[], Awaitable[None]]] = set()
+        self.spawn, self.check_open = runtime.spawn, runtime.check_open
+        self.is_inherited = runtime.is_inherited
+        self._parts: dict[object, Any] = {}
+        self._closing: asyncio.Task[None] | None = None
+
+    def part(self, create: Callable[[Client], T]) -> T:
+        """Returns the state that a service keeps once per client, and creates it on first use."""
+        if create not in self._parts:
+            self._parts[create] = create(self)
+        return cast(T, self._parts[create])
+
+    def _clear_caches(self) -> None:
+        for cache in self.caches:
+            cache.clear()
+
+    # ---- calls
+
+    def tries_for(self, request: Request) -> Tries:
+        """This method is thread-safe."""
+        return Tries(self.transport, urgent=self.options.enabled or request.method != "GET")
+
+    def send(self, request: Request, tries: Tries) -> Awaitable[Reply]:
+        """Sends a read, or a write to a route that a session can execute exactly once."""
+        if request.method == "GET":
+            return self.transport.call(request, tries=tries)
+        return self.sessions.write(request, tries)
+
+    async def perform(self, operation: Operation[T], tries: Tries | None = None) -> T:
+        """Sends an operation's requests, which share one timeout, and returns its result."""
+        try:
+            request = next(operation)
+            tries = tries or self.tries_for(request)
+            while True:
+                try:
+                    reply = await self.send(request, tries)
+                except Error as error:
+                    request = operation.throw(error)
+                else:
+                    request = operation.send(reply)
+        except StopIteration as finished:
+            return cast(T, finished.value)
+
+    async def json(self, request: Request) -> Json:
+        return (await self.transport.call(request)).json
+
+    async def write(self, request: Request) -> Json:
+        """Sends a write to a route that a session can execute exactly once."""
+        return (await self.sessions.write(request)).json
+
+    async def pages(self, request: Request) -> AsyncIterator[Json]:
+        """Repeats the request with each response's cursor, and yields the responses."""
+        while True:
+            page = await self.json(request)
+            yield page
+            if page["next"] is None:
+                return
+            request.query["after"] = page["next"]
+
+    def items(self, kind: type[T], request: Request) -> AsyncIterator[T]:
+        """Of all pages."""
+        async def parsed(owner: object) -> AsyncIterator[T]:  # The argument keeps the client open.
+            async for page in self.pages(request):
+                for item in page["items"]:
+                    yield parse(kind, item)
+        return parsed(self.runtime.owner())
+
+    # ---- life
+
+    def schedule(self, action: Callable[[], object]) -> None:
+        """Runs `action` on the event loop unless the client is closing. It is thread-safe."""
+        if not self._closing:
+            self.runtime.schedule(action)
+
+    def for_child(self) -> Client:
+        """Returns a client with the same settings and a new identity, for use after a fork."""
+        return Client(self.runtime.for_child(), self.transport.settings, self.options)
+
+    async def close(self) -> None:
+        if not self.is_inherited():
+            for piece in handlers.of_caller():
+                piece.on_closing(self)
+            self._closing = self._closing or asyncio.ensure_future(self._close())
+            await asyncio.shield(self._closing)
+
+    async def close_session_at_exit(self) -> None:
+        """Frees what the session holds. Unlike `close`, it applies lock delays and never hangs."""
+        if self.sessions.latest and self.workers:
+            await asyncio.wait([self.spawn(drain()) for drain in self.workers],
+                               timeout=EXIT_DRAIN)
+        self.sessions.is_exiting = True
+        await self.sessions.close()
+
+    def close_when_dropped(self) -> None:
+        """Closes the client without a task that the end of asyncio.run() could leave pending."""
+        if session := self.sessions.latest:
+            session.end("the client was garbage collected")
+            session.closed.add_done_callback(lambda _: self.transport.disconnect())
+        else:
+            self.transport.disconnect()
+
+    async def _close(self) -> None:
+        while some := self.workers or self.streams:
+            closers = list(some)
+            some.clear()
+            await asyncio.gather(*(close() for close in closers), return_exceptions=True)
+        await self.sessions.close()
+        await self.transport.close()

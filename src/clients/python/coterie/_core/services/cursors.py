@@ -1,0 +1,261 @@
+"""Journal processing with the replicated cursors of a named instance."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+from collections import deque
+from typing import AsyncIterator, Awaitable
+
+from ...errors import BadArgument, Busy, Error, Indeterminate, LockLost, Unavailable
+from ...records import Gap
+from ..common.shapes import Json
+from ..session.session import Session
+from ..transport.connections import Connection
+from ..transport.http import Request
+from ..transport.retries import Tries
+from .client import Client
+from .feed import ReplicatedFeed
+from .session_work import SessionFeed
+from .work import Outcome, Piece, Shift, StreamShift
+
+BACKOFF = 1.0  # The default delay before a failed batch is delivered again.
+IDLE_CHECK = 5.0  # An idle consumer reads this often, in case the node that it watches is frozen.
+LAG_CHECK = 0.05  # A consumer waits this long if the node that it reads from is behind.
+MAX_BATCHES = 100_000  # A consumer remembers this many batches from its node's cursor.
+
+
+class Cursor:
+    def __init__(self, session: Session, journal: str, consumer: str) -> None:
+        self.session = session
+        self.journal = journal
+        self.position = 0
+        self.trimmed = 0
+        self._consumer = consumer
+
+    @contextlib.asynccontextmanager
+    async def held(self) -> AsyncIterator[None]:
+        """Holds the cursor, or raises Busy. Do not cancel the task, or the cursor may stay held."""
+        key = self.journal, self._consumer
+        if key in self.session.cursors:
+            raise Busy(f"consumer {self._consumer} of journal {self.journal} is running in this "
+                       "client: close its worker first")
+        self.session.cursors.add(key)
+        try:
+            self._update((await self.session.persist(self._request("POST"))).json)
+            try:
+                yield
+            except Error:
+                await self.move(self.position, release=True)
+                raise
+            await self.move(self.position, release=True)
+        finally:
+            self.session.cursors.discard(key)
+
+    async def move(self, position: int | str, release: bool = False) -> None:
+        request = self._request("PUT", position=position, release=release)
+        self._update((await self.session.persist(request)).json)
+
+    async def skip_all(self) -> None:
+        """Moves to the journal's end. This continues after a timeout or cancellation."""
+        async def reset() -> None:
+            async with self.held():
+                await self.move("now")
+
+        resetting = self.session.runtime.spawn(reset())
+        await asyncio.wait([resetting], timeout=self.session.transport.timeout)
+        if not resetting.done() or resetting.cancelled():
+            raise Indeterminate(f"no node confirmed the reset of consumer {self._consumer}")
+        resetting.result()
+
+    async def refresh(self) -> None:
+        self._update((await self.session.read(self._request("GET"))).json)
+
+    async def page(self, limit: int) -> Json:
+        request = Request("GET", "journals", self.journal, {"after": self.position, "limit": limit})
+        return (await self.session.transport.call(request)).json
+
+    def _request(self, method: str, **query: object) -> Request:
+        return Request(method, "session/cursors", self.journal,
+                       {"consumer": self._consumer, **query})
+
+    def _update(self, response: Json) -> None:
+        self.position, self.trimmed = int(response["position"]), int(response["trimmed"])
+
+
+async def cursor_of(client: Client, journal: str, consumer: str) -> Cursor | None:
+    """Returns the instance's cursor, or None if the client uses the cursors of a node."""
+    if not client.options.instance:
+        return None
+    session = await client.sessions.current(Tries(client.transport, urgent=True))
+    return Cursor(session, journal, consumer) if session else None
+
+
+def _last_processed(batch: Piece, outcome: Outcome) -> int:
+    """Returns the id up to which the outcome acknowledges the batch, or 0."""
+    if outcome.what == "done" and outcome.upto is None:
+        return int(batch.record.entries[-1].id)
+    return outcome.upto or 0
+
+
+class _Appends(ReplicatedFeed[None]):
+    """Tracks the id of a journal's newest entry, and rings the session's bell when it changes."""
+
+    def __init__(self, client: Client, cursor: Cursor) -> None:
+        query = {"after": "now", "watch": True}
+        super().__init__(client, Request("GET", "journals", cursor.journal, query))
+        self.newest = 0
+        self._session = cursor.session
+
+    async def _on_line(self, line: Json, connection: Connection) -> None:
+        if line.get("after", 0) > self.newest:
+            self.newest = line["after"]
+            self._session.bell.ring()
+
+
+class _CursorShift(Shift):
+    """Delivers one batch at a time while it holds the cursor."""
+
+    has_epilogue = True
+
+    def __init__(self, feed: CursorFeed, cursor: Cursor, limit: int) -> None:
+        super().__init__()
+        self._feed = feed
+        self._cursor = cursor
+        self._session = cursor.session
+        self._limit = limit
+        self._is_stopping = False
+        self._backoff = 0.0
+
+    async def run(self) -> None:
+        while not self._is_stopping:
+            try:
+                async with self._cursor.held():
+                    await self._process()
+            except Busy:  # Another worker of this instance has the cursor, so this one stands by.
+                self._feed._on_ready()
+                await self._pause(self._session.poll_time)
+
+    async def _process(self) -> None:
+        cursor, appends = self._cursor, _Appends(self._feed.client, self._cursor)
+        appends.start_in_background()
+        try:
+            while not self._is_stopping:
+                announced = appends.newest
+                page = await cursor.page(self._limit)
+                self._feed._on_ready()
+                # A read from position 0 starts at the oldest entry without reporting a gap.
+                if page["gap"] or (page["items"] and not cursor.position):
+                    await cursor.refresh()
+                if cursor.trimmed > cursor.position:
+                    await self._deliver_gap()
+                elif page["items"]:
+                    if last := self._feed.processed_from(page["items"]):
+                        await cursor.move(last)
+                    else:
+                        await self._deliver(page["items"])
+                else:
+                    is_behind = announced > max(cursor.position, page["after"])
+                    await self._session.until(
+                        lambda: self._is_stopping or appends.newest > announced,
+                        LAG_CHECK if is_behind else IDLE_CHECK)
+        finally:
+            appends._abort()
+
+    async def _deliver_gap(self) -> None:
+        """Moves the cursor past a gap only after the application has received the gap."""
+        feed, gap = self._feed, Gap(self._cursor.position + 1, self._cursor.trimmed)
+        if gap not in feed._items:
+            feed._items.append(gap)
+            feed._bell.ring()
+        await feed._bell.until(lambda: feed.last_gap == gap or self._is_stopping)
+        if feed.last_gap == gap:
+            await self._cursor.move(gap.last)
+
+    async def _deliver(self, entries: list[Json]) -> None:
+        self._session.check_valid()
+        if not self._is_stopping:
+            batch = {"ticket": "batch", "entries": entries}
+            self._feed.offer(Piece(self._feed, self, batch, self._session.validity))
+            await self._feed._bell.until(lambda: not self.out or self.is_over)
+            await self._pause(self._backoff)
+
+    async def _pause(self, seconds: float) -> None:
+        await self._session.until(lambda: self._is_stopping, seconds)
+
+    def report(self, piece: Piece, outcome: Outcome) -> Awaitable[None]:
+        last = piece.record.entries[-1].id
+        if outcome.upto is not None and outcome.upto > last:
+            raise BadArgument(f"entry {outcome.upto} is not in this batch, which ends at {last}")
+        default = 0 if outcome.what == "done" else BACKOFF
+        self._backoff = default if outcome.pause_ms is None else outcome.pause_ms / 1000
+        return self._advance(_last_processed(piece, outcome))
+
+    async def _advance(self, position: int) -> None:
+        if self.is_over:
+            raise LockLost("the worker no longer holds the journal's cursor")
+        if position > self._cursor.position:
+            try:
+                await self._cursor.move(position)
+            except (Unavailable, Indeterminate) as error:
+                raise LockLost(f"the journal's cursor was lost: {error}") from error
+
+    def stop(self) -> None:
+        self._is_stopping = True
+        self._session.bell.ring()
+        self._feed._bell.ring()
+
+    async def stop_deliveries(self) -> None:
+        self.stop()
+
+
+class CursorFeed(SessionFeed):
+    """A journal consumer. `request` is its form for nodes without sessions.
+
+    Other clients may have taken entries from the node's cursor, so the instance's cursor does not
+    inherit that position. It skips what this consumer has processed, but only up to the first entry
+    that it missed: the application must not end with an older entry than it has seen.
+    """
+
+    def __init__(self, client: Client, request: Request, stays_at_node: bool) -> None:
+        super().__init__(client, request, stays_at_node)
+        self._processed_at_node: deque[range] = deque()  # A journal's ids are not consecutive.
+
+    def _on_outcome(self, piece: Piece, outcome: Outcome) -> None:
+        if isinstance(piece._shift, StreamShift) and len(self._processed_at_node) < MAX_BATCHES:
+            entries = piece.record.entries
+            last = min(_last_processed(piece, outcome), entries[-1].id)
+            if last >= entries[0].id:
+                self._processed_at_node.append(range(entries[0].id, last + 1))
+
+    def processed_from(self, entries: list[Json]) -> int:
+        """Returns the id up to which these next entries have all been processed already, or 0."""
+        batches, last = self._processed_at_node, 0
+        for entry in entries:
+            while batches and batches[0].stop <= entry["id"]:
+                batches.popleft()
+            if not batches or entry["id"] not in batches[0]:
+                break
+            last = entry["id"]
+        if not last:
+            batches.clear()
+        return last
+
+    async def _work_in(self, session: Session, tries: Tries) -> None:
+        assert self.name is not None
+        await self._stream_drained()
+        self._only_at = None
+        query = self._request.query
+        shift = _CursorShift(self, Cursor(session, self.name, query["consumer"]), query["limit"])
+        self._shifts.append(shift)
+        running = self.client.spawn(shift.run())
+        running.add_done_callback(lambda _: session.bell.ring())
+        try:
+            await session.until(running.done, tries.left())
+            if not await session.until(running.done, math.inf if self._has_begun else 0):
+                raise Unavailable(f"cannot take the cursor of journal {self.name} in time")
+            running.result()
+        finally:
+            shift.stop()
+            self._retire(shift)

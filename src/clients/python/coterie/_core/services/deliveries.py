@@ -1,0 +1,210 @@
+"""Routes a session's queue entries and job runs to its workers, and sends their results."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections import deque
+from dataclasses import dataclass
+from typing import Literal, NamedTuple, Protocol
+
+from ...errors import Error, Indeterminate, LockLost
+from ..common.shapes import Json, encoded
+from ..session.holdings import WorkItem
+from ..session.session import Session
+from ..transport.http import Request
+from ..transport.retries import Tries, is_committed, passes
+
+MAX_BATCH = 256
+MAX_BATCH_BYTES = 256 << 10
+
+
+class Source(NamedTuple):
+    """A queue or a job runner."""
+
+    kind: Literal["queues", "runners"]
+    name: str
+
+
+class Taker(Protocol):
+    """A worker's registration in one session."""
+
+    source: Source
+    concurrency: int
+    unsettled: int
+
+    def deliver(self, work: Json) -> WorkItem:
+        """Passes a delivery to the worker."""
+
+
+@dataclass
+class _Result:
+    body: bytes
+    outcome: asyncio.Future[Error | None]
+
+    def finish(self, error: Error | None) -> None:
+        if not self.outcome.cancelled():
+            self.outcome.set_result(error)
+
+
+class Deliveries:
+    """All workers of one source share a single registration with their combined concurrency."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._transport = session.transport
+        self._shifts: dict[Source, list[Taker]] = {}
+        self._registered: dict[Source, int | None] = {}  # None means that it is unknown.
+        self._registering = asyncio.Lock()
+        self._changed_at = 0  # The log index of the latest change of a registration.
+        self._drained_at = 0  # The log index of the latest poll without work.
+        self._results: dict[str, deque[_Result]] = {}  # Each queue has one batch in flight.
+
+    # ---- registrations
+
+    async def add(self, shift: Taker, tries: Tries) -> None:
+        """Registers a worker. The caller must call `remove` later, even if this fails."""
+        self._shifts.setdefault(shift.source, []).append(shift)
+        await self._register(shift.source, tries)
+
+    def remove(self, shift: Taker) -> asyncio.Task[None]:
+        """Stops routing work to the worker, and returns the task that informs the cluster."""
+        self._shifts[shift.source].remove(shift)
+        if not self._shifts[shift.source]:
+            del self._shifts[shift.source]
+        return self.update(shift.source)
+
+    def update(self, source: Source) -> asyncio.Task[None]:
+        """Returns a task that informs the cluster of the workers' current concurrency."""
+        return self._session.runtime.spawn(self._register_persistently(source))
+
+    async def _register_persistently(self, source: Source) -> None:
+        tries = Tries(self._transport, math.inf)
+        while self._session.is_valid():
+            node = self._transport.node
+            try:
+                return await self._register(
+                    source, Tries(self._transport, urgent=True, in_background=True))
+            except Error as error:
+                if not passes(error) and not isinstance(error, Indeterminate):
+                    raise
+                await tries.after(node, error)
+
+    async def _register(self, source: Source, tries: Tries) -> None:
+        async with self._registering:
+            before = self._registered.get(source, 0)
+            if before is None:
+                await self._session.outlast_abandoned_writes()
+            wanted = sum(shift.concurrency for shift in self._shifts.get(source, []))
+            if source.kind == "queues":
+                request = Request("PUT", "session/queues", source.name, {"concurrency": wanted})
+            else:
+                wanted = min(wanted, 1)
+                request = Request("PUT" if wanted else "DELETE", "session/runners", source.name)
+            if wanted == before:
+                return
+            self._registered[source] = None
+            self._session.bell.ring()
+            try:
+                self._changed_at = (await self._session.write(request, tries)).index
+                self._registered[source] = wanted
+            except Error as error:
+                if not isinstance(error, Indeterminate):
+                    self._registered[source] = before
+                raise
+            finally:
+                if self._registered[source] == 0:
+                    del self._registered[source]
+
+    # ---- deliveries
+
+    def need_polls(self) -> bool:
+        return bool(self._registered or self._session.pieces) or self._drained_at < self._changed_at
+
+    def on_poll(self, response: Json) -> None:
+        for work in response["work"]:
+            if work["ticket"] not in self._session.pieces:
+                self._route(work)
+        if not response["work"]:
+            self._drained_at = max(self._drained_at, response["index"])
+
+    def _route(self, work: Json) -> None:
+        is_stopped = work["ticket"] in self._session.stopped_tickets
+        result = {"ticket": work["ticket"], "what": "requeue"}
+        if "entry" in work:
+            source = Source("queues", work["entry"]["queue"])
+        else:
+            source = Source("runners", work["runner"])
+            result.update(job=work["run"]["job"], took_ms=0, stopped=is_stopped)
+        if source in self._shifts and self._session.is_active and not is_stopped:
+            shift = max(self._shifts[source], key=lambda one: one.concurrency - one.unsettled)
+            self._session.pieces[work["ticket"]] = shift.deliver(work)
+        else:
+            self._session.runtime.spawn(self.report(source, result))
+
+    # ---- results
+
+    async def report(self, source: Source, result: Json) -> None:
+        """Sends a result. Raises LockLost if the session ends before it is confirmed."""
+        error = await self._send(source, encoded(result))
+        if error and not self._session.is_valid():
+            raise LockLost(f"the work item was lost: {self._session.end_reason}") from error
+        if error and not is_committed(error):
+            # Without a result, the delivery would stay active for as long as the session.
+            plain = {**result, "what": "lost", "message": None, "pause_ms": None}
+            if plain.pop("message_hex", None):  # A refused result must not repeat completed work.
+                plain["what"] = "done"
+            refusal = await self._send(source, encoded(plain))
+            if refusal and not is_committed(refusal):
+                self._session.lapse(f"the result of a work item was refused: {refusal}")
+        if not error or self._session.is_valid():
+            self._session.pieces.pop(result["ticket"], None)
+            self._session.bell.ring()
+        if error:
+            raise error
+
+    async def _send(self, source: Source, body: bytes) -> Error | None:
+        if source.kind == "runners":
+            return await self._write(Request("POST", "session/runs", body=body))
+        if source.name not in self._results:
+            self._results[source.name] = deque()
+            self._session.runtime.spawn(self._flush(source.name))
+        result = _Result(body, asyncio.get_running_loop().create_future())
+        self._results[source.name].append(result)
+        return await result.outcome
+
+    async def _flush(self, queue: str) -> None:
+        pending = self._results[queue]
+        try:
+            while pending:
+                batch: list[_Result] = []
+                size = 0
+                while pending and len(batch) < MAX_BATCH and size < MAX_BATCH_BYTES:
+                    batch.append(pending.popleft())
+                    size += len(batch[-1].body)
+                await self._send_batch(queue, batch)
+        finally:
+            for result in self._results.pop(queue):
+                result.finish(LockLost("the client has stopped"))
+
+    async def _send_batch(self, queue: str, batch: list[_Result]) -> None:
+        body = b'{"results":[%b]}' % b",".join(result.body for result in batch)
+        error = await self._write(Request("POST", "session/entries", queue, body=body))
+        for result in batch:
+            if error and len(batch) > 1:  # One invalid result must not fail the others.
+                await self._send_batch(queue, [result])
+            else:
+                result.finish(error)
+
+    async def _write(self, request: Request) -> Error | None:
+        try:
+            await self._session.persist(request)
+        except Error as error:
+            return error
+        return None
+
+
+def deliveries_of(session: Session) -> Deliveries:
+    if not isinstance(session.receiver, Deliveries):
+        session.receiver = Deliveries(session)
+    return session.receiver

@@ -1,0 +1,199 @@
+"""Queue workers and job runners whose work belongs to a session."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from dataclasses import replace
+from typing import Awaitable
+
+from ...errors import Error, Unavailable
+from ...records import DueRun
+from ..common.shapes import Json, as_bytes, ms
+from ..session.session import Session
+from ..transport.http import Request
+from ..transport.nodes import Node
+from ..transport.retries import Tries
+from .client import Client
+from .deliveries import Source, deliveries_of
+from .feed import Ending
+from .work import Outcome, Piece, Shift, WorkFeed
+
+MAX_MESSAGE = 16 << 10  # An error or a job's note is truncated to this many bytes.
+LOCAL_RETRY = 2.0  # The seconds between attempts to receive a node's local jobs.
+
+_RESULTS = {"again": "retry", "failed": "reject", "back": "requeue"}
+
+
+class SessionShift(Shift):
+    """A worker's registration in one session."""
+
+    counts_exits = True
+
+    def __init__(self, feed: WorkFeed, session: Session, source: Source, concurrency: int) -> None:
+        super().__init__()
+        self.source = source
+        self.concurrency = concurrency
+        self.unsettled = 0
+        self._feed = feed
+        self._session = session
+        self._unregistering: asyncio.Task[None] | None = None
+
+    def deliver(self, work: Json) -> Piece:
+        piece = Piece(self._feed, self, work, self._session.validity)
+        self.unsettled += 1
+        self._feed.offer(piece)
+        return piece
+
+    def report(self, piece: Piece, outcome: Outcome) -> Awaitable[None]:
+        message = as_bytes(outcome.message)[:MAX_MESSAGE].decode(errors="replace")
+        result: Json = {"ticket": piece.ticket, "what": _RESULTS.get(outcome.what, outcome.what),
+                        "message": message or None}
+        if isinstance(piece.record, DueRun):
+            result.update(job=piece.record.job, took_ms=ms(time.monotonic() - piece.since),
+                          stopped=piece.is_stopped_by_node)
+        elif outcome.what == "done" and outcome.message:
+            result.update(message=None, message_hex=as_bytes(outcome.message).hex())
+        else:
+            result.update(pause_ms=outcome.pause_ms)
+        self.unsettled -= 1
+        return deliveries_of(self._session).report(self.source, result)
+
+    def unregister(self) -> asyncio.Task[None]:
+        self._unregistering = self._unregistering or deliveries_of(self._session).remove(self)
+        return self._unregistering
+
+    async def stop_deliveries(self) -> None:
+        await asyncio.wait([self.unregister()], timeout=self._session.transport.patience)
+
+
+class SessionFeed(WorkFeed):
+    """Works in a session, or on a request-bound stream until the cluster supports sessions.
+
+    At that point, the stream takes no more work, but stays open until its handlers have returned.
+    """
+
+    _reading: asyncio.Task[Ending] | None = None  # It reads the request-bound stream.
+
+    async def _work_in(self, session: Session, tries: Tries) -> None:
+        """Receives work until the session ends."""
+        raise NotImplementedError
+
+    async def _keep_reading(self) -> None:
+        try:
+            await super()._keep_reading()
+            await self._stream_drained()
+        finally:
+            if self._reading and self._reading.cancel():
+                await asyncio.wait([self._reading])
+
+    async def _read_at(self, node: Node, tries: Tries) -> Ending:
+        if not self.client.options.enabled:
+            return await self._read_stream(node, tries)
+        starting = Tries(self.transport, min(tries.left(), self.transport.timeout), urgent=True,
+                         in_background=self._has_begun)
+        try:
+            session = await self.client.sessions.current(starting)
+            if not session:
+                return await self._fall_back(tries)
+            await self._work_in(session, starting)
+        except Error as error:
+            return Ending(error.code == "session_ended", error)
+        return Ending(False, Unavailable("the worker has stopped"))
+
+    async def _read_stream(self, node: Node, tries: Tries) -> Ending:
+        ending = await super()._read_at(node, tries)
+        if self._request.needs_quorum and ending.error and ending.error.code == "no_quorum":
+            self._on_ready()  # The worker can start during an outage, and attaches afterwards.
+        return ending
+
+    async def _fall_back(self, tries: Tries) -> Ending:
+        await self._stream_drained()
+        reading = self._reading = self.client.spawn(
+            self._read_stream(self._only_at or self.transport.node, tries))
+        support = self.client.spawn(self.client.sessions.wait_for_support())
+        for task in (reading, support):
+            task.add_done_callback(lambda _: self._bell.ring())
+        try:
+            await self._bell.until(lambda: reading.done() or (support.done() and self._stream))
+        finally:
+            support.cancel()
+        if not self._stream:
+            return reading.result()
+        await self._stream.stop_deliveries()
+        return Ending(True, None)
+
+    async def _stream_drained(self) -> None:
+        if self._reading:
+            await asyncio.wait([self._reading])
+
+
+class DeliveryFeed(SessionFeed):
+    """A queue worker or a job runner. `request` is its request-bound form."""
+
+    def __init__(self, client: Client, request: Request, source: Source, concurrency: int) -> None:
+        super().__init__(client, request)
+        self._source = source
+        self._concurrency = concurrency
+
+    async def _work_in(self, session: Session, tries: Tries) -> None:
+        shift = SessionShift(self, session, self._source, self._free_slots())
+        self._shifts.append(shift)
+        if self._stream:
+            self.client.lifecycle.shifts.add(self._stream)
+        taking_over = self.client.spawn(self._take_over_slots(shift, session))
+        try:
+            await deliveries_of(session).add(shift, tries)
+            self._on_ready()
+            if self._source.kind == "runners":
+                await self._serve_local_jobs(session)
+            await session.until(lambda: False)
+        except Unavailable as error:
+            if error.code == "passive" and session.is_paused:
+                self._on_ready()  # A standby's worker registers once its node is active.
+            raise
+        finally:
+            taking_over.cancel()
+            shift.unregister()
+            for piece in list(shift.out.values()):
+                if not piece.is_taken and not piece.is_settled:
+                    piece.send(Outcome("back"))
+            self._retire(shift)
+
+    def _free_slots(self) -> int:
+        """Returns the part of the concurrency that a draining stream does not occupy."""
+        if self._stream and self._source.kind == "queues":
+            return max(self._concurrency - len(self._stream.out), 0)
+        return self._concurrency
+
+    async def _take_over_slots(self, shift: SessionShift, session: Session) -> None:
+        while shift.concurrency < self._concurrency:
+            await self._bell.until(lambda: self._free_slots() > shift.concurrency)
+            shift.concurrency = self._free_slots()
+            await asyncio.wait([deliveries_of(session).update(self._source)])
+
+    async def _serve_local_jobs(self, session: Session) -> None:
+        """Receives the local jobs of the first node at which no other client receives them."""
+        if draining := self._reading:
+            draining.add_done_callback(lambda _: session.bell.ring())
+            await session.until(draining.done)
+        while not self._is_closed:
+            for node in self.transport.nodes:
+                await session.until(lambda: session.is_active)
+                if self._is_closed or await self._serve_local_jobs_at(node, session):
+                    break
+            await session.until(lambda: False, LOCAL_RETRY)
+
+    async def _serve_local_jobs_at(self, node: Node, session: Session) -> bool:
+        """Returns whether the node had accepted the runner."""
+        request = replace(self._request, query={"local": True})
+        reading = self.client.spawn(self._read(node, request, None))
+        reading.add_done_callback(lambda _: session.bell.ring())
+        try:
+            await session.until(lambda: reading.done() or not session.is_active)
+            if self._stream:
+                await self._end_shift(self._stream)
+            return not reading.done() or reading.result().heard
+        finally:
+            if reading.cancel():
+                await asyncio.wait([reading])

@@ -1,0 +1,44 @@
+"""Converts the operations of a transaction into its request body."""
+
+from __future__ import annotations
+
+from typing import Iterable, Mapping
+
+from ...errors import BadArgument
+from ...records import (
+    Add, Append, Complete, Enqueue, IfCurrent, Put, Remove, RemovePrefix, Step, Touch)
+from ..common.shapes import Json, bytes_member, encoded, json_of
+from ..compat import Convert
+from .queue_codec import entry_json
+
+_OPS = {Put: "put", Remove: "remove", RemovePrefix: "remove_prefix", Add: "add", Touch: "touch"}
+
+
+def transaction_body(steps: Iterable[Step], if_revisions: Mapping[str, int],
+                     convert: Convert) -> bytes:
+    """Omits the unused fields for queues and journals, because nodes before 0.4.0 refuse them."""
+    body: Json = {"if": [{"key": key, "revision": n} for key, n in if_revisions.items()],
+                  "then": []}
+    for step in steps:
+        if isinstance(step, Enqueue):
+            entry = convert(entry_json(step.item))
+            body.setdefault("enqueue", []).append({"queue": step.queue, **entry})
+        elif isinstance(step, Append):
+            body.setdefault("append", []).append(json_of(step))
+        elif isinstance(step, (Complete, IfCurrent)):
+            body["delivery"] = _delivery_json(step, body.get("delivery"))
+        else:
+            body["then"].append({"op": _OPS[type(step)], **json_of(step)})
+    return encoded(body)
+
+
+def _delivery_json(step: Complete | IfCurrent, earlier: Json | None) -> Json:
+    entry = step.delivery
+    if entry.fence is None:
+        raise BadArgument(f"entry {entry.id} is not a delivery: pass a Task from `Queue.work`")
+    identity = {"queue": entry.queue, "id": entry.id, "fence": str(entry.fence)}
+    if earlier and not identity.items() <= earlier.items():
+        raise BadArgument("a transaction can depend on only one delivery: use one for each task")
+    if isinstance(step, Complete):
+        return {**identity, "complete": True, **bytes_member("result", step.result)}
+    return earlier or identity

@@ -1,0 +1,67 @@
+"""The operations on single keys and transactions. They do no I/O, and are thread-safe.
+
+`coterie.aio.Values` documents them.
+"""
+
+from __future__ import annotations
+
+from typing import Mapping
+
+from ...errors import NotFound
+from ...records import Committed, Duration, Guard, Step, Value
+from ..common.shapes import as_bytes, as_text, guarded, ms
+from ..compat import Convert, requires, with_start_times
+from ..transport.http import Reply, Request
+from .client import Client, Operation
+from .transactions import transaction_body
+
+
+def get(client: Client, key: str | bytes, *, stale: bool = False,
+        max_age: Duration | None = None) -> Operation[Value | None]:
+    key = as_text(key)
+    try:
+        reply = yield Request("GET", "values", key, {"stale": stale, "max_age_ms": ms(max_age)})
+    except NotFound:
+        return None
+    return Value(key, reply.body, int(reply.headers["etag"].removeprefix("W/").strip('"')))
+
+
+def put(client: Client, key: str | bytes, value: bytes | str, *, ttl: Duration | None = None,
+        if_revision: int | None = None, guard: Guard | None = None,
+        ephemeral: bool = False) -> Operation[int]:
+    query = {"ttl_ms": ms(ttl), "ephemeral": ephemeral, **guarded(guard)}
+    request = Request("PUT", "values", as_text(key), query, as_bytes(value),
+                      _condition(if_revision))
+    if ephemeral:
+        request.needs_session = "ephemeral=True"
+        client.runtime.keep_until_closed()
+    return int((yield request).json["revision"])
+
+
+def remove(client: Client, key: str | bytes, *, if_revision: int | None = None,
+           guard: Guard | None = None) -> Operation[bool]:
+    try:
+        yield Request("DELETE", "values", as_text(key), guarded(guard),
+                      headers=_condition(if_revision))
+    except NotFound:
+        return False
+    return True
+
+
+def transact(client: Client, *steps: Step, if_revisions: Mapping[str, int] | None = None,
+             guard: Guard | None = None) -> Operation[Committed]:
+    def build(convert: Convert) -> Request:
+        return Request("POST", "transactions", query=guarded(guard),
+                       body=transaction_body(steps, if_revisions or {}, convert))
+
+    writing: Operation[Reply] = with_start_times(client.transport.fallbacks, build)
+    with requires("queues and journals in transactions"):
+        reply = (yield from writing).json
+    return Committed(reply["revision"], reply["result"], tuple(reply.get("enqueued", ())),
+                     tuple(reply.get("appended", ())))
+
+
+def _condition(revision: int | None) -> dict[str, str]:
+    if revision is None:
+        return {}
+    return {"If-Match": f'"{revision:d}"'} if revision else {"If-None-Match": "*"}

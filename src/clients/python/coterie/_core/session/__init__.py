@@ -1,0 +1,1 @@
+"""Client sessions: leases, exactly-once writes and the lifecycle of the instance."""

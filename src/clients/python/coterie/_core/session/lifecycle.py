@@ -1,0 +1,168 @@
+"""An instance's changes between active and passive: draining, and notifying listeners."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections import deque
+from typing import Awaitable, Callable
+
+from ...errors import Unavailable
+from ...records import Duration, InstanceState
+from ..common.shapes import encoded, in_seconds, ms
+from ..common.waiting import Bell
+from ..transport.http import Request
+from . import handlers
+from .holdings import Hold, WorkItem, WorkSource
+from .session import Session
+from .sessions import Sessions
+
+DRAIN = 30.0  # Handlers and lock holders have this long to finish, unless the caller chooses.
+GRACE = 2.0  # Handlers have this long to react to `stop`.
+LISTENER_TIME = 5.0  # A state change waits this long for the listeners.
+MAX_EVENTS = 1_000  # A blocked listener misses the oldest events beyond this number.
+
+
+class Lifecycle:
+    def __init__(self, sessions: Sessions, on_activation: Callable[[], None]) -> None:
+        self.is_active = True  # This is the cluster's view, which `_state` follows.
+        self.listeners: set[StateEvents] = set()
+        # A drain also covers the work and the locks that do not belong to the session.
+        self.shifts: set[WorkSource] = set()
+        self.holds: set[Hold] = set()
+        self.bell = Bell()
+        self.sessions = sessions
+        self._on_activation = on_activation
+        self._state: InstanceState = "active"
+        self._transition: asyncio.Task[None] | None = None
+        self._drain_time = DRAIN
+        self._callers: list[WorkItem] = []  # These handlers are waiting for the drain themselves.
+        sessions.observers.append(self._observe)
+
+    def _observe(self, session: Session) -> None:
+        if session.is_active == self.is_active:
+            return
+        self.is_active = session.is_active
+        if self.is_active:
+            self.sessions.was_passivated = False
+            self._on_activation()
+        if not self._transition:
+            self._transition = session.runtime.spawn(self._follow())
+
+    def on_progress(self) -> None:
+        """Wakes a drain after a change in `shifts` or `holds`."""
+        if self._transition and self.sessions.latest:
+            self.sessions.latest.bell.ring()
+
+    async def activate(self) -> None:
+        await self._set_passive(False)
+        if not self.is_active:
+            raise Unavailable("the instance is still inactive: activate the node that it depends "
+                              "on", {"code": "passive"})
+
+    async def passivate(self, drain: Duration) -> None:
+        ms(drain)  # This raises BadArgument for an invalid duration.
+        self._drain_time, self._callers = in_seconds(drain), handlers.of_caller()
+        try:
+            await self._set_passive(True)
+        finally:
+            self._drain_time, self._callers = DRAIN, []
+
+    async def _set_passive(self, is_passive: bool) -> None:
+        sessions, timeout = self.sessions, self.sessions.transport.timeout
+        session = await sessions.watch()
+        await session.until(lambda: not session.is_restoring, timeout)
+        self.sessions.was_passivated &= is_passive
+        request = Request("PATCH", "session", body=encoded({"passive": is_passive}),
+                          needs_session="changing the instance's state")
+        reply = await sessions.write(request)
+        self.sessions.was_passivated = is_passive
+        session = await sessions.watch()
+        if not await session.until(lambda: session.index >= reply.index, timeout):
+            raise Unavailable("no node confirmed the instance's new state within the timeout")
+        if self._transition:
+            await asyncio.wait([self._transition])
+
+    async def _follow(self) -> None:
+        try:
+            while self.is_active != (self._state == "active"):
+                if self.is_active:
+                    await self._enter("activating")
+                    await self._enter("active")
+                    continue
+                await self._enter("passivating")
+                assert self.sessions.latest
+                with contextlib.suppress(Unavailable):  # An ended session holds nothing.
+                    await self._drain(self.sessions.latest)
+                await self._enter("passive")
+        finally:
+            self._transition = None
+
+    async def _enter(self, state: InstanceState) -> None:
+        self._state = state
+        for listener in self.listeners:
+            listener.pending.append(state)
+        self.bell.ring()
+        await self.bell.until(lambda: all(one.is_idle() for one in self.listeners), LISTENER_TIME)
+
+    async def _drain(self, session: Session) -> None:
+        def running() -> list[WorkItem]:
+            groups = session.pieces, *(shift.out for shift in self.shifts)
+            return [one for group in groups for one in group.values() if one not in self._callers]
+
+        def holds() -> list[Hold]:
+            return [*session.holds, *self.holds]
+
+        for held in holds():
+            held.ending._set()
+        for piece in running():
+            if not piece.is_taken:
+                piece.halt()
+        await session.until(lambda: self.is_active or not (holds() or running()), self._drain_time)
+        if self.is_active:
+            return
+        for piece in running():
+            piece.halt()
+        await asyncio.gather(*(held.revoke() for held in holds()))
+        await session.until(lambda: not running(), GRACE)
+
+
+class StateEvents:
+    """The lifecycle events that one listener has not handled yet.
+
+    `closers` are the functions that the client calls when it closes.
+    """
+
+    def __init__(self, lifecycle: Lifecycle, closers: set[Callable[[], Awaitable[None]]]) -> None:
+        self.pending: deque[InstanceState] = deque(maxlen=MAX_EVENTS)
+        self._closers = closers
+        self._lifecycle = lifecycle
+        self._is_handling = False
+
+    async def open(self) -> None:
+        self._lifecycle.listeners.add(self)
+        self._closers.add(self.close)
+        try:
+            await self._lifecycle.sessions.register()
+        except BaseException:
+            await self.close()
+            raise
+
+    def is_idle(self) -> bool:
+        return not self.pending and not self._is_handling
+
+    async def next(self) -> InstanceState | None:
+        """Marks the previous event as handled, and returns the next one, or None once closed."""
+        lifecycle = self._lifecycle
+        self._is_handling = False
+        lifecycle.bell.ring()
+        await lifecycle.bell.until(lambda: self.pending or self not in lifecycle.listeners)
+        self._is_handling = True
+        return self.pending.popleft() if self.pending else None
+
+    async def close(self) -> None:
+        if not self._lifecycle.sessions.transport.runtime.is_inherited():
+            self.pending.clear()
+            self._closers.discard(self.close)
+            self._lifecycle.listeners.discard(self)
+            self._lifecycle.bell.ring()

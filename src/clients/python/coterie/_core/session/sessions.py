@@ -1,0 +1,261 @@
+"""Opens a client's sessions on demand, and detects clusters that do not support them."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+import os
+import secrets
+import socket
+from collections import deque
+from dataclasses import replace
+from typing import Callable
+
+from ...errors import BadArgument, Closed, Error, Indeterminate, NotFound, Unavailable
+from ..common import process
+from ..common.fallbacks import Fallback
+from ..common.shapes import encoded, ms
+from ..common.validity import lease_clock
+from ..common.waiting import Bell
+from ..compat import NO_SESSIONS
+from ..transport.http import Path, Reply, Request
+from ..transport.nodes import Node
+from ..transport.retries import Failure, Tries, is_committed, passes
+from ..transport.transport import Transport
+from . import pausing
+from .options import SessionOptions
+from .session import Session
+from .window import Write
+
+REOPEN_DELAY = 0.25  # A registered instance waits this long before it replaces an ended session.
+MAX_LAPSED = 100  # No call lasts for this many sessions.
+
+
+def resend_of(request: Request, seen_index: int) -> Request:
+    """Returns a write that takes effect only if the cluster can rule out that `request` has.
+
+    `seen_index` dates from before `request` was sent. The key now outlives the session, so the
+    cluster must keep it for late attempts.
+    """
+    first = seen_index if request.resent_after is None else request.resent_after
+    return replace(request, is_key_automatic=False, resent_after=first)
+
+
+class Sessions:
+    def __init__(self, transport: Transport, options: SessionOptions) -> None:
+        self.transport = transport
+        self.options = options
+        self.instance = options.instance or (
+            f"{socket.gethostname()[:40]}-{os.getpid()}-{secrets.token_hex(4)}")
+        self.process: str | None = process.identity()
+        self.observers: list[Callable[[Session], None]] = []  # They receive each new state.
+        self.was_passivated = False  # This client made the instance passive.
+        self.latest: Session | None = None
+        self.is_registered: bool = False
+        self.is_exiting = False
+        self._runtime = transport.runtime
+        self._bell = Bell()
+        self._is_opening = False
+        self._is_closed = False
+        self._unclosed: set[asyncio.Task[None]] = set()
+        self._lapsed: deque[Session] = deque(maxlen=MAX_LAPSED)  # They may still be open.
+        # The key of an unanswered request to open a session, its time, and its `paused` field.
+        self._pending: tuple[str, float, bool] | None = None
+
+    async def current(self, tries: Tries) -> Session | None:
+        """Returns a valid session, or None if sessions are disabled or unsupported."""
+        while self.options.enabled:
+            self._runtime.check_open()
+            if self._is_closed:
+                raise Closed("the client is closed")
+            if (latest := self.latest) and latest.is_valid():
+                return latest
+            if NO_SESSIONS in self.transport.fallbacks:
+                break
+            if self._is_opening:
+                if not await self._bell.until(lambda: not self._is_opening, tries.left()):
+                    raise Unavailable("no node opened a session within the timeout")
+                continue
+            node = self.transport.node
+            try:
+                await self._open_at(node, tries)
+            except NotFound as error:
+                if self.latest:  # A cluster never loses the feature, so this node is not ready.
+                    await tries.after(node, Unavailable(str(error)))
+                else:
+                    self.transport.fallbacks.begin(NO_SESSIONS)
+            except Indeterminate as error:
+                await tries.after(node, Unavailable(str(error)))
+            except Error as error:
+                if not passes(error):
+                    raise
+                await tries.after(node, error)
+        return None
+
+    async def wait_for_support(self) -> None:
+        """Waits until the fallback for a cluster without sessions has ended."""
+        await self.transport.fallbacks.wait_for_end(NO_SESSIONS, self._probe)
+
+    async def _probe(self, node: Node) -> None:
+        await self._bell.until(lambda: not self._is_opening)
+        if not (self.latest and self.latest.is_valid()):
+            await self._open_at(node, Tries(self.transport))
+
+    async def required(self, feature: str, tries: Tries) -> Session:
+        """Returns a valid session, or raises an error that says why `feature` is unavailable."""
+        if session := await self.current(tries):
+            return session
+        if not self.options.enabled:
+            raise BadArgument(f"{feature} requires a session: remove sessions=False or "
+                              "COTERIE_SESSIONS=false")
+        raise Unavailable(f"{feature} requires a session, but the cluster does not support "
+                          "sessions: upgrade all nodes to 0.4.0 or later")
+
+    async def _open_at(self, node: Node, tries: Tries) -> None:
+        transport, options = self.transport, self.options
+        # The cluster forgets the passive state of an unnamed instance along with its session.
+        restores_passive = self.was_passivated and not options.instance
+        self._is_opening = True
+        try:
+            # Validity counts from a key's first use, so an old key would yield a lapsed session.
+            if not self._pending or lease_clock() > self._pending[1] + options.ttl / 2:
+                is_paused = restores_passive or await pausing.starts_paused(
+                    transport, options.follow_node, self.latest)
+                self._pending = secrets.token_hex(16), lease_clock(), is_paused
+            key, sent, is_paused = self._pending
+            request = Request("POST", "sessions", body=encoded({
+                "key": key, "application": options.application, "instance": self.instance,
+                "named": bool(options.instance), "tags": options.tags, "address": options.advertise,
+                "ttl_ms": ms(options.ttl), "job_concurrency": options.job_concurrency,
+                "paused": is_paused, "process": self.process}), path=Path.ALONE)
+            opened = (await transport.attempt(node, request, tries.begin_attempt(),
+                                              end=tries.end)).json
+        except Error as error:
+            if error.code == "session_ended":
+                self._pending = None
+            raise
+        finally:
+            self._is_opening = False
+            self._bell.ring()
+        self._pending = None
+        if self.latest and not self.latest.is_close_confirmed:
+            self._lapsed.append(self.latest)
+        session = self.latest = Session(transport, opened, sent, is_paused=is_paused,
+                                        process=self.process, on_change=self._notify)
+        self._unclosed.add(session.closed)
+        session.closed.add_done_callback(self._unclosed.discard)
+        session.is_restoring, session.is_watched = restores_passive, self.is_registered
+        session.maintain(pausing.follow_nodes(session, options.follow_node))
+        if self._is_closed:
+            session.end("the client was closed")
+        session.check_valid()
+        self._notify(session)
+
+    def _notify(self, session: Session) -> None:
+        for observe in self.observers:
+            observe(session)
+
+    async def write(self, request: Request, tries: Tries | None = None) -> Reply:
+        """Executes a write exactly once, or at most once if the client has no session."""
+        tries = tries or Tries(self.transport, urgent=True)
+        feature = request.needs_session
+        doubt: Indeterminate | None = None
+        try:
+            while session := await (self.required(feature, tries) if feature
+                                    else self.current(tries)):
+                node, seen_index = self.transport.node, session.seen_index
+                if request.resent_after is not None:
+                    await self._outlast_earlier_attempts(session, tries)
+                try:
+                    return await session.write(request, tries)
+                except Indeterminate as error:
+                    if not request.key or is_committed(error):
+                        doubt = None
+                        raise
+                    request = resend_of(request, seen_index)
+                    error.problem["resent_after"] = request.resent_after
+                    if session.is_valid() or tries.left() <= 0:
+                        raise
+                    doubt = error
+                except Error as error:
+                    if not passes(error):
+                        raise
+                    await tries.after(node, error)
+            return await self.transport.call(request, tries=tries)
+        except Error as error:
+            if doubt:  # A later error says nothing about the attempt in the earlier session.
+                raise doubt from error
+            raise
+
+    async def resume(self, session: Session, write: Write, request: Request, tries: Tries,
+                     failure: Failure | None) -> Reply:
+        """Completes a write without an idempotency key that an application's thread has begun."""
+        node = self.transport.node
+        try:
+            return await session.send(write, request, tries, failure)
+        except Error as error:
+            if not passes(error):
+                raise
+            await tries.after(node, error)
+        return await self.write(request, tries)
+
+    async def _outlast_earlier_attempts(self, session: Session, tries: Tries) -> None:
+        """Ensures that no delayed copy of a write can be executed after it has been resent."""
+        for lapsed in list(self._lapsed):
+            await lapsed.confirm_close(tries)
+            with contextlib.suppress(ValueError):  # Another write has removed it.
+                self._lapsed.remove(lapsed)
+        await session.outlast_abandoned_writes()
+
+    async def register(self) -> None:
+        """Opens a session, watches its state, and replaces it whenever it ends."""
+        try:
+            await self.watch(self.start_timeout())
+        except Unavailable:
+            if not self.options.start_offline or NO_SESSIONS in self.transport.fallbacks:
+                raise
+            self._keep_registered()
+
+    async def watch(self, timeout: float | None = None) -> Session:
+        """Registers the instance and returns its session, even with `start_offline`."""
+        session = await self.required("registering the instance",
+                                      Tries(self.transport, timeout, urgent=True))
+        self._keep_registered()
+        return session
+
+    def start_timeout(self) -> float:
+        """Returns how long a watch, a worker or a registration may take to reach the cluster."""
+        transport = self.transport
+        if self.options.start_offline:
+            return min(transport.timeout, transport.attempt_time)
+        return transport.timeout
+
+    def _keep_registered(self) -> None:
+        if not self.is_registered:
+            self.is_registered = True
+            self._runtime.keep_until_closed()
+            self._runtime.spawn(self._stay_registered())
+            if self.latest:
+                self.latest.is_watched = True
+                self.latest.bell.ring()
+
+    async def _stay_registered(self) -> None:
+        while not self._is_closed:
+            try:
+                with contextlib.suppress(Closed, Unavailable):
+                    if session := await self.current(Tries(self.transport, math.inf)):
+                        await session.until(lambda: False)
+            except Error as error:
+                refusal = Fallback(f"cannot register instance {self.instance} again: {error}",
+                                   "it is not listed and does not learn of changes to its state")
+                self.transport.fallbacks.begin(refusal)
+                await self.transport.fallbacks.wait_for_end(refusal, self._probe)
+            await self._runtime.pause(REOPEN_DELAY)
+
+    async def close(self) -> None:
+        self._is_closed = True
+        if self.latest:
+            self.latest.end("the client was closed")
+        while self._unclosed:
+            await asyncio.wait(self._unclosed)

@@ -1,0 +1,1 @@
+"""HTTP, connections, batching, failover and retries. This layer knows nothing of sessions."""

@@ -1,0 +1,127 @@
+"""Requests to the HTTP API and their replies, as data. This module does no I/O."""
+
+from __future__ import annotations
+
+import enum
+import math
+import os
+import re
+from dataclasses import dataclass, field
+from typing import NamedTuple
+from urllib.parse import quote
+
+from ...errors import BadArgument
+from ..common.shapes import Json, as_text
+from .nodes import Node
+
+_UNRESERVED = re.compile(r"[A-Za-z0-9_.~/-]*")
+_INVALID_KEY = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff]|^ | $")
+
+
+def _quoted(value: object) -> str:
+    text = as_text(value)
+    return text if _UNRESERVED.fullmatch(text) else quote(text, errors="surrogateescape")
+
+
+def key_or_new(key: str | None) -> str:
+    return os.urandom(16).hex() if key is None else key
+
+
+def check_key(key: str) -> None:
+    if _INVALID_KEY.search(key):
+        raise BadArgument(f"invalid idempotency key {key!r}: remove control characters and "
+                          "leading or trailing spaces")
+
+
+class Path(enum.Enum):
+    """How a request reaches its node."""
+
+    SHARED = enum.auto()  # It shares the read or the write lane with other short calls.
+    URGENT = enum.auto()  # It shares a lane only with other urgent calls, and overtakes the rest.
+    ALONE = enum.auto()  # It takes a connection at once, however many others are in use.
+    PINNED = enum.auto()  # It is alone, and only pinned requests reuse its connection.
+
+
+class Timing(NamedTuple):
+    """The time limits of one attempt."""
+
+    timeout_ms: int | None  # The node gives up after this long. A stream has no such limit.
+    silence: float  # The attempt fails after this many seconds without a byte sent or received.
+    deadline: float = math.inf  # It also fails at this time of the monotonic clock.
+
+
+@dataclass
+class Reply:
+    headers: dict[str, str]
+    body: bytes
+    json: Json
+
+    @property
+    def index(self) -> int:
+        """The log index at which a session's write was committed."""
+        return int(self.headers["coterie-index"])
+
+
+@dataclass
+class Request:
+    """`query` may have None and False, which are left out."""
+
+    method: str
+    route: str
+    name: str | None = None
+    query: Json = field(default_factory=dict)
+    body: bytes = b""
+    headers: dict[str, str] = field(default_factory=dict)
+    key: str | None = None
+    is_idempotent: bool = False
+    is_key_automatic: bool = False
+    new_query: Json = field(default_factory=dict)  # It is omitted for nodes before 0.4.0.
+    needs_quorum: bool = False  # A node without a quorum refuses the request, or ends its stream.
+    resent_after: int | None = None  # A log index from before this write was first sent.
+    needs_session: str | None = None  # The feature for which this write must belong to a session.
+    path: Path = Path.SHARED
+
+    @property
+    def may_repeat(self) -> bool:
+        """Also when nobody knows what came of it."""
+        return self.method == "GET" or bool(self.key) or self.is_idempotent
+
+    def with_headers(self, headers: dict[str, str]) -> Request:
+        """Returns a copy with additional headers, much faster than `dataclasses.replace`."""
+        return Request(self.method, self.route, self.name, self.query, self.body,
+                       {**self.headers, **headers}, self.key, self.is_idempotent,
+                       self.is_key_automatic, self.new_query, self.needs_quorum, self.resent_after,
+                       self.needs_session, self.path)
+
+    def target(self, timeout_ms: int | None) -> str:
+        """Returns the path and the query, without an address's path prefix."""
+        # A name in the path would not pass every proxy as it is.
+        target = f"/v1/{self.route}{'' if self.name is None else '/'}"
+        separator = "?"
+        for name, value in {"name": self.name, "timeout_ms": timeout_ms,
+                            "resent_after": self.resent_after, **self.query}.items():
+            if value is not None and value is not False:
+                target += f"{separator}{name}={'true' if value is True else _quoted(value)}"
+                separator = "&"
+        return target
+
+    def fields(self, separator: str) -> str:
+        """Returns the header fields that also belong to a batch item, each after `separator`."""
+        text = ""
+        for name, value in self.headers.items():
+            text += f"{separator}{name}: {value}"
+        if self.needs_quorum:
+            text += f"{separator}Coterie-Require-Quorum: true"
+        if self.key:
+            check_key(self.key)
+            text += f"{separator}Idempotency-Key: {self.key}"
+        return text
+
+    def encoded(self, node: Node, token: str | None, timeout_ms: int | None) -> bytes:
+        head = (f"{self.method} {node.prefix}{self.target(timeout_ms)} HTTP/1.1\r\n"
+                f"Host: {node.authority}\r\nAccept-Encoding: identity")
+        if self.method != "GET":
+            head += f"\r\nContent-Length: {len(self.body)}"
+        if token and not node.path:
+            head += f"\r\nAuthorization: Bearer {token}"
+        return (head + self.fields("\r\n") + "\r\n\r\n").encode() + self.body

@@ -1,0 +1,191 @@
+"""Opens the connections to one address, and keeps idle ones for reuse."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import ssl
+import time
+import weakref
+from typing import Generic, TypeVar
+
+from ..common.runtime import Runtime
+from ..common.waiting import Bell, within
+from . import sockets
+from .connections import (
+    BaseConnection, BlockingConnection, BufferedConnection, Connection, unreachable)
+from .http import Path, Reply, Request, Timing
+from .nodes import Node
+from .parser import Response
+from .replies import error_in, reply_to
+
+C = TypeVar("C", bound=BaseConnection)
+
+MAX_IDLE = 16  # The idle connections of each kind.
+MAX_BLOCKING = 6  # The connections for application threads. Further threads use the lanes.
+LONGEST_IDLE = 60.0  # half of the time after which a node closes one
+
+
+class Idle(Generic[C]):
+    """Idle connections, of which the latest is reused first. It is thread-safe without a lock."""
+
+    def __init__(self, runtime: Runtime) -> None:
+        self._runtime = runtime
+        self._connections: list[tuple[C, float]] = []
+
+    def take(self) -> C | None:
+        while True:
+            try:
+                connection, since = self._connections.pop()
+            except IndexError:
+                return None
+            if time.monotonic() - since < LONGEST_IDLE and connection.is_quiet():
+                return connection
+            connection.close()
+
+    def put(self, connection: C) -> None:
+        """Closes the connection unless its response was read to the end."""
+        if len(self._connections) < MAX_IDLE and connection.recycle():
+            self._connections.append((connection, time.monotonic()))
+            if self._runtime.is_closed:
+                self.close()
+        else:
+            connection.close()
+
+    def close(self) -> None:
+        while connection := self.take():
+            connection.close()
+
+
+class Pool:
+    """Any thread may use `blocking`, `encode` and `reply`. Everything else needs the event loop."""
+
+    def __init__(self, runtime: Runtime, node: Node, token: str | None, tls: ssl.SSLContext | None,
+                 connect_timeout: float) -> None:
+        self.node = node
+        self.connect_timeout = connect_timeout
+        self.responded = -math.inf  # The time of the latest response.
+        self.blocking: Idle[BlockingConnection] = Idle(runtime)
+        self._runtime = runtime
+        self._token = token
+        self._tls = tls if node.tls else None
+        self._idle: Idle[Connection] = Idle(runtime)
+        self._pinned: Idle[Connection] = Idle(runtime)
+        self._busy: dict[Connection, Idle[Connection]] = {}  # Each returns to its own kind.
+        self._open: weakref.WeakSet[Connection] = weakref.WeakSet()
+        self._on_lost = Bell()
+        # A signal can make a thread drop its connection, which must then stop counting.
+        self._open_blocking: weakref.WeakSet[BlockingConnection] = weakref.WeakSet()
+        self._connecting_blocking = 0
+
+    # ---- exchanges
+
+    def encode(self, request: Request, timing: Timing) -> bytes:
+        return request.encoded(self.node, self._token, timing.timeout_ms)
+
+    def reply(self, request: Request, response: Response) -> Reply:
+        self.responded = time.monotonic()
+        return reply_to(request, self.node, response.status, response.headers, bytes(response.body))
+
+    async def exchange(self, request: Request, timing: Timing) -> Reply:
+        data = self.encode(request, timing)
+        connection = await self.take(timing, request.path)
+        try:
+            connection.send(data, timing)
+            return self.reply(request, await connection.whole())
+        finally:
+            self.give_back(connection)
+
+    async def open(self, request: Request, timing: Timing) -> Connection:
+        """Returns a connection with the head of a success. The caller must give it back."""
+        data = self.encode(request, timing)
+        connection = await self.take(timing)
+        try:
+            connection.send(data, timing)
+            await self.success_on(connection)
+        except BaseException:
+            self.give_back(connection)
+            raise
+        return connection
+
+    async def success_on(self, connection: Connection) -> Response:
+        """Waits for the head of the response, and raises the error that it announces."""
+        response = await connection.head()
+        self.responded = time.monotonic()
+        if response.status >= 300:
+            await connection.whole()
+            raise error_in(self.node, response.status, response.headers, bytes(response.body))
+        return response
+
+    # ---- connections
+
+    async def take(self, timing: Timing, path: Path = Path.SHARED) -> Connection:
+        self._runtime.check_open()
+        idle = self._pinned if path is Path.PINNED else self._idle
+        connection = idle.take() or await self._connect(min(self.connect_timeout, timing.silence))
+        self._busy[connection] = idle
+        return connection
+
+    def give_back(self, connection: Connection) -> None:
+        if not self._runtime.is_inherited() and (idle := self._busy.pop(connection, None)):
+            idle.put(connection)
+
+    async def _connect(self, timeout: float) -> Connection:
+        node = self.node
+        self._runtime.attach()
+        try:
+            sock = await sockets.connected(node, timeout)
+            # With TLS, asyncio can drop the data beyond one buffer when the peer closes.
+            kind = Connection if node.tls else BufferedConnection
+            connection = kind(node, sock, self._on_lost)
+            self._open.add(connection)
+            try:
+                await within(timeout, asyncio.get_running_loop().create_connection(
+                    lambda: connection, sock=sock, ssl=self._tls,
+                    server_hostname=node.host if node.tls else None))
+                self._runtime.check_open()
+            except BaseException:
+                connection.close()
+                sock.close()
+                raise
+        except OSError as error:
+            raise unreachable(node, error) from error
+        return connection
+
+    def has_room_for_blocking(self) -> bool:
+        """This method is thread-safe."""
+        return len(self._open_blocking) + self._connecting_blocking < MAX_BLOCKING
+
+    async def connect_blocking(self, timeout: float) -> BlockingConnection | None:
+        """Returns a connection whose `shake_hands` is still due, or None if there are enough."""
+        if not self.has_room_for_blocking():
+            return None
+        runtime = self._runtime
+        runtime.attach()
+        self._connecting_blocking += 1
+        try:
+            sock = await sockets.connected(self.node, timeout)
+            if self._tls:
+                sock = sockets.with_tls(sock, self._tls, self.node.host)
+        except OSError as error:
+            raise unreachable(self.node, error) from error
+        finally:
+            self._connecting_blocking -= 1
+        connection = BlockingConnection(self.node, sock, lambda: runtime.is_closed,
+                                        self._open_blocking.discard)
+        self._open_blocking.add(connection)
+        return connection
+
+    def close_idle(self) -> None:
+        self._idle.close()
+        self._pinned.close()
+        self.blocking.close()
+
+    def close(self) -> None:
+        """Closes all connections except those in blocked threads, which notice it themselves."""
+        while self._busy:
+            self._busy.popitem()[0].close()
+        self.close_idle()
+
+    async def wait_closed(self, timeout: float) -> None:
+        await self._on_lost.until(lambda: not any(one.is_open for one in self._open), timeout)

@@ -1,0 +1,97 @@
+"""Tells a node's responses from those of anything else on the way. This module does no I/O."""
+
+from __future__ import annotations
+
+import json
+import re
+
+from ...errors import Error, Indeterminate, error_of
+from ..common.shapes import Json
+from .http import Reply, Request
+from .nodes import Node
+
+PROBLEM_TYPE = "application/problem+json"
+
+_NUMBER = re.compile("[0-9]{1,20}")
+_ETAG = re.compile('(W/)?"[0-9]{1,20}"')
+
+# A success of these routes has this field. A route that ends in "/" has a name. Every other read
+# returns "items", and every other write returns nothing.
+_FIELDS = {tuple(route.split()): field for field, routes in {
+    "revision": ["PUT values/", "DELETE values/", "POST transactions"],
+    "ids": ["POST queues/", "POST journals/"],
+    "count": ["DELETE queue-keys/", "POST aside/", "DELETE aside/", "POST entries/", "GET cursors/",
+              "PATCH jobs/", "POST runs/", "DELETE runs/"],
+    "name": ["GET locks/", "GET elections/", "GET queues/"],
+    "id": ["GET jobs/", "PUT jobs/", "GET entry/"],
+    "cluster": ["GET status", "PATCH cluster", "PATCH node"],
+    "position": ["GET session/cursors/", "POST session/cursors/", "PUT session/cursors/"],
+    "items": ["POST questions/", "POST leases/caches"],
+    "attempts": ["PUT queues/"],
+    "run": ["GET output/"],
+    "times": ["POST schedule"],
+    "data": ["GET directories"],
+    "token": ["POST tokens/"],
+    "lease": ["POST leases/caches/"],
+    "handle": ["POST sessions"],
+    "valid_ms": ["POST session/renew"],
+    "tickets": ["POST session/poll"],
+    "fence": ["POST session/locks/"],
+    "released": ["DELETE session/locks/"],
+}.items() for route in routes}
+# A success of these writes also has the log index at which it took effect.
+_INDEXED = {("POST", "session/locks/"), ("PUT", "session/queues/"), ("PUT", "session/runners/"),
+            ("DELETE", "session/runners/"), ("PATCH", "session")}
+
+
+def required_field(method: str, route: str) -> str | None:
+    return _FIELDS.get((method, route), "items" if method == "GET" else None)
+
+
+def object_in(data: bytes | bytearray) -> Json:
+    """Returns the JSON object in `data`, or an empty one if there is none."""
+    try:
+        found = json.loads(data.decode())
+    except (ValueError, RecursionError):
+        return {}
+    return found if isinstance(found, dict) else {}
+
+
+def foreign(node: Node, status: int) -> Indeterminate:
+    """Returns the error for a response that no node has sent, which counts as a lost response."""
+    return Indeterminate(f"{node} responded with HTTP status {status}, but not as a coterie node "
+                         "does: check the address and any proxy", {"proxy_status": status})
+
+
+def error_in(node: Node, status: int, headers: dict[str, str], body: bytes) -> Error:
+    is_problem = status >= 400 and headers.get("content-type", "").lower().startswith(PROBLEM_TYPE)
+    problem = object_in(body) if is_problem else {}
+    if not isinstance(problem.get("code"), str):
+        return foreign(node, status)
+    problem = {"title": f"{node} responded with HTTP status {status}", **problem, "status": status}
+    for header, name in (("retry-after", "retry_after"), ("coterie-index", "log_index")):
+        if _NUMBER.fullmatch(number := headers.get(header, "")):
+            problem[name] = int(number)
+    return error_of(problem)
+
+
+def reply_to(request: Request, node: Node, status: int, headers: dict[str, str],
+             body: bytes) -> Reply:
+    """Returns a node's success, or raises its error. Raises Indeterminate for anything else."""
+    if status >= 300:
+        raise error_in(node, status, headers, body)
+    route = request.route if request.name is None else request.route + "/"
+    members: Json = {}
+    if route == "values/" and request.method == "GET":
+        is_valid = status == 200 and bool(_ETAG.fullmatch(headers.get("etag", "")))
+    elif field := required_field(request.method, route):
+        members = object_in(body)
+        is_valid = field in members
+    else:
+        is_valid = status in (202, 204)
+    index = headers.get("coterie-index")
+    if index is not None or (request.method, route) in _INDEXED:
+        is_valid &= bool(_NUMBER.fullmatch(index or ""))
+    if not is_valid:
+        raise foreign(node, status)
+    return Reply(headers, body, members)

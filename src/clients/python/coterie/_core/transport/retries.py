@@ -1,0 +1,129 @@
+"""Which errors are retried, and the timeouts and backoff of the attempts."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import random
+import ssl
+import time
+from contextvars import ContextVar
+from typing import Iterator, NamedTuple
+
+from ...errors import Error, Limit, Unavailable
+from .failover import Failover
+from .nodes import Node
+
+# A node gets this share of an attempt's time, so that its own error arrives before the timeout.
+NODE_SHARE = 0.8
+# Background failures are reported once they have lasted this long, which an election does not.
+RECURRING = 5.0
+
+_random = random.SystemRandom()  # differs after a fork, and leaves the program's seed alone
+_time_limit: ContextVar[float] = ContextVar("coterie_time_limit", default=math.inf)
+
+
+class Failure(NamedTuple):
+    """The outcome of an attempt that has failed."""
+
+    node: Node
+    error: Error
+
+
+@contextlib.contextmanager
+def time_limit(seconds: float) -> Iterator[None]:
+    """Shortens the timeout of each call that the caller makes inside the block."""
+    token = _time_limit.set(seconds)
+    try:
+        yield
+    finally:
+        _time_limit.reset(token)
+
+
+def passes(error: Error) -> bool:
+    """Whether nothing was done, and it may go better later or elsewhere."""
+    return isinstance(error, Unavailable) or (
+        isinstance(error, Limit) and "retry_after" in error.problem and not is_too_large(error))
+
+
+def interruption_of(error: Error) -> Error:
+    """Converts the error that ended an admitted stream.
+
+    The token may only have been narrowed, which the response to a new request shows.
+    """
+    return Unavailable(str(error), {"code": error.code}) if error.code == "no_token" else error
+
+
+def is_too_large(error: Error) -> bool:
+    """Whether the request can never succeed because of its size."""
+    return error.problem.get("status") in (413, 431)
+
+
+def is_committed(error: Error) -> bool:
+    """Returns whether the error is the final outcome of a session's write."""
+    return "log_index" in error.problem
+
+
+class Tries:
+    """Between the attempts at one thing: the next node, a growing pause, and the deadline.
+
+    `urgent` keeps the backoff well below the session's TTL. After `refusal_deadline`, a missing
+    quorum or a passive node is no longer waited out. No caller receives the errors of attempts
+    that have no timeout or are `in_background`, so those are reported if they keep recurring.
+    """
+
+    def __init__(self, failover: Failover, timeout: float | None = None, *, urgent: bool = False,
+                 refusal_deadline: float = math.inf, retries_limits: bool = True,
+                 in_background: bool = False) -> None:
+        timeout = failover.timeout if timeout is None else timeout
+        self.end = time.monotonic() + min(timeout, _time_limit.get())
+        self._failover = failover
+        self._is_in_background = in_background or timeout == math.inf
+        self._failing_since = math.inf
+        self._is_urgent = urgent
+        self._refusal_deadline = refusal_deadline
+        self._retries_limits = retries_limits
+        self._longest = 0.02
+        self._untrusted: set[Node] = set()
+        self._failures = 0
+        self._timeouts = 0
+        self._times_out_at = math.inf
+
+    def left(self) -> float:
+        return self.end - time.monotonic()
+
+    def begin_attempt(self) -> float:
+        """Returns the attempt's timeout, which doubles whenever three attempts have timed out."""
+        shortest = self._failover.attempt_time
+        limit = min(shortest * (1 << min(self._timeouts // 3, 5)), max(self.left(), shortest))
+        self._times_out_at = time.monotonic() + limit * NODE_SHARE
+        return limit
+
+    async def after(self, node: Node, error: Error, *, is_in_doubt: bool = False) -> None:
+        """Raises the error when there is to be no further attempt."""
+        failover = self._failover
+        failover.runtime.check_open()
+        if isinstance(error, Limit) and not self._retries_limits and not is_in_doubt:
+            raise error
+        if error.code != "session_ended":
+            failover.avoid(node)
+        now = time.monotonic()
+        self._failures += 1
+        self._timeouts += now >= self._times_out_at
+        self._times_out_at = math.inf
+        self._failing_since = min(self._failing_since, now)
+        if (self._is_in_background and self._failures >= failover.attempts_per_round
+                and now >= self._failing_since + RECURRING):
+            failover.runtime.report(error)
+        if isinstance(error.__cause__, ssl.SSLCertVerificationError):
+            self._untrusted.add(node)
+        hopeless = self.end < math.inf and len(self._untrusted) == len(failover.nodes)
+        is_overdue = (now > self._refusal_deadline and error.code in ("no_quorum", "passive")
+                      and self._failures >= len(failover.nodes))
+        pause = error.problem.get("retry_after", 0) + self._longest * _random.uniform(0.5, 1)
+        self._longest = min(self._longest * 2, 2.0)
+        if self._is_urgent and not isinstance(error, Limit):
+            pause = min(pause, failover.attempt_time * _random.uniform(0.125, 0.25))
+        if hopeless or is_overdue or pause >= self.left():
+            raise error
+        await failover.runtime.pause(pause)

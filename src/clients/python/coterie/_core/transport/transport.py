@@ -1,0 +1,218 @@
+"""Sends calls and opens streams at whichever node works, and retries what is safe to retry."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+import time
+from dataclasses import replace
+from typing import Awaitable, Callable, TypeVar
+
+from ...errors import Error, Indeterminate, Limit, Unavailable, error_of
+from .. import compat
+from ..common.fallbacks import NO_QUORUM
+from ..common.runtime import Runtime
+from ..common.shapes import Json, ms
+from .connections import Connection
+from .failover import LATENESS, Failover, Settings
+from .http import Path, Reply, Request, Timing
+from .lanes import Lanes, was_queued
+from .nodes import Node
+from .retries import NODE_SHARE, Failure, Tries, interruption_of, is_committed, passes
+
+T = TypeVar("T")
+
+SILENCE = 15.0  # a stream without a line for so long is dead
+UPLOAD_RATE = 1 << 20  # The end of an upload is invisible, so this many bytes add a second.
+FIRST_NODE_CHECK = 5.0  # After a failover, the first node is checked at most this often.
+
+
+def _timing(node_time: float, silence: float, end: float) -> Timing:
+    """An attempt that begins shortly before the call's end still gets its time to respond."""
+    return Timing(ms(node_time), silence, max(end, time.monotonic() + silence))
+
+
+class Transport(Failover):
+    def __init__(self, runtime: Runtime, settings: Settings) -> None:
+        super().__init__(runtime, settings)
+        self._lanes = {node: Lanes(runtime, pool, self.fallbacks)
+                       for node, pool in self.pools.items()}
+        self._first_node_checked = -math.inf
+
+    # ---- calls
+
+    async def call(self, request: Request, lasts: float = 0, *, tries: Tries | None = None,
+                   only_at: Node | None = None, failure: Failure | None = None) -> Reply:
+        """Calls any node. `lasts` is how long the request waits for an event by its nature.
+
+        `failure` is the outcome of a first attempt that the caller has made itself.
+        """
+        tries = tries or Tries(self, urgent=self.settings.fails_over_early)
+        fails_over_early = self.settings.fails_over_early and not only_at
+        doubt: Indeterminate | None = None
+        no_quorum: Error | None = None
+        try:
+            while True:
+                node = failure.node if failure else only_at or self.node
+                try:
+                    if failure:
+                        raise failure.error
+                    if fails_over_early and not request.may_repeat:
+                        await self._check_responsive(node, tries)
+                    timing = self.timing_of_call(request, tries, lasts, fails_over_early)
+                    return await self.send(node, request, timing)
+                except Indeterminate as error:
+                    if not request.may_repeat:
+                        self.avoid(node)
+                        raise
+                    if request.method != "GET":
+                        doubt, error.key = error, request.key
+                    await tries.after(node, Unavailable(str(error)))
+                except Error as error:
+                    if not passes(error):
+                        raise
+                    if request.needs_quorum and error.code == "no_quorum":
+                        no_quorum = error
+                    await tries.after(node, error)
+                failure = None
+        except Error as error:
+            if no_quorum and passes(error):  # The last address may simply be down.
+                raise no_quorum from None
+            if doubt:  # what later attempts met says nothing of the earlier one
+                raise doubt from error
+            raise
+
+    async def call_only(self, node: Node, request: Request) -> Reply:
+        """Calls one node, and retries only a temporary limit and a call that was never sent."""
+        tries = Tries(self)
+        while True:
+            try:
+                return await self.send(
+                    node, request, _timing(self.patience, self.patience + LATENESS, tries.end))
+            except Error as error:
+                if not (isinstance(error, Limit) and passes(error) or was_queued(error)):
+                    raise
+                await tries.after(node, error)
+
+    # ---- attempts
+
+    def timing_of_attempt(self, request: Request, limit: float, lasts: float = 0,
+                          end: float = math.inf) -> Timing:
+        """Limits an attempt to a node that is `limit` seconds late. This method is thread-safe."""
+        self._check_first_node()
+        lasts += len(request.body) / UPLOAD_RATE
+        return _timing(limit * NODE_SHARE + lasts, limit + lasts, end)
+
+    def timing_of_call(self, request: Request, tries: Tries, lasts: float,
+                       fails_over_early: bool) -> Timing:
+        """Returns the limits of the next attempt of `call`. This method is thread-safe."""
+        if fails_over_early and request.may_repeat:
+            return self.timing_of_attempt(request, tries.begin_attempt(), lasts, tries.end)
+        patience = max(min(self.patience, tries.left()), min(self.patience, LATENESS))
+        # What can't be repeated has no better use for its time than to wait.
+        waits = patience if request.may_repeat else max(tries.left(), patience)
+        return _timing(patience, waits + lasts + LATENESS, tries.end)
+
+    async def attempt(self, node: Node, request: Request, limit: float, lasts: float = 0,
+                      end: float = math.inf) -> Reply:
+        """Makes one attempt, which fails if the node is silent for `limit` seconds too long."""
+        return await self.send(node, request, self.timing_of_attempt(request, limit, lasts, end))
+
+    async def send(self, node: Node, request: Request, timing: Timing) -> Reply:
+        """Makes one attempt. If the node fails it, the calls that wait for that node move on."""
+        lanes = self._lanes[node]
+        is_alone = request.path is Path.ALONE or request.path is Path.PINNED
+        send = self.pools[node].exchange if is_alone else lanes.lane_for(request).send
+        self.runtime.check_open()
+        try:
+            reply = await (self._with_new_query(node, request, timing, send) if request.new_query
+                           else send(request, timing))
+        except (Unavailable, Indeterminate) as error:
+            if not (was_queued(error) or is_committed(error)
+                    or error.code in ("session_ended", "passive")):
+                lanes.move_on(error)
+            raise
+        if request.needs_quorum:
+            self.fallbacks.end(NO_QUORUM)
+        return reply
+
+    async def _with_new_query(self, node: Node, request: Request, timing: Timing,
+                              send: Callable[[Request, Timing], Awaitable[T]]) -> T:
+        extended = replace(request, query={**request.query, **request.new_query})
+        return await compat.with_client_id(self.fallbacks, node, lambda one: send(one, timing),
+                                           extended, request, is_stream=timing.timeout_ms is None)
+
+    # ---- the health of nodes
+
+    async def status_of(self, node: Node, needs_quorum: bool = False) -> Json:
+        request = Request("GET", "status", needs_quorum=needs_quorum, path=Path.ALONE)
+        return (await self.attempt(node, request, self.attempt_time)).json
+
+    async def _check_responsive(self, node: Node, tries: Tries) -> None:
+        """Keeps a request that cannot be retried away from a node that is already frozen."""
+        is_stale = time.monotonic() > self.pools[node].responded + self.attempt_time
+        if len(self.nodes) > 1 and is_stale:
+            try:
+                await self.attempt(node, Request("GET", "status"), tries.begin_attempt(),
+                                   end=tries.end)
+            except Indeterminate as error:
+                raise Unavailable(str(error)) from error
+
+    def _check_first_node(self) -> None:
+        now = time.monotonic()
+        if self.node == self.nodes[0] or not self.settings.fails_over_early:
+            self._first_node_checked = now
+        elif now > self._first_node_checked + FIRST_NODE_CHECK:
+            self._first_node_checked = now
+            self.runtime.on_loop(lambda: self.runtime.spawn(self._return_to_first_node()))
+
+    async def _return_to_first_node(self) -> None:
+        status = await self.status_of(self.nodes[0])
+        if status["ready"] and status["quorum"] and status["state"] == "active":
+            self.node = self.nodes[0]
+
+    # ---- streams
+
+    def stream_timeout(self, tries: Tries) -> float:
+        """Returns the time that one node gets to begin a stream, given the caller's deadline."""
+        return min(self.patience, max(tries.left(), 0)) + LATENESS
+
+    async def open(self, node: Node, request: Request, limit: float | None = None) -> Connection:
+        """Begins a stream on a connection of its own. The caller gives the connection back."""
+        silence = min(limit or self.patience + LATENESS, SILENCE)
+        timing, send = Timing(None, silence, time.monotonic() + SILENCE), self.pools[node].open
+        connection = await (self._with_new_query(node, request, timing, send) if request.new_query
+                            else send(request, timing))
+        connection.timing = Timing(None, SILENCE)
+        if request.needs_quorum:
+            self.fallbacks.end(NO_QUORUM)
+        return connection
+
+    async def line(self, connection: Connection) -> Json | None:
+        """None after the last one. Raises the error that this has."""
+        line = await connection.line()
+        if line["type"] != "end":
+            return line
+        with contextlib.suppress(Indeterminate):
+            await connection.whole()
+        if line.get("error"):
+            raise interruption_of(error_of(line["error"]))
+        return None
+
+    def give_back(self, connection: Connection) -> None:
+        self.pools[connection.node].give_back(connection)
+
+    # ---- closing
+
+    def disconnect(self) -> list[asyncio.Task[object]]:
+        """Closes all connections and cancels all background tasks. Returns these tasks."""
+        tasks = self.runtime.close()
+        for pool in self.pools.values():
+            pool.close()
+        return tasks
+
+    async def close(self) -> None:
+        await asyncio.gather(*self.disconnect(), return_exceptions=True)
+        for pool in self.pools.values():
+            await pool.wait_closed(LATENESS)

@@ -1,0 +1,54 @@
+"""The package's imports: no cycles, and each layer uses only the ones below it."""
+
+import ast
+import graphlib
+import pathlib
+
+import coterie
+
+from .support import equal, raises
+
+LAYERS = ["errors", "records", "_core.common", "_core.compat", "_core.transport", "_core.session",
+          "_core.services", "aio", "_blocking"]
+
+
+def imports_in(package):
+    """Returns each module's imports from the package, including those for type checking."""
+    files = {".".join(path.relative_to(package).with_suffix("").parts): path
+             for path in package.rglob("*.py")}
+
+    def targets(module, node):
+        if isinstance(node, ast.Import):
+            assert not any(one.name.split(".")[0] == package.name for one in node.names), module
+        elif isinstance(node, ast.ImportFrom) and node.level:
+            base = module.split(".")[:-node.level] + (node.module.split(".") if node.module else [])
+            for one in node.names:
+                candidates = ([*base, one.name], [*base, one.name, "__init__"], base,
+                              [*base, "__init__"])
+                yield next(name for name in map(".".join, candidates) if name in files)
+        elif isinstance(node, ast.ImportFrom):
+            assert node.module.split(".")[0] != package.name, f"{module}: use a relative import"
+
+    return {module: {target for node in ast.walk(ast.parse(path.read_text()))
+                     for target in targets(module, node)} for module, path in files.items()}
+
+
+def layer_of(module):
+    return next((rank for rank, layer in enumerate(LAYERS)
+                 if f"{module}.".startswith(f"{layer}.")), len(LAYERS))
+
+
+def upward(imports):
+    return [(module, target) for module, targets in imports.items() for target in targets
+            if layer_of(target) > layer_of(module)]
+
+
+def case_imports_have_no_cycle_and_point_downwards(folder):
+    imports = imports_in(pathlib.Path(coterie.__file__).parent)
+    assert "_core.transport.transport" in imports["_core.session.session"]
+    graphlib.TopologicalSorter(imports).prepare()
+    equal(upward(imports), [])
+
+    imports["_core.transport.pool"].add("_core.session.session")
+    raises(graphlib.CycleError, graphlib.TopologicalSorter(imports).prepare)
+    equal(len(upward(imports)), 1)
