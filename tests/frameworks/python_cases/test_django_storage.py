@@ -1,11 +1,14 @@
 """The Django cache and session engine."""
 
 import asyncio
+import contextlib
 import multiprocessing
 import time
 import types
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from unittest import mock
 
 import pytest
 
@@ -19,16 +22,28 @@ from django.contrib.sessions.backends.base import CreateError, UpdateError  # no
 from django.core.exceptions import ImproperlyConfigured  # noqa: E402
 from django.test import override_settings  # noqa: E402
 
-from coterie.django import sessions  # noqa: E402
+from coterie.django import _near_cache, sessions  # noqa: E402
+from coterie.django._near_cache import near_cache  # noqa: E402
 from coterie.django.cache import CoterieCache  # noqa: E402
 from coterie.django.sessions import SessionStore  # noqa: E402
 
 pytestmark = pytest.mark.usefixtures("django_project", "client")
 
+NEAR = {"near_cache": {"max_entries": 100, "max_age": timedelta(hours=1)}}
+
 
 @pytest.fixture
 def cache():
     return CoterieCache(uuid.uuid4().hex, {})
+
+
+def near_hit(cache, key):
+    """Returns the key's value once reading it takes no request."""
+    def attempt():
+        cache.get(key)
+        with mock.patch.object(_shared.cluster(), "values", None), contextlib.suppress(AttributeError):
+            return [CoterieCache(cache._prefix, {"OPTIONS": NEAR}).get(key)]
+    return until(attempt)[0]
 
 
 @pytest.fixture
@@ -99,6 +114,72 @@ def test_clear_removes_only_its_own_keys(client, session, count):
     assert neighbor.get("key") == 1 and session.exists(session.session_key)
 
 
+def test_a_near_hit_is_a_copy_and_each_write_invalidates_it(client):
+    cache = CoterieCache(uuid.uuid4().hex, {"OPTIONS": NEAR})
+    cache.set("key", [1])
+    near_hit(cache, "key").append(2)
+    assert cache.get_many(["key", "missing"]) == {"key": [1]}
+    for write, expected in [(lambda: cache.set("key", 2), 2), (lambda: cache.incr("key"), 2), (lambda: cache.set_many({"key": 2}), 2),
+                            (lambda: cache.set_many(dict.fromkeys(["key", *range(300)], 2)), 2), (lambda: cache.delete("key"), None),
+                            (lambda: cache.delete_many(["key"]), None), (lambda: cache.touch("key", 0), None), (cache.clear, None)]:
+        cache.set("key", 1)
+        assert near_hit(cache, "key") == 1
+        write()
+        assert cache.get("key") == expected
+
+
+def test_add_and_incr_bypass_the_near_cache_and_its_age_bounds_other_writers(client, monkeypatch):
+    cache = CoterieCache(uuid.uuid4().hex, {"OPTIONS": NEAR})
+    plain = CoterieCache(cache._prefix, {})
+    cache.set_many({"count": 1, "gone": 1})
+    assert [near_hit(cache, key) for key in ("count", "gone")] == [1, 1]
+    plain.set("count", 10)
+    plain.delete("gone")
+    assert (cache.incr("count"), cache.add("gone", 2), cache.get("gone")) == (11, True, 2)
+
+    brief = CoterieCache(cache._prefix, {"OPTIONS": {"near_cache": {"max_entries": 1, "max_age": 0.2}}})
+    until(lambda: brief.get("count") and near_cache(brief._prefix, brief._near).peek(brief._key("count", None)))
+    plain.set("count", 20)
+    until(lambda: brief.get("count") == 20)
+
+
+def test_a_write_invalidates_the_near_caches_of_other_processes(local):
+    cache = CoterieCache(uuid.uuid4().hex, {"OPTIONS": NEAR})
+    cache.set("key", 1)
+    near_hit(cache, "key")
+    with mock.patch.dict(_near_cache._caches, clear=True), _shared.override(local.connect()):
+        cache.set("key", 2)
+    until(lambda: cache.get("key") == 2)
+
+
+def test_a_read_that_a_write_crosses_is_not_kept(client, monkeypatch):
+    def read_and_write(*args):
+        found = read(*args)
+        cache.set("key", 2)
+        return found
+
+    cache, read = CoterieCache(uuid.uuid4().hex, {"OPTIONS": NEAR}), _near_cache.read
+    cache.set_many({"key": 1, "other": 1})
+    near_hit(cache, "other")
+    with mock.patch.object(_near_cache, "read", read_and_write):
+        assert cache.get("key") == 1
+    assert cache.get("key") == 2
+
+
+def test_options_limit_the_size_and_lifetime_of_values(client):
+    cache = CoterieCache(uuid.uuid4().hex, {"TIMEOUT": timedelta(seconds=7), "OPTIONS": {"max_value_size": 100, "max_ttl": timedelta(seconds=60)}})
+    assert cache.set_many({"small": "x", "large": "x" * 100}) == ["large"]
+    with mock.patch.object(client.values, "put") as put:
+        cache.set("key", 1)
+        for timeout in (None, 61, timedelta(seconds=5)):
+            cache.set("key", 1, timeout)
+    assert [call.kwargs["ttl"] for call in put.call_args_list] == [7, 60, 60, 5]
+    for options in ({"near_cache": True}, {"near_cache": {"max_entries": 1}}, {"near_cache": {"max_entries": 1, "max_age": None}}, {"max_ttl": 0},
+                    {"max_value_size": "1k"}):
+        with pytest.raises(ImproperlyConfigured, match="OPTIONS"):
+            CoterieCache("", {"OPTIONS": options})
+
+
 def test_a_url_is_not_a_location():
     with pytest.raises(ImproperlyConfigured, match="key prefix"):
         CoterieCache("redis://localhost/0", {})
@@ -115,10 +196,13 @@ def test_the_setting_configures_a_client_that_survives_fork(local, cache, monkey
         assert cache.incr("count") == 3
 
 
-def test_an_unreachable_cluster_is_an_error(cache, session, monkeypatch, tmp_path):
+@pytest.mark.parametrize("timeout, storage_timeout", [(0.05, None), (100 * PATIENCE, timedelta(seconds=0.05))])
+def test_an_unreachable_cluster_is_an_error(cache, session, monkeypatch, tmp_path, timeout, storage_timeout):
     monkeypatch.setattr(_shared, "_overrides", [])
-    with override_settings(COTERIE={"nodes": tmp_path, "timeout": 0.05}):
-        for call in (lambda: cache.get("key"), lambda: cache.set("key", 1), session.load, session.save):
+    near = CoterieCache("near", {"OPTIONS": NEAR})
+    with override_settings(COTERIE={"nodes": tmp_path, "timeout": timeout}, COTERIE_STORAGE_TIMEOUT=storage_timeout):
+        for call in (lambda: cache.get("key"), lambda: cache.set("key", 1), lambda: near.get_many("ab"), lambda: near.set_many({"a": 1}),
+                     lambda: cache.touch("key"), cache.clear, session.load, session.save, session.delete):
             with pytest.raises(coterie.Unavailable):
                 call()
     assert session.session_key

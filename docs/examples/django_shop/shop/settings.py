@@ -7,7 +7,13 @@ import django
 
 INSTALLED_APPS = ["coterie.django", "shop"]
 SESSION_ENGINE = "coterie.django.sessions"
-CACHES = {"default": {"BACKEND": "coterie.django.cache.CoterieCache", "LOCATION": "shop/cache"}}
+CACHES = {
+    "default": {
+        "BACKEND": "coterie.django.cache.CoterieCache",
+        "LOCATION": "shop/cache",
+        "OPTIONS": {"max_ttl": 3600, "max_value_size": 100_000},
+    },
+}
 # The client reads COTERIE_API and COTERIE_TOKEN, or else finds the nodes on this machine.
 # Its timeout is below gunicorn's 30 s, so gunicorn does not kill its workers during an outage.
 COTERIE = {"application": "shop", "timeout": 10}

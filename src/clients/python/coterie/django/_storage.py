@@ -3,16 +3,26 @@
 from __future__ import annotations
 
 import hashlib
+import math
 import random
 import time
-from typing import Callable
+from typing import Callable, ContextManager
+
+from django.conf import settings
 
 from .. import Committed, OtherRevision, Put, Remove, Step, Value
+from .._core.common.shapes import in_seconds
+from .._core.transport.retries import time_limit
 from .._shared import cluster
 
 MAX_TTL = 10 * 365 * 24 * 3600
 _CONFLICT_TIMEOUT = 30
 _MAX_CONFLICT_BACKOFF = 0.1
+
+
+def limited() -> ContextManager[None]:
+    """Applies the setting COTERIE_STORAGE_TIMEOUT to each call inside the block."""
+    return time_limit(in_seconds(getattr(settings, "COTERIE_STORAGE_TIMEOUT", None) or math.inf))
 
 
 def digest(key: str) -> str:

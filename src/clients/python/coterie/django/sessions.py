@@ -10,8 +10,9 @@ from typing import Any
 from django.conf import settings
 from django.contrib.sessions.backends.base import CreateError, SessionBase, UpdateError
 
+from .. import Value
 from .._shared import cluster
-from ._storage import apply_if_absent, apply_if_present, digest, write_step
+from ._storage import apply_if_absent, apply_if_present, digest, limited, write_step
 
 # The stored data has this extra key, which holds a Unix time. Version 0.4.0 did not write it.
 _EXPIRES = "_coterie_expires"
@@ -28,7 +29,7 @@ class SessionStore(SessionBase):
     _session_key: str | None
 
     def load(self) -> Any:
-        if self.session_key and (stored := cluster().values.get(_storage_key(self.session_key))):
+        if stored := _read(self.session_key):
             data = self.decode(stored.text)
             if time.time() < data.pop(_EXPIRES, math.inf):
                 return data
@@ -36,7 +37,7 @@ class SessionStore(SessionBase):
         return {}
 
     def exists(self, session_key: str | None) -> bool:
-        return bool(session_key and cluster().values.get(_storage_key(session_key)))
+        return bool(_read(session_key))
 
     def create(self) -> None:
         self.modified = True
@@ -53,19 +54,26 @@ class SessionStore(SessionBase):
         age = self.get_expiry_age()
         encoded = self.encode({**data, _EXPIRES: time.time() + age})
         step = write_step(_storage_key(self.session_key), encoded, age)
-        if must_create:
-            if not apply_if_absent(step):
-                raise CreateError
-        elif not apply_if_present(step.key, lambda _: step):
-            raise UpdateError
+        with limited():
+            if must_create:
+                if not apply_if_absent(step):
+                    raise CreateError
+            elif not apply_if_present(step.key, lambda _: step):
+                raise UpdateError
 
     def delete(self, session_key: str | None = None) -> None:
         if key := self.session_key if session_key is None else session_key:
-            cluster().values.remove(_storage_key(key))
+            with limited():
+                cluster().values.remove(_storage_key(key))
 
     @classmethod
     def clear_expired(cls) -> None:
         """Does nothing, because the cluster removes expired sessions."""
+
+
+def _read(session_key: str | None) -> Value | None:
+    with limited():
+        return cluster().values.get(_storage_key(session_key)) if session_key else None
 
 
 def _storage_key(session_key: str) -> str:

@@ -1,0 +1,98 @@
+"""Keeps the cache back end's recently read values in the process."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+from typing import Collection, Iterator
+
+from .. import Cluster, Error
+from .._core.services.cache_store import Bounds, Cached, Load
+from .._core.services.many import call_each
+from .._shared import cluster
+from ..aio._caches import LocalCache
+
+_MAX_INVALIDATIONS = 256  # A write of more keys invalidates the whole cache instead.
+
+log = logging.getLogger("coterie.django")
+
+
+class NearCache(LocalCache[str, bytes]):
+    """Stores serialized values, so each hit returns a new object. It never stores a miss."""
+
+    def __init__(self, client: Cluster, prefix: str, bounds: Bounds) -> None:
+        # A token that covers the keys also covers this name.
+        super().__init__(client._inner._owner, f"{prefix}near", bounds, str, None)
+        self.client = client
+
+    def hit(self, key: str) -> bytes | None:
+        entry = self._replicas.get().store.hit(key)
+        return entry.value if entry else None
+
+    def get_many(self, keys: Collection[str]) -> dict[str, bytes]:
+        """Reads the missing keys from the cluster, and keeps those that no write has crossed."""
+        async def subscribe() -> None:
+            replica.subscribe()
+
+        replica = self._replicas.get()
+        if not replica.is_subscribed():  # No call waits for the lease.
+            self.client._thread.run(subscribe)
+        found: dict[str, bytes] = {}
+        loads: list[Load[bytes]] = []
+        try:
+            for key in keys:
+                entry, must_load = replica.store.find(key)
+                if isinstance(entry, Cached):
+                    found[key] = entry.value
+                elif must_load:
+                    loads.append(entry)
+            found.update(read(self.client, [key for key in keys if key not in found]))
+            for load in loads:
+                if load.key in found:
+                    load.succeed(found[load.key], ())
+        finally:
+            for load in loads:
+                replica.store.finish(load)
+        return found
+
+    @contextlib.contextmanager
+    def changing(self, keys: Collection[str] | None) -> Iterator[None]:
+        """Invalidates the keys, or all keys, after the block has written them.
+
+        If the block fails, the cluster is probably unreachable, so only this process is notified.
+        The block may remove the keys that it has not changed from `keys`.
+        """
+        targets: list[str | None] = [None]
+        try:
+            yield
+        finally:
+            if keys is not None and len(keys) <= _MAX_INVALIDATIONS:
+                targets = [*keys]
+            for key in targets:
+                self._replicas.get().store.invalidate(key)
+        if not targets:
+            return
+        try:
+            self.client._thread.run(lambda: call_each(targets, self._invalidations.invalidate))
+        except Error as error:
+            log.warning("cannot invalidate the near caches of other processes, which may serve an "
+                        "old value for up to max_age: %s", error)
+
+
+def read(client: Cluster, keys: list[str]) -> dict[str, bytes]:
+    """Returns the stored values of the keys that exist."""
+    if len(keys) > 1:
+        return {key: found.value for key, found in client.values.get_many(keys).items()}
+    return {key: found.value for key in keys if (found := client.values.get(key))}
+
+
+# Django creates a back end for each thread and each asynchronous request, which all share these.
+_caches: dict[tuple[str, int, float | None], NearCache] = {}
+
+
+def near_cache(prefix: str, bounds: Bounds) -> NearCache:
+    client, key = cluster(), (prefix, bounds.max_entries, bounds.expire_after_write)
+    near = _caches.get(key)
+    if near is None or near.client is not client:
+        near = _caches[key] = NearCache(client, prefix, bounds)
+    return near
