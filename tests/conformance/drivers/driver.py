@@ -8,6 +8,7 @@ import sys
 import threading
 import traceback
 import types
+from concurrent.futures import ThreadPoolExecutor
 
 import coterie
 
@@ -126,6 +127,12 @@ def open_cache(c, r):
     return keep(r, c.loading_cache(r.name, lambda key: f"{key}:{next(loads)}", max_entries=r.max_entries, tags=lambda key, _: [f"tag-{key}"]))
 
 
+def burst(c, r):
+    with ThreadPoolExecutor(100) as pool:
+        calls = [(pool.submit(c.values.transact, coterie.Add(r.key)), pool.submit(c.values.get, r.key)) for _ in range(r.count)]
+    return [(read.result(), write.result())[1].result for write, read in calls]
+
+
 OPERATIONS = {
     "connect": connect,
     "close": lambda closable, r: closable.close(),
@@ -136,6 +143,9 @@ OPERATIONS = {
 
     "get": lambda c, r: (value := c.values.get(r.key)) and value.text,
     "put": lambda c, r: c.values.put(r.key, r.value, if_revision=r.if_revision, ttl=r.ttl, guard=guard(r), ephemeral=bool(r.ephemeral)),
+    "get_many": lambda c, r: {key: value.text for key, value in c.values.get_many(r.keys).items()},
+    "put_many": lambda c, r: c.values.put_many(r.puts, ttl=r.ttl),
+    "burst": burst,
     "remove": lambda c, r: c.values.remove(r.key),
     "keys": lambda c, r: list(c.values.keys(r.prefix)),
     "increment": lambda c, r: c.values.transact(coterie.Add(r.key), guard=guard(r)).result,

@@ -28,6 +28,21 @@ def values(bed: Testbed) -> None:
     equal([client.remove(key=key), client.remove(key=key), other.get(key=key)], [True, False, None])
 
 
+@scenario("Key-value", "Many keys in one call, and a burst of concurrent calls")
+def many_keys(bed: Testbed) -> None:
+    client, other = bed.connect(), bed.connect("b", tcp=True)
+    puts = {"many/ä ?#%+&\U0001f600": "twö\n\t", "many/empty": "", "many/large": "x" * 100_000, **{f"many/{n}": str(n) for n in range(600)}}
+    revisions = client.put_many(puts=puts, ttl=600)
+    equal((revisions.keys(), len(set(revisions.values()))), (puts.keys(), len(puts)))
+    equal(other.get_many(keys=["many/missing", *puts, "many/0"]), puts)
+    assert other.put(key="many/7", value="", if_revision=revisions["many/7"]) > max(revisions.values())
+    equal((client.get_many(keys=[]), client.put_many(puts={})), ({}, {}))
+    held = client.lock(name="many")
+    equal(sorted(client.burst(key="many/count", count=2000)), list(range(1, 2001)))
+    assert held.held()
+    held.release()
+
+
 @scenario("Key-value", "Atomic transactions")
 def transactions(bed: Testbed) -> None:
     client = bed.connect()
