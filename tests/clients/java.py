@@ -30,6 +30,7 @@ FELIX = pathlib.Path("/usr/share/java/org.apache.felix.framework.jar")
 QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 JAVAC = ["javac", *("-J" + word for word in QUICK), "-encoding", "UTF-8", "-proc:none"]
 PATIENCE = 600
+LAYERS = ["coterie.internal", "coterie.internal.compat", "coterie.internal.transport", "coterie.internal.session", "coterie"]
 FRAME = """import coterie.*;
 import java.time.*;
 import java.util.*;
@@ -60,6 +61,15 @@ def need_tools() -> None:
         sys.exit(77)
 
 
+def check_layers(jar: pathlib.Path) -> None:
+    """Reads the compiled classes, so that it also sees dependencies without an import. A fixed order rules out cycles."""
+    with zipfile.ZipFile(jar) as made:
+        uses = {(name.rpartition("/")[0].replace("/", "."), used.decode().replace("/", "."))
+                for name in made.namelist() if name.endswith(".class") for used in re.findall(rb"(coterie(?:/[a-z]+)*)/[A-Z]", made.read(name))}
+    upward = sorted(pair for pair in uses if not set(pair) <= set(LAYERS) or LAYERS.index(pair[0]) < LAYERS.index(pair[1]))
+    check("each package uses only the layers below it", len(uses) > len(LAYERS) and not upward, upward)
+
+
 def build(folder: pathlib.Path) -> pathlib.Path:
     jar = folder / "coterie-client-0.5.0.jar"
     if not check("the jar is built without a warning", *run(SOURCE / "build.sh", folder)):
@@ -67,6 +77,7 @@ def build(folder: pathlib.Path) -> pathlib.Path:
     with zipfile.ZipFile(jar) as made:
         check("it has the licence, and the pom its version", "META-INF/LICENSE" in made.namelist()
               and "<version>0.5.0</version>" in (SOURCE / "pom.xml").read_text(), made.namelist())
+    check_layers(jar)
     whole, *parts = re.findall(r"```java\n(.*?)```", (SOURCE / "README.md").read_text(), re.S)
     (folder / "Hello.java").write_text(whole)
     (folder / "Examples.java").write_text(FRAME.format("".join(f"try (var cluster = Coterie.connect()) {{\n{p}}}\n" for p in parts)))

@@ -72,7 +72,8 @@ attachments() { # NAME MODULE-DIRECTORY PACKAGE
 }
 
 sources=$here/src/main/java/coterie
-compile client "$work/client" "$sources"/*.java "$sources"/internal/*.java
+compile client "$work/client" "$sources"/*.java "$sources"/internal/*.java \
+  "$sources"/internal/*/*.java
 archive "$out/coterie-client-$version.jar" --manifest "$here/MANIFEST.MF" -C "$work/client" .
 if $all; then
   attachments client "$here" coterie

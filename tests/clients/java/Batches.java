@@ -9,9 +9,8 @@ import static coterie.Kit.order;
 import static coterie.Kit.same;
 import static coterie.Kit.test;
 
-import coterie.internal.Address;
-import coterie.internal.SessionOptions;
-import coterie.internal.Transport;
+import coterie.internal.transport.Address;
+import coterie.internal.transport.Transport;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -39,18 +38,18 @@ final class Batches {
 
   /** A client whose I/O thread the test blocks, so that calls arrive together and in order. */
   static final class Callers implements AutoCloseable {
+    private final Coterie cluster;
     private final Transport transport;
-    private final Client client;
     private final WorkQueue queue;
     private final List<Future<Object>> calls = new ArrayList<>();
 
-    Callers(Path node, String name, Duration timeout) {
-      transport = new Transport(null, null, timeout,
-          new SessionOptions(true, "", "", false, LONG, false, Map.of()));
-      transport.use(List.of(Address.parse(node.toString())));
-      client = new Client(transport, LONG, false);
-      queue = new WorkQueue(client, name);
-      transport.onLoop(opened -> transport.sessions().open(System.nanoTime() + LONG.toNanos(),
+    Callers(Path node, String name, Duration timeout) throws ReflectiveOperationException {
+      cluster = Coterie.builder().addresses(node.toString()).timeout(timeout).sessionTtl(LONG)
+          .drain(LONG).connect();
+      var client = Kit.client(cluster);
+      transport = client.transport();
+      queue = cluster.queue(name);
+      client.calls().onLoop(opened -> client.sessions().open(System.nanoTime() + LONG.toNanos(),
           (session, failure) -> opened.complete(session)));
     }
 
@@ -70,7 +69,7 @@ final class Batches {
           thread.start();
           eventually(() -> {
             thread.join(1);
-            return LockSupport.getBlocker(thread) != null;
+            return LockSupport.getBlocker(thread) != null || call.isDone();
           });
         }
       } finally {
@@ -89,7 +88,7 @@ final class Batches {
 
     @Override
     public void close() {
-      client.close();
+      cluster.close();
     }
 
     private Object outcomeOf(QueueItem item) {
@@ -108,7 +107,7 @@ final class Batches {
   static void run() throws Exception {
     grouping();
     failures();
-    test("the connections of a burst are closed before the other idle ones", Batches::burst);
+    test("surplus connections of long waits are closed before the other idle ones", Batches::burst);
     realNodes();
     test("concurrent adds are stored once and in order when their node is killed", Batches::killed);
     order("start a");
@@ -201,10 +200,13 @@ final class Batches {
       batch.commit(3, "{'ids':[2,3]}");
       same(c.outcomes(), List.of(1L, 2L, 3L));
     });
-    scripted("a batch whose success has no ids is not sent again", (mock, c) -> {
+    scripted("a batch whose success has no ids is retried with its number", (mock, c) -> {
       c.add("a", "b", "c");
-      expect(mock, "a", "bc").forEach(call -> call.commit(2, ""));
-      same(c.outcomes(), Collections.nCopies(3, "bad_answer"));
+      var calls = expect(mock, "a", "bc");
+      calls.get(0).commit(2, "{'ids':[1]}");
+      calls.get(1).expectRetryAfter(a -> a.answer("{}"));
+      calls.get(1).commit(3, "{'ids':[2,3]}");
+      same(c.outcomes(), List.of(1L, 2L, 3L));
     });
     test("a batch that reaches no node fails definitely at its deadline", () -> {
       try (var mock = new SessionMock();
@@ -219,17 +221,18 @@ final class Batches {
 
   private static void burst() throws Exception {
     try (var mock = new Mock(); var client = mock.connect()) {
-      var queue = client.queue("q");
-      var calls = Stream.generate(() -> beside(() -> queue.add("m"))).limit(24).toList();
+      var questions = client.questions();
+      var calls = Stream.generate(() -> beside(() -> questions.askAll("q", new byte[0], LONG)))
+          .limit(24).toList();
       var requests = new ArrayList<Mock.Asked>();
       while (requests.size() < calls.size()) {
         requests.add(mock.next());
       }
       for (var request : requests) {
-        request.answer("{'ids':[1]}");
+        request.answer("{'items':[]}");
       }
       for (var call : calls) {
-        same(done(call), 1L);
+        same(done(call), List.of());
       }
       eventually(() -> requests.stream().filter(asked -> asked.channel().isOpen()).count() == 16);
     }

@@ -10,7 +10,7 @@ import static coterie.Kit.next;
 import static coterie.Kit.same;
 import static coterie.Kit.test;
 
-import coterie.internal.Request;
+import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;

@@ -12,8 +12,10 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 
 /** Checks, waits, and orders to the test driver. */
@@ -70,6 +72,13 @@ final class Kit {
     return e;
   }
 
+  static CoterieException failsLater(String code, Future<?> future) {
+    var cause = fails(ExecutionException.class, () -> done(future)).getCause();
+    return fails(code, () -> {
+      throw (Exception) cause;
+    });
+  }
+
   static void eventually(Callable<Boolean> condition) throws Exception {
     long end = System.nanoTime() + LONG.toNanos();
     while (!condition.call()) {
@@ -111,15 +120,30 @@ final class Kit {
         .map(node -> FOLDER.resolve(node).toString()).toArray(String[]::new));
   }
 
-  /** Makes the client check its fallbacks now, as it does by itself after 30 s. */
-  static void checkFallbacks(Coterie cluster) throws ReflectiveOperationException {
+  static Client client(Coterie cluster) throws ReflectiveOperationException {
     var field = Coterie.class.getDeclaredField("client");
     field.setAccessible(true);
-    var transport = ((Client) field.get(cluster)).transport();
-    transport.onLoop(checked -> {
-      transport.fallbacks().checkNow();
+    return (Client) field.get(cluster);
+  }
+
+  /** Makes the client check its fallbacks now, as it does by itself after 30 s. */
+  static void checkFallbacks(Coterie cluster) throws ReflectiveOperationException {
+    var client = client(cluster);
+    client.calls().onLoop(checked -> {
+      client.transport().fallbacks().checkNow();
       checked.complete(null);
     });
+  }
+
+  /** Blocks the client's I/O thread during the task, so that its calls arrive together. */
+  static <T> T together(Coterie cluster, Callable<T> task) throws Exception {
+    var resume = new Semaphore(0);
+    client(cluster).transport().loop().post(resume::acquireUninterruptibly);
+    try {
+      return task.call();
+    } finally {
+      resume.release();
+    }
   }
 
   static List<String> threads() {

@@ -18,6 +18,10 @@ public final class Main {
     groups.put("fallbacks", Fallbacks::run);
     groups.put("quorum", Quorum::run);
     groups.put("mocks", Mocks::run);
+    groups.put("lanes", Lanes::run);
+    groups.put("proxies", Proxies::run);
+    groups.put("embedding", Embedding::run);
+    groups.put("caching", Caching::run);
     groups.put("queues", Queues::run);
     groups.put("services", Services::run);
     groups.put("management", Management::run);

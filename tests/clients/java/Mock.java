@@ -9,18 +9,26 @@ import java.nio.channels.ServerSocketChannel;
 import java.nio.channels.SocketChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Pattern;
 
-/** A node that does what the test says. In its JSON an apostrophe stands for a quote. */
+/**
+ * A node that does what the test says. In its JSON an apostrophe stands for a quote. By default, it
+ * lacks the routes for batches and for the shared cache poll.
+ */
 final class Mock implements AutoCloseable {
   private static int count;
 
   final Path path = Kit.FOLDER.resolve("mock" + ++count);
   final BlockingQueue<Asked> asked = new LinkedBlockingQueue<>();
+  final AtomicInteger probes = new AtomicInteger();
+  volatile boolean acceptsBatches;
+  volatile boolean sharesCachePolls;
   private final ServerSocketChannel door = ServerSocketChannel.open(StandardProtocolFamily.UNIX);
   private final List<SocketChannel> channels = new CopyOnWriteArrayList<>();
 
@@ -72,6 +80,22 @@ final class Mock implements AutoCloseable {
       return found.find() ? found.group(1) : "";
     }
 
+    boolean isBatch() {
+      return head.startsWith("POST /v1/batch ");
+    }
+
+    /** Returns the items of a batch, with their fields as headers. */
+    List<Asked> items() {
+      var items = new ArrayList<Asked>();
+      for (int at = 0; at < body.length();) {
+        int begin = body.indexOf('\n', at) + 1;
+        var line = body.substring(at, begin - 1);
+        at = begin + Integer.parseInt(line.split("[ \t]")[2]);
+        items.add(new Asked(line.replace("\t", "\r\n"), body.substring(begin, at), channel));
+      }
+      return items;
+    }
+
     Json json() {
       return Json.parse(body.getBytes(StandardCharsets.ISO_8859_1));
     }
@@ -96,6 +120,11 @@ final class Mock implements AutoCloseable {
     return Coterie.builder().addresses(path.toString()).sessions(false).connect();
   }
 
+  /** Returns how many connections the node has ever accepted. */
+  int connections() {
+    return channels.size();
+  }
+
   Asked next() throws InterruptedException {
     return Kit.next(asked);
   }
@@ -116,11 +145,24 @@ final class Mock implements AutoCloseable {
       int end = text.indexOf("\r\n\r\n") + 4;
       var length = Pattern.compile("Content-Length: (\\d+)").matcher(text);
       if (end > 3 && text.length() >= end + (length.find() ? Long.parseLong(length.group(1)) : 0)) {
-        asked.add(new Asked(text.substring(0, end), text.substring(end), channel));
+        route(new Asked(text.substring(0, end), text.substring(end), channel));
         text.setLength(0);
       }
     }
     channel.close();
     return null;
+  }
+
+  private void route(Asked request) throws IOException {
+    boolean isProbe = request.isBatch() && request.body().isEmpty();
+    probes.addAndGet(isProbe ? 1 : 0);
+    if (request.isBatch() && !acceptsBatches
+        || request.head().startsWith("POST /v1/leases/caches ") && !sharesCachePolls) {
+      request.refuse(404, "not_found", "no", "", "there is no such route");
+    } else if (isProbe) {
+      request.answer("");
+    } else {
+      asked.add(request);
+    }
   }
 }

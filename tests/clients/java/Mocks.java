@@ -11,8 +11,9 @@ import static coterie.Kit.same;
 import static coterie.Kit.test;
 
 import coterie.internal.Json;
-import coterie.internal.ParserFuzz;
-import coterie.internal.Request;
+import coterie.internal.transport.HttpRules;
+import coterie.internal.transport.ParserFuzz;
+import coterie.internal.transport.Request;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -43,6 +44,8 @@ final class Mocks {
       }
     });
     test("responses parse the same however they are split or damaged", ParserFuzz::run);
+    test("frames parse the same however they are split or damaged", ParserFuzz::frames);
+    test("requests and responses follow RFC 9110 and RFC 9112", HttpRules::run);
     repeating();
     reconnecting();
     holding();
@@ -51,7 +54,7 @@ final class Mocks {
     caching();
   }
 
-  private static void mocked(String what, WithMock body) {
+  static void mocked(String what, WithMock body) {
     test(what, () -> {
       var node = new Mock();
       try (var client = node.connect(); node) {

@@ -1,13 +1,16 @@
-package coterie.internal;
+package coterie.internal.transport;
 
+import coterie.internal.Json;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
 
-/** Seeded fuzz tests of the client's HTTP parser, JSON parser and UTF-8 validation. */
+/** Seeded fuzz tests of the parsers for HTTP, batch frames and JSON, and of UTF-8 validation. */
 public final class ParserFuzz {
   private static final int ROUNDS = 2000;
   private static final String ALPHABET = "a1 \"\\\r\n:{}[],u\u00e4\ud83d\ude00";
@@ -35,6 +38,40 @@ public final class ParserFuzz {
     }
   }
 
+  public static void frames() {
+    var random = new Random(2);
+    for (int round = 0; round < ROUNDS; round++) {
+      var order = new ArrayList<>(List.of(0, 1, 2, 3));
+      Collections.shuffle(order, random);
+      var text = new StringBuilder();
+      var expected = new ArrayList<Object>();
+      for (int index : order) {
+        var body = "\n1 \t".repeat(random.nextInt(4));
+        text.append(index + " 201 " + body.length() + "\tCoterie-Index: 7\tOther: a: b\n" + body);
+        expected.add(List.of(index, 201, 7L, body));
+      }
+      var wire = Request.utf8(text.toString());
+      same(parseFrames(wire, 1 + random.nextInt(wire.length)), expected);
+      wire[random.nextInt(wire.length)] = (byte) "09-\t\n :x".charAt(random.nextInt(8));
+      same(parseFrames(wire, 1 + random.nextInt(9)), parseFrames(wire, wire.length));
+    }
+  }
+
+  /** Returns the complete frames, followed by the defect if there is one. */
+  private static List<Object> parseFrames(byte[] wire, int piece) {
+    var frames = new ArrayList<Object>();
+    var parser = new FrameParser(4, (index, frame) -> frames.add(List.of(index, frame.status(),
+        frame.index(), new String(frame.body(), StandardCharsets.UTF_8))));
+    try {
+      for (int at = 0; at < wire.length; at += piece) {
+        parser.take(ByteBuffer.wrap(wire, at, Math.min(piece, wire.length - at)));
+      }
+    } catch (IOException e) {
+      frames.add(e.getMessage());
+    }
+    return frames;
+  }
+
   private static byte[] frame(byte[] body, boolean chunked) {
     var rest = chunked ? "Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n"
         : "Content-Length: %s\r\n\r\n%s";
@@ -48,7 +85,7 @@ public final class ParserFuzz {
     try {
       for (int at = 0; at < wire.length; at += piece) {
         if (parser.take(ByteBuffer.wrap(wire, at, Math.min(piece, wire.length - at)))) {
-          var response = parser.response();
+          var response = parser.takeResponse();
           return List.of(response.status(), response.index(), Json.parse(response.body()).asMap());
         }
       }
@@ -58,7 +95,7 @@ public final class ParserFuzz {
     }
   }
 
-  private static void same(Object actual, Object expected) {
+  static void same(Object actual, Object expected) {
     if (!actual.equals(expected)) {
       throw new AssertionError(actual + " instead of " + expected);
     }

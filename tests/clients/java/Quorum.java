@@ -57,7 +57,7 @@ final class Quorum {
       if (!hasQuorum && !asked.header(HEADER).isEmpty()) {
         asked.refuse(503, "no_quorum", "safe", "Retry-After: 1\r\n");
       } else if (asked.head().startsWith("GET /v1/status")) {
-        asked.answer("{'quorum':" + hasQuorum + "}");
+        asked.answer("{'node':'n','quorum':" + hasQuorum + "}");
       } else {
         accepted.add(asked);
       }

@@ -38,7 +38,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiConsumer;
 import java.util.stream.Collectors;
-
+import java.util.stream.LongStream;
 /** The conformance driver for the Java client. ../README.md describes its protocol. */
 public final class Driver {
   private static final Map<Long, Object> OBJECTS = new ConcurrentHashMap<>();
@@ -90,6 +90,12 @@ public final class Driver {
       case "keys" -> c.values().keys(r.text("prefix")).toList();
       case "increment" ->
           c.values().transaction().guard(guard().guard()).add(key, 1).commit().result();
+      case "get_many" -> c.values().getMany(r.texts("keys")).values().stream()
+          .collect(Collectors.toMap(Value::key, Value::text));
+      case "put_many" -> c.values().putMany(r.object("puts").asTexts().entrySet().stream()
+          .collect(Collectors.toMap(Map.Entry::getKey, put -> bytes(put.getValue()))),
+          seconds("ttl").orElse(null));
+      case "burst" -> burst();
       case "transact" -> transact();
       case "watch" -> keep(c.values().watch(r.text("prefix")).listen(e -> emit(describe(e))));
 
@@ -236,6 +242,13 @@ public final class Driver {
     options = r.has("guard") ? options.guard(guard().guard()) : options;
     options = r.flag("ephemeral") ? options.ephemeral() : options;
     return c.values().put(key, r.text("value"), seconds("ttl").map(options::ttl).orElse(options));
+  }
+
+  private List<Long> burst() {
+    return LongStream.range(0, r.number("count"))
+        .mapToObj(i -> c.values().transaction().add(key, 1).commitAsync()
+            .thenCombine(c.values().getAsync(key), (outcome, value) -> outcome.result()))
+        .toList().stream().map(CompletableFuture::join).toList();
   }
 
   private long transact() {

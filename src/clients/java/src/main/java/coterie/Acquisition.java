@@ -1,9 +1,8 @@
 package coterie;
 
-import coterie.internal.Request;
-import coterie.internal.Transport;
+import coterie.internal.Problem;
+import coterie.internal.transport.Request;
 import java.time.Duration;
-import java.util.concurrent.ExecutionException;
 
 /**
  * One call that acquires a lock, a permit or a leadership, with a session if one is available.
@@ -25,8 +24,8 @@ record Acquisition(Client client, String name, LockOptions options, Request requ
     } catch (InterruptedException e) {
       lock.cancel();
       throw e;
-    } catch (ExecutionException e) {
-      throw Transport.rethrown(e);
+    } catch (Problem e) {
+      throw Errors.of(e);
     }
     if (hold == null) {
       hold = new Holding(client, requestBound, lock.remaining()).acquire();
@@ -36,7 +35,7 @@ record Acquisition(Client client, String name, LockOptions options, Request requ
 
   Hold acquireUninterruptibly() {
     var lock = new SessionLock(client, name, options, patience);
-    var hold = Transport.await(lock.start());
+    var hold = Calls.join(lock.start());
     if (hold == null) {
       hold = new Holding(client, requestBound, lock.remaining()).acquireUninterruptibly();
     }

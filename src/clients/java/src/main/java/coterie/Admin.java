@@ -1,8 +1,8 @@
 package coterie;
 
 import coterie.internal.Json;
-import coterie.internal.Request;
-import coterie.internal.Transport;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.HashMap;
@@ -17,7 +17,7 @@ import java.util.Optional;
  */
 public final class Admin {
   private final Transport transport;
-
+  private final Calls calls;
   /** An API token, without its secret. An empty list of prefixes allows all names. */
   public record Token(String name, String role, List<String> prefixes,
       Optional<Instant> expires) { }
@@ -25,8 +25,9 @@ public final class Admin {
   /** A change that a node observed. The index is local to the node and restarts with it. */
   public record Event(long index, Instant time, String kind, Map<String, String> fields) { }
 
-  Admin(Transport transport) {
-    this.transport = transport;
+  Admin(Client client) {
+    transport = client.transport();
+    calls = client.calls();
   }
 
   /** Passivates an instance, without waiting for it to drain. */
@@ -44,12 +45,12 @@ public final class Admin {
    * when its client closes it or its TTL has elapsed.
    */
   public void revokeSession(String session) {
-    transport.call(new Request("DELETE", "sessions", session));
+    calls.call(new Request("DELETE", "sessions", session));
   }
 
   /** Takes a lock from the holder with this fencing token, which may learn of it only later. */
   public void breakLock(String name, long fence) {
-    transport.call(
+    calls.call(
         new Request("DELETE", "locks", name).option("fence", Long.toUnsignedString(fence)));
   }
 
@@ -77,24 +78,24 @@ public final class Admin {
 
   /** Makes the named node the Raft leader. */
   public void transferLeadership(String node) {
-    transport.call(new Request("PATCH", "cluster").json(Map.of("leader", node)));
+    calls.call(new Request("PATCH", "cluster").json(Map.of("leader", node)));
   }
 
   /** Removes a member that is permanently down from the cluster. */
   public void removeMember(String node) {
-    transport.call(new Request("DELETE", "members", node));
+    calls.call(new Request("DELETE", "members", node));
   }
 
   /** Returns the events that the first node retains and whose index exceeds {@code after}. */
   public List<Event> events(long after) {
     var request = Request.get("events").option("after", after).at(transport.nodes().get(0));
-    return transport.json(request).objects("items", j ->
+    return calls.json(request).objects("items", j ->
         new Event(j.number("index"), j.time("time").orElseThrow(), j.text("kind"), j.asTexts()));
   }
 
   /** Returns all API tokens. */
   public List<Token> tokens() {
-    return transport.items(Request.get("tokens"),
+    return calls.items(Request.get("tokens"),
         j -> new Token(j.text("id"), j.text("role"), j.texts("names"), j.time("ends"))).toList();
   }
 
@@ -102,21 +103,21 @@ public final class Admin {
   public String createToken(Token token) {
     var body = new HashMap<String, Object>(Map.of("role", token.role(), "names", token.prefixes()));
     token.expires().ifPresent(time -> body.put("ends", time));
-    return transport.json(new Request("POST", "tokens", token.name()).json(body)).text("token");
+    return calls.json(new Request("POST", "tokens", token.name()).json(body)).text("token");
   }
 
   /** Revokes an API token, and with it its streams and sessions. */
   public void revokeToken(String name) {
-    transport.call(new Request("DELETE", "tokens", name));
+    calls.call(new Request("DELETE", "tokens", name));
   }
 
   private void setPassive(String application, String instance, boolean passive) {
-    transport.call(new Request("PATCH", "instances", application + "/" + instance)
+    calls.call(new Request("PATCH", "instances", application + "/" + instance)
         .json(Map.of("passive", passive)));
   }
 
   private void patchFirst(String route, Map<String, ?> body, Duration takes) {
-    transport.call(
+    calls.call(
         new Request("PATCH", route).json(body).at(transport.nodes().get(0)).taking(takes));
   }
 }

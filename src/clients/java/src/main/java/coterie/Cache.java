@@ -1,12 +1,10 @@
 package coterie;
 
-import coterie.internal.Transport;
+import coterie.internal.Promise;
 import java.util.HashMap;
-import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
 /**
@@ -18,44 +16,37 @@ import java.util.function.Function;
  *
  * @param <V> the type of the cached values
  */
-public final class Cache<V> {
-  private static final long MIN_SWEEP_INTERVAL = TimeUnit.MILLISECONDS.toNanos(100);
-
+public final class Cache<V> implements AutoCloseable {
   private final Caches caches;
-  private final Transport transport;
+  private final Calls calls;
   private final CacheCoherence coherence;
   private final String name;
   private final Function<String, ? extends V> loader;
-  private final int most;
-  private final long afterAccess;
-  private final long afterWrite;
-  /** Guards all that follows. No loader runs under it, for the loop takes it. */
-  private final Object lock = new Object();
-  private final Map<String, Load> kept = new LinkedHashMap<>(16, 0.75f, true);
-  /** An invalidation takes a load out of here: then it is neither joined nor kept. */
+  private final CacheEntries<V> entries;
+  /**
+   * An invalidation takes a load out of here: then it is neither joined nor kept. The loop takes
+   * this map's lock, so no loader runs under it.
+   */
   private final Map<String, Load> loading = new HashMap<>();
-  private boolean sweeping;
+  private volatile long finishedLoads;
 
   private final class Load {
     private final CompletableFuture<Void> done = new CompletableFuture<>();
     private final long began = System.nanoTime();
+    private final Thread thread = Thread.currentThread();
     private boolean cacheable;
-    private long used;
-    private Thread thread = Thread.currentThread();
     private V value;
     private Throwable error;
   }
 
   Cache(Caches caches, Client client, String name, Function<String, ? extends V> loader,
-      CacheSettings settings) {
+      CacheSettings settings, CacheEntries<V> entries) {
     this.caches = caches;
-    transport = client.transport();
     this.name = name;
     this.loader = Objects.requireNonNull(loader, "loader");
-    most = settings.most();
-    afterAccess = settings.afterAccess();
-    afterWrite = settings.afterWrite();
-    coherence = new CacheCoherence(client, name, settings.staleness(), this::forget);
+    this.entries = entries;
+    calls = client.calls();
+    coherence = new CacheCoherence(client, name, settings, this::forget);
   }
 
   /**
@@ -69,44 +60,46 @@ public final class Cache<V> {
     return get(key, loader);
   }
 
-  V get(String key, Function<String, ? extends V> function) {
-    return get(Objects.requireNonNull(key, "key"), function, false);
-  }
-
-  /** `hasWaited` means that any load in progress started after the application's call. */
-  private V get(String key, Function<String, ? extends V> function, boolean hasWaited) {
-    Load load;
-    boolean isMine;
-    boolean isSure;
-    synchronized (lock) {
-      long now = System.nanoTime();
-      isSure = coherence.isTrusted();
-      load = isSure ? kept.get(key) : null;
-      if (load != null && !isExpired(load, now)) {
-        load.used = now;
-        return load.value;
+  /** Does the same as {@link #get(String)}, but calls this function instead of the loader. */
+  public V get(String key, Function<String, ? extends V> function) {
+    Objects.requireNonNull(key, "key");
+    // Once this is true, any load in progress has started after the application's call.
+    boolean hasWaited = false;
+    while (true) {
+      long finishedBefore = finishedLoads;
+      boolean isSure = coherence.isTrusted();
+      var value = isSure ? entries.get(key) : null;
+      if (value != null) {
+        return value;
       }
-      kept.remove(key);
-      load = loading.get(key);
-      isMine = load == null;
-      if (isMine) {
-        load = new Load();
-        load.cacheable = isSure;
-        loading.put(key, load);
-      } else if (load.thread == Thread.currentThread()) {
+      var mine = new Load();
+      mine.cacheable = isSure;
+      Load other;
+      synchronized (loading) {
+        // A load that has just finished may have stored the value.
+        if (isSure && finishedLoads != finishedBefore) {
+          continue;
+        }
+        other = loading.putIfAbsent(key, mine);
+      }
+      if (other == null) {
+        return run(key, mine, function);
+      }
+      if (other.thread == Thread.currentThread()) {
         throw new IllegalStateException(
             "the loader of cache " + name + " recursively requested the key that it is loading");
       }
+      calls.awaitOther(other.done);
+      // A load that may have missed an invalidation is not shared, but the next one is. Neither is
+      // the error of a load whose own thread was interrupted.
+      if ((hasWaited || isSure && other.cacheable) && !isInterruption(other.error)) {
+        if (other.error != null) {
+          throw Errors.<RuntimeException>rethrow(other.error);
+        }
+        return other.value;
+      }
+      hasWaited = true;
     }
-    if (isMine) {
-      return run(key, load, function);
-    }
-    if (hasWaited || isSure && load.cacheable) {
-      return join(load);
-    }
-    // This load may have missed an invalidation, so its waiters share the next one.
-    load.done.join();
-    return get(key, function, true);
   }
 
   /**
@@ -122,77 +115,59 @@ public final class Cache<V> {
     caches.invalidateAll(name);
   }
 
+  /**
+   * Drops the values, stops receiving invalidations, and frees the name for another cache of this
+   * client. Afterwards, every {@code get} calls the loader. Closing the client closes its caches.
+   */
+  @Override
+  public void close() {
+    caches.onClosed(name, this);
+    coherence.beginToEnd();
+    coherence.end();
+  }
+
   /** Null is all keys. */
   void forget(String key) {
-    synchronized (lock) {
+    synchronized (loading) {
       if (key == null) {
-        kept.clear();
         loading.clear();
       } else {
-        kept.remove(key);
         loading.remove(key);
       }
     }
+    entries.evict(key);
   }
 
-  CompletableFuture<Void> follow() {
+  Promise<Void> follow() {
     return coherence.start();
   }
 
   private V run(String key, Load load, Function<String, ? extends V> function) {
     try {
       load.value = function.apply(key);
+      if (load.cacheable && load.value != null) {
+        entries.put(key, load.value, load.began, () -> isCurrent(key, load));
+      }
       return load.value;
-    } catch (RuntimeException | Error e) {
+    } catch (Throwable e) {
       load.error = e;
       throw e;
     } finally {
-      synchronized (lock) {
-        load.thread = null;
-        load.used = System.nanoTime();
-        if (loading.remove(key, load) && load.cacheable && load.value != null) {
-          kept.put(key, load);
-          scheduleSweep();
-          if (kept.size() > most) {
-            kept.remove(kept.keySet().iterator().next());
-          }
-        }
+      synchronized (loading) {
+        loading.remove(key, load);
+        finishedLoads++;
       }
       load.done.complete(null);
     }
   }
 
-  private boolean isExpired(Load load, long now) {
-    return now - load.used >= afterAccess || now - load.began >= afterWrite;
-  }
-
-  /** Ensures that expired values are freed even if the cache is not used again. */
-  private void scheduleSweep() {
-    long expiry = Math.min(afterAccess, afterWrite);
-    if (!sweeping && expiry != Long.MAX_VALUE && !kept.isEmpty()) {
-      sweeping = true;
-      var timer = transport.loop().timer(this::sweep);
-      transport.loop().post(() -> timer.setIn(Math.max(MIN_SWEEP_INTERVAL, expiry / 4)));
+  private boolean isCurrent(String key, Load load) {
+    synchronized (loading) {
+      return loading.get(key) == load;
     }
   }
 
-  private void sweep() {
-    synchronized (lock) {
-      long now = System.nanoTime();
-      kept.values().removeIf(load -> isExpired(load, now));
-      sweeping = false;
-      scheduleSweep();
-    }
-  }
-
-  private V join(Load load) {
-    load.done.join();
-    if (load.error instanceof Error e) {
-      throw e;
-    }
-    if (load.error instanceof RuntimeException e) {
-      throw e;
-    }
-    return load.value;
+  private static boolean isInterruption(Throwable error) {
+    return error instanceof CoterieException e && e.code().equals("interrupted");
   }
 }

@@ -1,33 +1,32 @@
 package coterie;
 
-import coterie.internal.CacheLeases;
-import coterie.internal.Exchange;
-import coterie.internal.Failure;
-import coterie.internal.Feed;
 import coterie.internal.Json;
-import coterie.internal.Request;
-import coterie.internal.Transport;
-import java.time.Duration;
-import java.util.concurrent.CompletableFuture;
+import coterie.internal.Problem;
+import coterie.internal.Promise;
+import coterie.internal.session.CacheLease;
+import coterie.internal.transport.EventStream;
+import coterie.internal.transport.Feed;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Transport;
 import java.util.function.Consumer;
 
 /** Keeps one cache coherent by leases or, where those are unavailable, by a stream. */
-final class CacheCoherence implements CacheLeases.Listener, Feed.Reader, Client.Part {
+final class CacheCoherence implements CacheLease.Listener, Feed.Reader, Client.Part {
   private final Client client;
   private final Transport transport;
   private final String name;
   private final Consumer<String> evictor;
-  private final CacheLeases leases;
+  private final CacheLease lease;
   private final InvalidationSource source;
-  private final CompletableFuture<Void> started;
-  private final CompletableFuture<Void> closed;
+  private final Promise<Void> started;
+  private final Promise<Void> closed;
   private Feed stream;
   private boolean closing;
   private volatile boolean verified;
   private volatile long heardAt;
 
   /** `evictor` evicts a key, or everything if it receives null. */
-  CacheCoherence(Client client, String name, Duration maxStaleness, Consumer<String> evictor) {
+  CacheCoherence(Client client, String name, CacheSettings settings, Consumer<String> evictor) {
     this.client = client;
     this.name = name;
     this.evictor = evictor;
@@ -35,22 +34,36 @@ final class CacheCoherence implements CacheLeases.Listener, Feed.Reader, Client.
     source = new InvalidationSource(name);
     // This rejects a name that the loop could not encode.
     source.request();
-    leases = new CacheLeases(transport, name, maxStaleness, this);
-    started = transport.promise(Failure::closed);
-    closed = transport.promise(Failure::closed);
+    boolean inBackground = client.startsInBackground() || settings.startsInBackground();
+    lease = new CacheLease(name, settings.staleness(), inBackground ? null : transport.deadline(),
+        this);
+    started = transport.loop().<Void>promise().onAbort(why -> {
+      beginToEnd();
+      return why;
+    });
+    closed = transport.loop().promise();
+    if (inBackground) {
+      started.complete(null);
+    }
   }
 
-  /** Returns a future that completes when a node has responded. */
-  CompletableFuture<Void> start() {
+  /** Returns a promise that completes when the cache may be handed to the application. */
+  Promise<Void> start() {
     client.add(this);
-    transport.loop().post(transport.options().enabled() ? leases::start : () -> onContact(false));
+    transport.loop().post(() -> {
+      if (client.options().enabled()) {
+        client.cacheLeases().add(lease);
+      } else {
+        onContact(false);
+      }
+    });
     return started;
   }
 
   /** Returns whether the cache may be used now. Any thread may call this. */
   boolean isTrusted() {
     // After a pause of this process the loop may not have looked yet.
-    return leases.isValid() || verified && System.nanoTime() - heardAt < Exchange.SILENCE;
+    return lease.isValid() || verified && System.nanoTime() - heardAt < EventStream.SILENCE;
   }
 
   @Override
@@ -68,7 +81,7 @@ final class CacheCoherence implements CacheLeases.Listener, Feed.Reader, Client.
       if (started.isDone()) {
         stream.startInBackground();
       } else {
-        stream.start().thenRun(() -> started.complete(null));
+        stream.start().then(started::settle);
       }
     }
   }
@@ -79,7 +92,7 @@ final class CacheCoherence implements CacheLeases.Listener, Feed.Reader, Client.
   }
 
   @Override
-  public void onLine(Exchange from, Json line, int length) {
+  public void onLine(EventStream from, Json line, int length) {
     source.onLine(line, this::apply);
     heardAt = System.nanoTime();
   }
@@ -90,9 +103,10 @@ final class CacheCoherence implements CacheLeases.Listener, Feed.Reader, Client.
   }
 
   @Override
-  public void onFailed(CoterieException why) {
-    if (!started.completeExceptionally(why)) {
-      transport.threads().warn(
+  public void onFailed(Problem why) {
+    started.fail(why);
+    if (started.hasSucceeded()) {
+      transport.loop().reporter().report(
           "cache " + name + " is disabled because it can no longer receive invalidations", why);
     }
     close();
@@ -110,7 +124,7 @@ final class CacheCoherence implements CacheLeases.Listener, Feed.Reader, Client.
 
   @Override
   public void end() {
-    closed.exceptionally(clientClosed -> null).join();
+    closed.joinOr(null);
   }
 
   private void apply(Invalidation told) {
@@ -131,7 +145,7 @@ final class CacheCoherence implements CacheLeases.Listener, Feed.Reader, Client.
     if (!closing) {
       closing = true;
       closeStream();
-      leases.close(() -> closed.complete(null));
+      client.cacheLeases().close(lease, () -> transport.loop().post(() -> closed.complete(null)));
       evict(null);
       client.remove(this);
     }

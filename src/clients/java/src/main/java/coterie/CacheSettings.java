@@ -11,6 +11,7 @@ public final class CacheSettings {
   private static final Duration MAX_STALENESS = Duration.ofSeconds(2);
 
   private Duration staleness = MAX_STALENESS;
+  private boolean startsInBackground;
   private int most = 10_000;
   private long afterAccess = Long.MAX_VALUE;
   private long afterWrite = Long.MAX_VALUE;
@@ -50,6 +51,16 @@ public final class CacheSettings {
     }
     staleness = span.compareTo(MAX_STALENESS) < 0 ? span : MAX_STALENESS;
     return this;
+  }
+
+  /** Applies {@link Coterie.Builder#startInBackground} to this cache alone. */
+  public CacheSettings startInBackground() {
+    startsInBackground = true;
+    return this;
+  }
+
+  boolean startsInBackground() {
+    return startsInBackground;
   }
 
   Duration staleness() {

@@ -5,7 +5,7 @@ package coterie;
  *
  * @param <V> the type of the value
  */
-public final class CachedReference<V> {
+public final class CachedReference<V> implements AutoCloseable {
   private final Cache<V> cache;
 
   CachedReference(Cache<V> cache) {
@@ -20,5 +20,11 @@ public final class CachedReference<V> {
   /** Evicts the value locally and invalidates it cluster-wide. */
   public void reset() {
     cache.removeAll();
+  }
+
+  /** Closes the cache. See {@link Cache#close()}. */
+  @Override
+  public void close() {
+    cache.close();
   }
 }

@@ -1,11 +1,11 @@
 package coterie;
 
-import coterie.internal.Request;
-import coterie.internal.Transport;
+import coterie.internal.Promise;
+import coterie.internal.transport.Lane;
+import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -18,7 +18,7 @@ public final class Caches {
   private final Client client;
   private final Map<String, Made> made = new ConcurrentHashMap<>();
 
-  private record Made(Class<?> type, Cache<?> cache, CompletableFuture<Void> started) { }
+  private record Made(Class<?> type, Cache<?> cache, Promise<Void> started) { }
 
   Caches(Client client) {
     this.client = client;
@@ -35,7 +35,7 @@ public final class Caches {
    */
   public <V> Cache<V> getCache(String name, Function<String, ? extends V> loader,
       CacheSettings settings) {
-    return open(Cache.class, name, loader, settings);
+    return open(Cache.class, name, loader, settings, null);
   }
 
   /**
@@ -48,7 +48,8 @@ public final class Caches {
   public <K, V> KeyedCache<K, V> getCache(String name, Function<? super K, String> encoder,
       Function<? super K, ? extends V> loader, CacheSettings settings) {
     // A KeyedCache passes its own loader with each call.
-    return new KeyedCache<>(open(KeyedCache.class, name, key -> null, settings), encoder, loader);
+    return new KeyedCache<>(open(KeyedCache.class, name, key -> null, settings, null), encoder,
+        loader);
   }
 
   /** Returns the named reference, creating it with this loader and no expiry on first use. */
@@ -65,29 +66,66 @@ public final class Caches {
   public <V> CachedReference<V> getCachedReference(String name, Supplier<? extends V> loader,
       CacheSettings settings) {
     Objects.requireNonNull(loader, "loader");
-    return new CachedReference<>(open(CachedReference.class, name, key -> loader.get(), settings));
+    return new CachedReference<>(
+        open(CachedReference.class, name, key -> loader.get(), settings, null));
   }
 
+  /**
+   * Returns a cache that keeps its values in your own store, and evicts them when they are
+   * invalidated. Read only through {@link Cache#get(String, Function)}, which bypasses the store
+   * while invalidations may be missing. The store is cleared first. It manages its own size and
+   * expiry, so those {@code settings} do not apply.
+   *
+   * @throws IllegalArgumentException if this client already has a cache with this name
+   */
+  public <V> Cache<V> attach(String name, CacheStore<V> store, CacheSettings settings) {
+    return open(CacheStore.class, name, key -> null, settings, Objects.requireNonNull(store));
+  }
+
+  /** Without a store, the cache keeps its values itself. */
   @SuppressWarnings("unchecked")
   private <V> Cache<V> open(Class<?> type, String name, Function<String, ? extends V> loader,
-      CacheSettings settings) {
-    var one = made.computeIfAbsent(name, any -> {
-      var cache = new Cache<V>(this, client, name, loader, settings);
+      CacheSettings settings, CacheStore<V> store) {
+    var loop = client.transport().loop();
+    var one = made.compute(name, (any, existing) -> {
+      if (existing != null && store != null) {
+        throw new IllegalArgumentException("cache " + name + " is already open: close it first");
+      } else if (existing != null) {
+        return existing;
+      }
+      var cache = new Cache<>(this, client, name, loader, settings, store == null
+          ? new LruEntries<V>(loop, settings) : new AttachedEntries<>(store, loop.threads()));
       return new Made(type, cache, cache.follow());
     });
     if (one.type() != type) {
       throw new IllegalArgumentException(
           "cache " + name + " is already a " + one.type().getSimpleName() + ": use another name");
     }
-    try {
-      Transport.await(one.started());
-    } catch (CoterieException e) {
-      made.remove(name, one);
-      throw e;
+    if (!one.started().hasSucceeded()) {
+      awaitStart(name, one);
     }
     return (Cache<V>) one.cache();
   }
 
+  // Each caller has its own promise, so that an interrupt does not fail the others.
+  private void awaitStart(String name, Made one) {
+    try {
+      client.calls().await(client.calls().<Void>start(mine -> one.started().then(mine::settle)));
+    } catch (CoterieException e) {
+      if (!e.code().equals("interrupted")) {
+        made.remove(name, one);
+      } else if (one.type() == CacheStore.class) {
+        one.cache().close();
+      } else {
+        one.started().then((none, error) -> {
+          if (error != null) {
+            made.remove(name, one);
+          }
+        });
+      }
+      throw e;
+    }
+  }
   /**
    * Invalidates a key of the named cache. This client evicts the key immediately, and all other
    * clients evict it asynchronously.
@@ -126,12 +164,20 @@ public final class Caches {
     tell(cache, null, null, false);
   }
 
+  /** Invalidates all entries of the named cache, and blocks like {@link #invalidateAndWait}. */
+  public void invalidateAllAndWait(String cache) {
+    tell(cache, null, null, true);
+  }
   /**
    * Returns a {@link Watch} that delivers the cache's invalidations, for use with your own cache
    * implementation.
    */
   public Watch<Invalidation> watch(String cache) {
     return new Watch<>(client, () -> new InvalidationSource(cache));
+  }
+
+  void onClosed(String name, Cache<?> cache) {
+    made.computeIfPresent(name, (any, one) -> one.cache() == cache ? null : one);
   }
 
   void clearLocally() {
@@ -143,8 +189,8 @@ public final class Caches {
     if (here != null) {
       here.cache().forget(key);
     }
-    client.transport().call(new Request("DELETE", "caches", cache).option("key", key)
+    client.calls().call(new Request("DELETE", "caches", cache).option("key", key)
         .option("mark", mark).option("wait", wait).requiringQuorum(wait).repeatable()
-        .taking(Duration.ofSeconds(wait ? 5 : 0)));
+        .taking(Duration.ofSeconds(wait ? 5 : 0)).in(wait ? Lane.ALONE : null));
   }
 }

@@ -1,8 +1,13 @@
 package coterie;
 
-import coterie.internal.Failure;
-import coterie.internal.Session;
-import coterie.internal.Transport;
+import coterie.internal.Problem;
+import coterie.internal.Promise;
+import coterie.internal.session.CacheLeases;
+import coterie.internal.session.Session;
+import coterie.internal.session.SessionOptions;
+import coterie.internal.session.Sessions;
+import coterie.internal.transport.Failure;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
@@ -14,7 +19,11 @@ import java.util.concurrent.ConcurrentHashMap;
 /** What the services share, and what is open and has to be ended by close(). */
 final class Client {
   private final Transport transport;
-  private final Duration drain;
+  private final SessionOptions options;
+  private final Settings settings;
+  private final Sessions sessions;
+  private final CacheLeases cacheLeases;
+  private final Calls calls;
   private final Producer producer;
   private final Set<Part> parts = new HashSet<>();
   private final Set<CursorTurn.Cursor> claimedCursors = new HashSet<>();
@@ -38,11 +47,20 @@ final class Client {
     }
   }
 
-  Client(Transport transport, Duration drain, boolean hasExitHook) {
+  /** The options of Coterie.Builder that concern only the services. */
+  record Settings(Duration drain, boolean hasExitHook, boolean interruptible,
+      boolean startsInBackground) { }
+
+  Client(Transport transport, SessionOptions options, Settings settings) {
     this.transport = transport;
-    this.drain = drain;
-    producer = new Producer(transport);
-    exitHook = hasExitHook ? new ExitHook(this) : null;
+    this.options = options;
+    this.settings = settings;
+    sessions = new Sessions(transport, options);
+    cacheLeases = new CacheLeases(transport);
+    calls = new Calls(transport.loop(), sessions, settings.interruptible());
+    producer = new Producer(transport, sessions);
+    exitHook = settings.hasExitHook() ? new ExitHook(this) : null;
+    transport.loop().onRecovery(() -> parts(Worker.class).forEach(Worker::recover));
     setExitHookInstalled(true);
   }
 
@@ -50,8 +68,41 @@ final class Client {
     return transport;
   }
 
+  SessionOptions options() {
+    return options;
+  }
+
+  Sessions sessions() {
+    return sessions;
+  }
+
+  CacheLeases cacheLeases() {
+    return cacheLeases;
+  }
+
+  Calls calls() {
+    return calls;
+  }
+
   Duration drain() {
-    return drain;
+    return settings.drain();
+  }
+
+  boolean startsInBackground() {
+    return settings.startsInBackground();
+  }
+
+  /** Blocks until it can return a session, or null if the client has to work without one. */
+  Session awaitSession() {
+    return calls.await(calls.<Session>start(
+        result -> sessions.open(transport.deadline(), Failure.completing(result))));
+  }
+
+  /** Fails the promise with this error unless it settles in time. Only the loop may call this. */
+  void failAtDeadline(Promise<?> promise, Problem error) {
+    var timer = transport.loop().timer(() -> promise.fail(error));
+    timer.setAt(transport.deadline());
+    promise.then((value, thrown) -> timer.cancel());
   }
 
   Producer producer() {
@@ -81,7 +132,7 @@ final class Client {
    * empty unless the consumer will change to its instance's cursor once the cluster supports it.
    */
   Optional<NodeProgress> useNodeCursor(CursorTurn.Cursor cursor) {
-    if (!transport.options().named() || !transport.options().enabled()) {
+    if (!options.named() || !options.enabled()) {
       return Optional.empty();
     }
     return Optional.of(nodeProgress.computeIfAbsent(cursor, first -> new NodeProgress()));
@@ -93,7 +144,7 @@ final class Client {
 
   synchronized void add(Part part) {
     if (part.endsLast() ? closed : closing) {
-      throw Failure.closed();
+      throw Errors.of(Problem.closed());
     }
     parts.add(part);
   }
@@ -117,15 +168,18 @@ final class Client {
       some = parts.stream().filter(Part::endsLast).toList();
     }
     end(some);
-    transport.loop().post(transport.sessions()::end);
-    closeEndedSessions();
-    setExitHookInstalled(false);
-    transport.close(drain);
+    transport.loop().post(sessions::end);
+    try {
+      closeEndedSessions();
+    } finally {
+      setExitHookInstalled(false);
+      transport.loop().close(drain());
+    }
   }
 
   /** Blocks until the sessions that have ended are closed in the cluster. */
   void closeEndedSessions() {
-    transport.onLoop(result -> transport.sessions().close().thenRun(() -> result.complete(null)));
+    calls.onLoop(result -> sessions.close(() -> result.complete(null)));
   }
 
   private void setExitHookInstalled(boolean installed) {

@@ -1,12 +1,16 @@
 package coterie;
 
-import coterie.internal.Address;
-import coterie.internal.Discovery;
+import coterie.internal.Context;
 import coterie.internal.Json;
-import coterie.internal.Request;
-import coterie.internal.SessionOptions;
-import coterie.internal.Tls;
-import coterie.internal.Transport;
+import coterie.internal.Log;
+import coterie.internal.Loop;
+import coterie.internal.Problem;
+import coterie.internal.session.SessionOptions;
+import coterie.internal.transport.Address;
+import coterie.internal.transport.Discovery;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Tls;
+import coterie.internal.transport.Transport;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
@@ -99,12 +103,12 @@ public final class Coterie implements AutoCloseable {
 
   /** Returns the lock's current holders and the number of callers waiting for it. */
   public LockInfo lockInfo(String name) {
-    return LockInfo.of(client.transport().json(Request.get("locks", name)));
+    return LockInfo.of(client.calls().json(Request.get("locks", name)));
   }
 
   /** Returns the locks that are currently held in the cluster. */
   public Stream<LockInfo> locks() {
-    return client.transport().items(Request.get("locks"), LockInfo::of);
+    return client.calls().items(Request.get("locks"), LockInfo::of);
   }
 
   /** Returns the service for reentrant locks that implement Java's {@code Lock} interface. */
@@ -129,7 +133,7 @@ public final class Coterie implements AutoCloseable {
 
   /** Returns the statistics of all queues. */
   public List<WorkQueue.Info> queues() {
-    return client.transport().items(Request.get("queues"), WorkQueue.Info::of).toList();
+    return client.calls().items(Request.get("queues"), WorkQueue.Info::of).toList();
   }
 
   /** Returns a handle for the named journal, without contacting a node. */
@@ -175,7 +179,7 @@ public final class Coterie implements AutoCloseable {
   /** Returns the application's live instances, with one item per session. */
   public List<InstanceInfo> instances(String application) {
     var request = Request.get("instances").option("application", application);
-    return client.transport().items(request, InstanceInfo::of).toList();
+    return client.calls().items(request, InstanceInfo::of).toList();
   }
 
   /** Returns a watch that reports the application's live instances, first and after each change. */
@@ -204,7 +208,7 @@ public final class Coterie implements AutoCloseable {
    *     this machine or is not writable
    */
   public Path dataDirectory(String folder) {
-    return new Directories(client.transport()).data(folder);
+    return new Directories(client).data(folder);
   }
 
   /**
@@ -216,22 +220,22 @@ public final class Coterie implements AutoCloseable {
    *     directory, or {@code unavailable} if it is not mounted or not writable
    */
   public Path sharedDirectory(String folder) {
-    return new Directories(client.transport()).shared(folder);
+    return new Directories(client).shared(folder);
   }
 
   /** Returns the operations for managing instances, nodes and tokens. */
   public Admin admin() {
-    return new Admin(client.transport());
+    return new Admin(client);
   }
 
   /** Returns the status of the node that the client is currently using. */
   public Status status() {
-    return Status.of(client.transport().json(Request.get("status")));
+    return Status.of(client.calls().json(Request.get("status")));
   }
 
   /** Returns the cluster's members, as seen by the node that handles the call. */
   public List<Member> members() {
-    return client.transport().items(Request.get("members"), Member::of).toList();
+    return client.calls().items(Request.get("members"), Member::of).toList();
   }
 
   /**
@@ -272,12 +276,16 @@ public final class Coterie implements AutoCloseable {
     private Boolean sessions;
     private boolean followNode;
     private boolean shutdownHook = true;
-
+    private boolean interruptible;
+    private boolean startInBackground;
+    private Consumer<CoterieException> errorHandler = error -> Log.warn(error.getMessage(), error);
+    private Context errorContext = Context.current();
     private Builder() { }
 
     /**
      * Sets the nodes to use, in failover order. Each is {@code http://HOST:PORT},
-     * {@code https://HOST:PORT}, or the path of a Unix socket or data directory.
+     * {@code https://HOST:PORT}, or the path of a Unix socket or data directory. A URL may end with
+     * a path prefix that a proxy removes, as in {@code https://example.org:443/coterie}.
      */
     public Builder addresses(String... addresses) {
       named = List.of(addresses);
@@ -400,6 +408,40 @@ public final class Coterie implements AutoCloseable {
     }
 
     /**
+     * Sets whether an interrupt ends a blocking call (default: false). The call then throws
+     * {@link CoterieException} with the code {@code interrupted}, or {@link IndeterminateException}
+     * if its write may have reached a node. The thread's interrupt status stays set. Releasing a
+     * lock, closing, and {@link ClusterLock#lock()} always run to completion.
+     */
+    public Builder interruptible(boolean enabled) {
+      interruptible = enabled;
+      return this;
+    }
+
+    /**
+     * Sets whether caches, listeners, workers, job runners and local jobs start without waiting for
+     * a node (default: false), so that an application can start while the cluster is down. A cache
+     * calls its loader for every request until it is connected, and a listener misses the messages
+     * until then. Errors go to {@link #onError} and {@link Subscription#failure()}. Discovering the
+     * nodes of this machine still needs a running node, so configure the addresses.
+     */
+    public Builder startInBackground(boolean enabled) {
+      startInBackground = enabled;
+      return this;
+    }
+
+    /**
+     * Sets the handler for errors that no call can throw, such as a worker that has failed or a
+     * session that cannot be renewed. It runs on a callback thread. An error that keeps recurring
+     * is reported after three seconds, and then every 30 seconds. By default, errors are logged.
+     */
+    public Builder onError(Consumer<? super CoterieException> handler) {
+      errorHandler = Objects.requireNonNull(handler, "handler")::accept;
+      errorContext = Context.current();
+      return this;
+    }
+
+    /**
      * Creates the client. Configured addresses are not contacted until the first call. If no
      * addresses are configured, this method discovers the nodes running on this machine.
      *
@@ -426,16 +468,23 @@ public final class Coterie implements AutoCloseable {
         var file = environment.getOrDefault("COTERIE_CA", "");
         ssl = Tls.trusting(authorities != null || file.isEmpty() ? authorities : Path.of(file));
       }
-      var transport = new Transport(token.isEmpty() ? null : token, ssl, patience,
-          sessionOptions(environment));
+      var options = sessionOptions(environment);
+      var transport = new Transport(newLoop(), new Transport.Options(token.isEmpty() ? null : token,
+          ssl, patience, options.attemptTimeout(), options.enabled()));
       try {
         transport.use(nodes.isEmpty() ? new Discovery(environment, root).find(transport) : nodes);
-      } catch (RuntimeException e) {
-        transport.close(toFinish);
-        throw e;
+      } catch (Problem | RuntimeException e) {
+        transport.loop().close(toFinish);
+        throw e instanceof Problem problem ? Errors.of(problem) : (RuntimeException) e;
       }
-      return new Coterie(
-          new Client(transport, toFinish, shutdownHook && transport.options().enabled()));
+      return new Coterie(new Client(transport, options, new Client.Settings(toFinish,
+          shutdownHook && options.enabled(), interruptible, startInBackground)));
+    }
+
+    private Loop newLoop() {
+      var handler = errorHandler;
+      var registeredIn = errorContext;
+      return new Loop(error -> registeredIn.bind(() -> handler.accept(Errors.of(error))).run());
     }
 
     private SessionOptions sessionOptions(Map<String, String> environment) {

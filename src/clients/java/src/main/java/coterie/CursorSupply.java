@@ -1,8 +1,8 @@
 package coterie;
 
-import coterie.internal.Failure;
 import coterie.internal.Json;
-import coterie.internal.Session;
+import coterie.internal.session.Session;
+import coterie.internal.transport.Failure;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -65,8 +65,8 @@ final class CursorSupply extends SessionSupply implements WorkItem.Origin {
         end = result.is("done") && !item.line().flag("more") ? position : null;
         reconnectIn(result.journalBackoff());
       } else {
-        transport.threads().warn("cannot save the position in journal " + cursor.journal()
-            + "; the batch may be redelivered", failure.error());
+        transport.loop().reporter().report("cannot save the position in journal "
+            + cursor.journal() + ", so the batch may be redelivered", failure.error());
         reconnectIn(Collections.max(List.of(result.journalBackoff(), Duration.ofSeconds(1))));
       }
       then.run();

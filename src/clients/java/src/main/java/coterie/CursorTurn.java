@@ -1,15 +1,16 @@
 package coterie;
 
-import coterie.internal.Exchange;
-import coterie.internal.Failure;
-import coterie.internal.Feed;
 import coterie.internal.Json;
 import coterie.internal.Loop;
-import coterie.internal.Request;
-import coterie.internal.Response;
-import coterie.internal.Session;
+import coterie.internal.Problem;
 import coterie.internal.Threads;
-import coterie.internal.Transport;
+import coterie.internal.session.Session;
+import coterie.internal.transport.EventStream;
+import coterie.internal.transport.Failure;
+import coterie.internal.transport.Feed;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Response;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -108,7 +109,7 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
   }
 
   @Override
-  public void onEnded(CoterieException why) {
+  public void onEnded(Problem why) {
     lease.lose();
     deliver(null, new Failure(why, Failure.Kind.SAFE, 0));
   }
@@ -119,7 +120,7 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
   }
 
   @Override
-  public void onLine(Exchange from, Json line, int length) {
+  public void onLine(EventStream from, Json line, int length) {
     var type = line.text("type");
     if (type.equals("entry") || type.equals("gap")) {
       watch.close();
@@ -132,7 +133,7 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
   public void onDown() { }
 
   @Override
-  public void onFailed(CoterieException why) {
+  public void onFailed(Problem why) {
     var kind = Set.of("bad_argument", "not_allowed").contains(why.code())
         ? Failure.Kind.FINAL : Failure.Kind.SAFE;
     deliver(null, new Failure(why, kind, 0));
@@ -179,7 +180,7 @@ final class CursorTurn implements Session.Participant, Feed.Reader {
     transport.fetch(cursor.read(position, limit), this::onPage);
   }
 
-  private void onPage(Json page, CoterieException error) {
+  private void onPage(Json page, Problem error) {
     if (error != null) {
       release(position, (response, failure) -> onFailed(error));
       return;

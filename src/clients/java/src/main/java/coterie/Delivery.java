@@ -1,15 +1,17 @@
 package coterie;
 
-import coterie.internal.Exchange;
-import coterie.internal.Feed;
+import coterie.internal.Context;
 import coterie.internal.Json;
-import coterie.internal.Request;
+import coterie.internal.Problem;
+import coterie.internal.Promise;
 import coterie.internal.Threads;
-import coterie.internal.Transport;
+import coterie.internal.transport.EventStream;
+import coterie.internal.transport.Feed;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Transport;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Flow;
 import java.util.concurrent.TimeUnit;
 
@@ -23,6 +25,7 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
   private final Flow.Subscriber<? super T> subscriber;
   private final Feed feed;
   private final Signal ended;
+  private final Context context = Context.current();
   private final Deque<T> waiting = new ArrayDeque<>();
   /** Of the lines since nothing was waiting. */
   private long bytes;
@@ -32,8 +35,10 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
   private Thread caller;
   private boolean cancelled;
   private boolean complete;
+  /** Whether the subscriber relies on the client to report a permanent failure. */
+  private boolean isListener;
+  private boolean established;
   private RuntimeException failure;
-
   Delivery(Client client, Source<T> source, Flow.Subscriber<? super T> subscriber) {
     this.client = client;
     this.source = source;
@@ -43,16 +48,32 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
     ended = new Signal(transport.threads());
   }
 
-  CompletableFuture<Void> start() {
-    subscriber.onSubscribe(this);
+  /** Starts delivering to a subscriber, which receives every error itself. */
+  void subscribe() {
     try {
-      source.request();
-      client.add(this);
+      register();
     } catch (CoterieException | IllegalArgumentException e) {
       cancel();
       subscriber.onError(e);
-      return CompletableFuture.failedFuture(e);
+      return;
     }
+    start();
+  }
+
+  /** Starts delivering to a listener, and blocks until the stream is open. */
+  void listen() {
+    isListener = true;
+    register();
+    client.calls().await(start());
+  }
+
+  private void register() {
+    subscriber.onSubscribe(this);
+    source.request();
+    client.add(this);
+  }
+
+  private Promise<Void> start() {
     synchronized (this) {
       running = false;
       if (cancelled) {
@@ -60,7 +81,7 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
       }
       wake();
     }
-    return feed.start();
+    return client.startsInBackground() ? feed.startInBackground() : feed.start();
   }
 
   @Override
@@ -80,9 +101,10 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
   }
 
   @Override
-  public void onLine(Exchange from, Json line, int length) {
+  public void onLine(EventStream from, Json line, int length) {
     source.onLine(line, this::offer);
     synchronized (this) {
+      established = true;
       bytes += length;
       if (bytes > MOST_WAITING && !waiting.isEmpty()) {
         from.pause(true);
@@ -96,8 +118,11 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
   }
 
   @Override
-  public synchronized void onFailed(CoterieException why) {
-    failure = why;
+  public synchronized void onFailed(Problem why) {
+    failure = Errors.of(why);
+    if (isListener && (established || client.startsInBackground())) {
+      transport.loop().reporter().report("a listener receives no more events", why);
+    }
     wake();
   }
 
@@ -160,7 +185,7 @@ final class Delivery<T> implements Feed.Reader, Flow.Subscription, Subscription,
   private void wake() {
     if (!running && hasNews()) {
       running = true;
-      transport.threads().execute(this::deliver);
+      transport.threads().execute(context.bind(this::deliver));
     }
   }
 

@@ -1,8 +1,7 @@
 package coterie;
 
-import coterie.internal.Failure;
-import coterie.internal.Request;
-import coterie.internal.Transport;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Transport;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -16,29 +15,30 @@ final class Directories {
       List.of("data", "caches", "export", "import", "plugins");
 
   private final Transport transport;
-
-  Directories(Transport transport) {
-    this.transport = transport;
+  private final Calls calls;
+  Directories(Client client) {
+    transport = client.transport();
+    calls = client.calls();
   }
 
   Path data(String folder) {
     check(folder, DATA);
-    return create(root("data").filter(Files::isDirectory).orElseThrow(() -> Failure.error(
+    return create(root("data").filter(Files::isDirectory).orElseThrow(() -> Errors.of(
         "unavailable", "the first node has no data directory on this machine")), folder);
   }
 
   Path shared(String folder) {
     check(folder, SHARED);
-    var root = root("shared").orElseThrow(() -> Failure.error("no_shared_home",
+    var root = root("shared").orElseThrow(() -> Errors.of("no_shared_home",
         "the first node has no shared directory: start it with --shared-home"));
     if (!Files.exists(root.resolve(".coterie-home"))) {
-      throw Failure.error("unavailable", "the shared directory " + root + " is not mounted");
+      throw Errors.of("unavailable", "the shared directory " + root + " is not mounted");
     }
     return create(root, folder);
   }
 
   private Optional<Path> root(String field) {
-    return transport.json(Request.get("directories").at(transport.nodes().get(0)))
+    return calls.json(Request.get("directories").at(transport.nodes().get(0)))
         .optionalText(field).map(Path::of);
   }
 

@@ -1,10 +1,11 @@
 package coterie;
 
-import coterie.internal.Failure;
 import coterie.internal.Json;
-import coterie.internal.Session;
-import coterie.internal.Transport;
-import coterie.internal.Write;
+import coterie.internal.Problem;
+import coterie.internal.session.Session;
+import coterie.internal.session.Write;
+import coterie.internal.transport.Failure;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -83,7 +84,7 @@ final class Dispatcher implements Session.Participant, WorkItem.Origin {
   }
 
   @Override
-  public void onEnded(CoterieException why) {
+  public void onEnded(Problem why) {
     deliveries.values().forEach(item -> item.lease().lose());
     for (var member : List.copyOf(members)) {
       remove(member);

@@ -1,7 +1,7 @@
 package coterie;
 
 import coterie.internal.Json;
-import coterie.internal.Request;
+import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.Consumer;
@@ -62,7 +62,7 @@ public final class Election {
 
   /** Returns the current leader, or empty if there is none. */
   public Optional<Leader> leader() {
-    return Leader.of(client.transport().json(Request.get("elections", name)));
+    return Leader.of(client.calls().json(Request.get("elections", name)));
   }
 
   /** Returns a watch that reports the current leader and then each change of leader. */

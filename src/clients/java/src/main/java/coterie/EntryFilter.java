@@ -1,6 +1,6 @@
 package coterie;
 
-import coterie.internal.Request;
+import coterie.internal.transport.Request;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Locale;

@@ -1,11 +1,13 @@
 package coterie;
 
-import coterie.internal.Request;
+import coterie.internal.Problem;
+import coterie.internal.Promise;
 import coterie.internal.Threads;
-import coterie.internal.Transport;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Response;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.Set;
-import java.util.concurrent.ExecutionException;
 
 /** Waits for a queue entry's final state with a series of long polls. */
 final class EntryWait {
@@ -19,34 +21,33 @@ final class EntryWait {
   private final String queue;
   private final long id;
   private final long deadline;
-  private volatile boolean abandoned;
+  private final Promise<EntryStatus> result;
 
   EntryWait(Transport transport, String queue, long id, Duration timeout) {
     this.transport = transport;
     this.queue = queue;
     this.id = id;
     deadline = System.nanoTime() + Threads.nanos(timeout);
+    result = transport.loop().promise();
   }
 
-  EntryStatus run() throws InterruptedException {
-    try {
-      while (true) {
-        var status = new EntryStatus(transport.send(nextPoll()).get().json());
-        if (status.state().isFinal()) {
-          return status;
-        }
-        if (remaining().isZero()) {
-          throw timedOut(null);
-        }
-      }
-    } catch (ExecutionException e) {
-      if (remaining().isZero() && e.getCause() instanceof CoterieException why
-          && OUTAGES.contains(why.code())) {
-        throw timedOut(why);
-      }
-      throw Transport.rethrown(e);
-    } finally {
-      abandoned = true;
+  Promise<EntryStatus> start() {
+    result.follow(transport.send(nextPoll()), this::onPoll);
+    return result;
+  }
+
+  private void onPoll(Response response, Problem error) {
+    if (error != null) {
+      result.fail(remaining().isZero() && OUTAGES.contains(error.code()) ? timedOut(error) : error);
+      return;
+    }
+    var status = new EntryStatus(response.json());
+    if (status.state().isFinal()) {
+      result.complete(status);
+    } else if (remaining().isZero()) {
+      result.fail(timedOut(null));
+    } else {
+      start();
     }
   }
 
@@ -55,15 +56,15 @@ final class EntryWait {
     var poll = remaining.compareTo(LONGEST_POLL) < 0 ? remaining : LONGEST_POLL;
     return Request.get("entry", queue).requiring("waiting for queue entries").option("id", id)
         .option("wait_ms", poll).taking(poll).within(remaining.minus(poll).plus(MARGIN))
-        .repeatedWhile(() -> !abandoned).followingState();
+        .followingState();
   }
 
   private Duration remaining() {
     return Duration.ofNanos(Math.max(0, deadline - System.nanoTime()));
   }
 
-  private CoterieException timedOut(Throwable cause) {
-    return new CoterieException("timeout",
+  private Problem timedOut(Throwable cause) {
+    return new Problem("timeout",
         "timed out waiting for entry " + id + " of the queue '" + queue + "' to finish", cause);
   }
 }

@@ -63,7 +63,7 @@ final class ExitHook {
 
   // Checking and ending are one step of the loop, so that no lock is granted between them.
   private boolean endIfUnused() {
-    var sessions = client.transport().sessions();
+    var sessions = client.sessions();
     boolean isInUse = sessions.hasPendingWrites() || !client.claimedCursors().isEmpty()
         || client.parts(SessionLock.class).stream().anyMatch(SessionLock::isHeld);
     if (isInUse && Thread.getAllStackTraces().entrySet().stream().anyMatch(
@@ -75,7 +75,7 @@ final class ExitHook {
   }
 
   private boolean onLoop(BooleanSupplier condition) {
-    return client.transport().<Boolean>onLoop(met -> met.complete(condition.getAsBoolean()));
+    return client.calls().<Boolean>onLoop(met -> met.complete(condition.getAsBoolean()));
   }
 
   private static boolean await(long deadline, BooleanSupplier condition) {

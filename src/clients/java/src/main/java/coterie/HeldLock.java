@@ -1,5 +1,7 @@
 package coterie;
 
+import coterie.internal.Problem;
+
 /** A lock, permit or leadership as passivation sees it. It is called on the loop. */
 interface HeldLock {
   /** Returns whether the lock was granted and its release is neither confirmed nor delayed. */
@@ -9,5 +11,5 @@ interface HeldLock {
   void signalEnding();
 
   /** Takes the lock from its holder, if there is one. The lock delay applies. */
-  void revoke(CoterieException why);
+  void revoke(Problem why);
 }

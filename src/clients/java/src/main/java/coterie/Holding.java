@@ -1,22 +1,25 @@
 package coterie;
 
-import coterie.internal.Attempts;
-import coterie.internal.Exchange;
-import coterie.internal.Failure;
 import coterie.internal.Json;
 import coterie.internal.Loop;
-import coterie.internal.Request;
-import coterie.internal.Response;
+import coterie.internal.Problem;
+import coterie.internal.Promise;
 import coterie.internal.Threads;
-import coterie.internal.Transport;
+import coterie.internal.transport.Attempts;
+import coterie.internal.transport.EventStream;
+import coterie.internal.transport.Failure;
+import coterie.internal.transport.Lane;
+import coterie.internal.transport.Receiver;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Response;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /** A {@link Hold} without a session: it waits at one node after another, holds, and gives back. */
-final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
+final class Holding implements Receiver, Client.Part, HeldLock {
   private static final Duration TIME_TO_RELEASE = Duration.ofSeconds(10);
   /** A limited wait may last this much longer while the cluster elects a leader. */
   private static final Duration ELECTION_TIME = Duration.ofSeconds(2);
@@ -32,18 +35,18 @@ final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
   private final Lease lease;
   private final Signal ending;
   /** Completes with null if the caller has to continue its wait in a session. */
-  private final CompletableFuture<Hold> granted;
+  private final Promise<Hold> granted;
   /** Has what the release has shown: a loss, or null. */
-  private final CompletableFuture<CoterieException> released;
+  private final Promise<Problem> released;
   private final CompletableFuture<Void> streamEnded = new CompletableFuture<>();
   private final AtomicBoolean closed = new AtomicBoolean();
-  private Exchange exchange;
+  private EventStream exchange;
   private Hold hold;
   private long openedAt;
   private long triesSince = began;
   private int overdueFailures;
   private boolean releasing;
-  private volatile CoterieException why;
+  private volatile Problem why;
 
   /** Without patience it waits for ever. */
   Holding(Client client, Request request, Duration patience) {
@@ -55,8 +58,11 @@ final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
     again = transport.loop().timer(this::open);
     lease = new Lease(transport, () -> transport.avoid(exchange.node()));
     ending = new Signal(transport.threads());
-    granted = transport.promise(Failure::closed);
-    released = transport.promise(Failure::closed);
+    granted = transport.loop().<Hold>promise().onAbort(cause -> {
+      transport.loop().post(this::release);
+      return cause;
+    });
+    released = transport.loop().promise();
   }
 
   Hold acquire() throws InterruptedException {
@@ -66,14 +72,14 @@ final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
     } catch (InterruptedException e) {
       transport.loop().post(this::release);
       throw e;
-    } catch (ExecutionException e) {
-      throw Transport.rethrown(e);
+    } catch (Problem e) {
+      throw Errors.of(e);
     }
   }
 
   Hold acquireUninterruptibly() {
     start();
-    return Transport.await(granted);
+    return Calls.join(granted);
   }
 
   /** For catching what acquire throws. */
@@ -90,11 +96,11 @@ final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
     }
     boolean wasValid = lease.giveBack();
     transport.loop().post(this::release);
-    var found = released.exceptionally(gone -> null).join();
+    var found = released.joinOr(null);
     if (!wasValid || found != null) {
       var cause = found == null ? why : found;
       throw new LockLostException("lock " + hold.name() + " was lost: "
-          + (cause == null ? "its lease expired" : cause.getMessage()), cause);
+          + (cause == null ? "its lease expired" : cause.getMessage()), Errors.of(cause));
     }
   }
 
@@ -106,14 +112,14 @@ final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
   @Override
   public void beginToEnd() {
     if (lease.isValid()) {
-      lose(Failure.closed());
+      lose(Problem.closed());
     }
     transport.loop().post(this::release);
   }
 
   @Override
   public void end() {
-    released.exceptionally(gone -> null).join();
+    released.joinOr(null);
   }
 
   @Override
@@ -130,7 +136,7 @@ final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
 
   // The node applies the lock delay when the connection closes without a release.
   @Override
-  public void revoke(CoterieException cause) {
+  public void revoke(Problem cause) {
     if (hold != null && lease.isValid()) {
       lose(cause);
       exchange.close();
@@ -147,13 +153,13 @@ final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
   }
 
   private void awaitSessions() {
-    if (transport.options().enabled() && !granted.isDone()) {
+    if (client.options().enabled() && !granted.isDone()) {
       transport.fallbacks().atNextCheck(recheck);
     }
   }
 
   private void yieldToSession() {
-    transport.sessions().open(transport.deadline(), (session, failure) -> {
+    client.sessions().open(transport.deadline(), (session, failure) -> {
       if (session == null) {
         awaitSessions();
       } else if (granted.complete(null)) {
@@ -185,7 +191,7 @@ final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
       ending.set();
     } else if (hold == null && (type.equals("held") || type.equals("leading"))) {
       onGranted(line);
-    } else if (System.nanoTime() - openedAt > Exchange.PATIENCE) {
+    } else if (System.nanoTime() - openedAt > EventStream.PATIENCE) {
       // A long wait at a node that is well is no failure.
       triesSince = System.nanoTime();
       attempts.reset();
@@ -197,7 +203,7 @@ final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
     if (until - System.nanoTime() <= 0) {
       // Nobody has believed in it yet.
       exchange.close();
-      onFailure(new Failure(Failure.error("timeout", "the lock expired before its grant arrived"),
+      onFailure(new Failure(new Problem("timeout", "the lock expired before its grant arrived"),
           Failure.Kind.SAFE, 0));
       return;
     }
@@ -212,7 +218,7 @@ final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
     if (releasing) {
       streamEnded.complete(null);
     } else {
-      onFailure(new Failure(Failure.error("lock_lost", "the node closed the lock's connection"),
+      onFailure(new Failure(new Problem("lock_lost", "the node closed the lock's connection"),
           Failure.Kind.SAFE, 0));
     }
   }
@@ -235,12 +241,12 @@ final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
     if (helps && next - triesSince < Threads.nanos(transport.timeout())) {
       again.setIn(pause);
     } else {
-      granted.completeExceptionally(failure.error());
+      granted.fail(failure.error());
       release();
     }
   }
 
-  private void lose(CoterieException cause) {
+  private void lose(Problem cause) {
     if (why == null) {
       why = cause;
     }
@@ -255,7 +261,7 @@ final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
     again.cancel();
     transport.fallbacks().cancel(recheck);
     lease.giveBack();
-    granted.completeExceptionally(Failure.closed());
+    granted.fail(Problem.closed());
     // A node whose lines were too late would hardly answer.
     if (hold == null || streamEnded.isDone() || lease.lost().isSet() && why == null) {
       finish(null);
@@ -263,17 +269,17 @@ final class Holding implements Exchange.Receiver, Client.Part, HeldLock {
     }
     var free = new Request("DELETE", "locks", hold.name())
         .option("fence", Long.toUnsignedString(hold.fence()));
-    transport.send(free.at(exchange.node()).once().within(TIME_TO_RELEASE))
-        .whenComplete((answer, error) -> {
+    transport.send(free.at(exchange.node()).once().within(TIME_TO_RELEASE).in(Lane.RELEASE))
+        .then((answer, error) -> {
           if (error == null) {
-            streamEnded.thenRun(() -> finish(why instanceof LockLostException ? why : null));
+            streamEnded.thenRun(() -> finish(why != null && why.is("lock_lost") ? why : null));
           } else {
-            finish(error instanceof LockLostException lost ? lost : null);
+            finish(error.is("lock_lost") ? error : null);
           }
         });
   }
 
-  private void finish(CoterieException loss) {
+  private void finish(Problem loss) {
     if (exchange != null) {
       exchange.close();
     }

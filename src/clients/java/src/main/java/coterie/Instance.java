@@ -1,8 +1,8 @@
 package coterie;
 
-import coterie.internal.Request;
-import coterie.internal.Sessions;
-import coterie.internal.Transport;
+import coterie.internal.Problem;
+import coterie.internal.compat.OlderNodes;
+import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
@@ -18,7 +18,7 @@ public final class Instance {
   private static final long TIME_TO_NOTIFY = TimeUnit.SECONDS.toNanos(5);
 
   private final Client client;
-  private final Transport transport;
+  private final Calls calls;
   private final Lifecycle lifecycle;
   private final Presence presence;
 
@@ -36,24 +36,24 @@ public final class Instance {
 
   Instance(Client client, Caches caches) {
     this.client = client;
-    transport = client.transport();
+    calls = client.calls();
     lifecycle = new Lifecycle(client, caches,
         state -> client.parts(StateListener.class).forEach(listener -> listener.offer(state)));
-    presence = new Presence(transport, lifecycle);
-    transport.sessions().observe(lifecycle);
-    if (transport.options().followNode()) {
+    presence = new Presence(client, lifecycle);
+    client.sessions().observe(lifecycle);
+    if (client.options().followNode()) {
       presence.start();
     }
   }
 
   /** Returns the application's name. */
   public String application() {
-    return transport.options().application();
+    return client.options().application();
   }
 
   /** Returns the configured instance name, or the unique name that this client generated. */
   public String name() {
-    return transport.options().instance();
+    return client.options().instance();
   }
 
   /**
@@ -64,8 +64,8 @@ public final class Instance {
    *     cluster does not support them yet
    */
   public void register() {
-    if (transport.sessions().await() == null) {
-      throw Sessions.unsupported("registering an instance");
+    if (client.awaitSession() == null) {
+      throw Errors.of(OlderNodes.needsSessions("registering an instance"));
     }
     presence.start();
   }
@@ -130,14 +130,15 @@ public final class Instance {
   private void setPassive(boolean passive) {
     register();
     var action = "changing the instance's state";
-    long index = transport.call(new Request("PATCH", "session").json(Map.of("passive", passive))
+    long index = calls.call(new Request("PATCH", "session").json(Map.of("passive", passive))
         .requiringSession(action)).index();
-    transport.<Void>onLoop(result -> {
-      transport.failAtDeadline(result, () -> new IndeterminateException(
-          action + " was committed, but has not taken effect in this client yet", null));
+    calls.await(calls.<Void>start(result -> {
+      var late = new Problem("indeterminate",
+          action + " was committed, but has not taken effect in this client yet");
+      client.failAtDeadline(result.onAbort(why -> late), late);
       lifecycle.awaitIndex(index, result);
-    });
-    transport.onLoop(lifecycle::awaitDrain);
+    }));
+    calls.onLoop(lifecycle::awaitDrain);
     long deadline = System.nanoTime() + TIME_TO_NOTIFY;
     client.parts(StateListener.class).forEach(listener -> listener.awaitIdle(deadline));
   }

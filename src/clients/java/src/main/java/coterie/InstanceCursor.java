@@ -1,10 +1,11 @@
 package coterie;
 
-import coterie.internal.Failure;
 import coterie.internal.Json;
-import coterie.internal.Response;
-import coterie.internal.Session;
-import coterie.internal.Transport;
+import coterie.internal.Problem;
+import coterie.internal.session.Session;
+import coterie.internal.transport.Failure;
+import coterie.internal.transport.Response;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -15,6 +16,7 @@ import java.util.function.Supplier;
 final class InstanceCursor {
   private final Client client;
   private final Transport transport;
+  private final Calls calls;
   private final CursorTurn.Cursor cursor;
   private Session session;
   private CursorTurn turn;
@@ -24,19 +26,19 @@ final class InstanceCursor {
     this.cursor = cursor;
     this.session = session;
     transport = client.transport();
+    calls = client.calls();
   }
 
   /** Returns the cursor for one operation, or empty if the client uses its first node's cursor. */
   static Optional<InstanceCursor> find(Client client, String journal, String consumer) {
-    var transport = client.transport();
-    return Optional.ofNullable(transport.options().named() ? transport.sessions().await() : null)
+    return Optional.ofNullable(client.options().named() ? client.awaitSession() : null)
         .map(open -> new InstanceCursor(client, new CursorTurn.Cursor(journal, consumer), open));
   }
 
   /** Returns the page of entries after the cursor. */
   Json peek(int limit) {
-    var found = inSession(() -> transport.json(session.sign(cursor.request("GET"))));
-    return transport.json(cursor.read(found.number("position"), limit));
+    var found = inSession(() -> calls.json(session.sign(cursor.request("GET"))));
+    return calls.json(cursor.read(found.number("position"), limit));
   }
 
   long count() {
@@ -46,7 +48,7 @@ final class InstanceCursor {
 
   void reset() {
     if (take(0, transport.timeout()) == null) {
-      throw Failure.error("held", "cannot reset the cursor of journal " + cursor.journal()
+      throw Errors.of("held", "cannot reset the cursor of journal " + cursor.journal()
           + " while a batch is being processed: try again later");
     }
     finish("now");
@@ -77,10 +79,12 @@ final class InstanceCursor {
   }
 
   private Json take(int limit, Duration wait) {
-    return inSession(() -> transport.<Json>onLoop(result -> {
-      turn = new CursorTurn(client, session, cursor, limit);
-      turn.start(wait, null, Failure.completing(result));
-    }));
+    return inSession(() -> calls.await(calls.<Json>start(result -> {
+      var next = new CursorTurn(client, session, cursor, limit);
+      turn = next;
+      result.then((line, error) -> next.cancel());
+      next.start(wait, null, Failure.completing(result));
+    })));
   }
 
   /** Releases the cursor without hiding the exception that the caller is about to throw. */
@@ -93,9 +97,10 @@ final class InstanceCursor {
   }
 
   private void finish(Object position) {
-    transport.<Response>onLoop(result -> {
-      transport.failAtDeadline(result, () -> new IndeterminateException("saving the position in"
-          + " journal " + cursor.journal() + " timed out, and continues in the background", null));
+    calls.<Response>onLoop(result -> {
+      var late = new Problem("indeterminate", "saving the position in journal " + cursor.journal()
+          + " has not finished, and continues in the background");
+      client.failAtDeadline(result.onAbort(why -> late), late);
       turn.finish(position, Failure.completing(result));
     });
   }
@@ -109,8 +114,8 @@ final class InstanceCursor {
         throw e;
       }
       var ended = session;
-      transport.loop().post(() -> ended.lapse(e));
-      session = Optional.ofNullable(transport.sessions().await()).orElseThrow(() -> e);
+      transport.loop().post(() -> ended.lapse(new Problem(e.code(), e.getMessage())));
+      session = Optional.ofNullable(client.awaitSession()).orElseThrow(() -> e);
       return step.get();
     }
   }

@@ -2,7 +2,7 @@ package coterie;
 
 import coterie.Invalidation.Kind;
 import coterie.internal.Json;
-import coterie.internal.Request;
+import coterie.internal.transport.Request;
 import java.util.function.Consumer;
 
 /** A cache is verified while its stream is up and its node has not said otherwise. */

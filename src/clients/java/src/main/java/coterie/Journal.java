@@ -1,9 +1,8 @@
 package coterie;
 
-import coterie.internal.Failure;
 import coterie.internal.Json;
-import coterie.internal.Request;
-import coterie.internal.Transport;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -19,6 +18,7 @@ import java.util.function.Consumer;
 public final class Journal {
   private final Client client;
   private final Transport transport;
+  private final Calls calls;
   private final String name;
 
   /** An event received when following a journal: either an {@link Entry} or a {@link Gap}. */
@@ -73,6 +73,7 @@ public final class Journal {
     this.client = client;
     this.name = name;
     transport = client.transport();
+    calls = client.calls();
   }
 
   /**
@@ -94,10 +95,9 @@ public final class Journal {
   public List<Long> append(List<Item> items, String key, Guard guard) {
     var entries = items.stream()
         .map(item -> Map.of("type", item.type(), "message", item.message())).toList();
-    var request = new Request("POST", "journals", name).option("batch", true).guard(guard)
+    var request = new Request("POST", "journals", name).option("batch", true)
         .key(key == null ? UUID.randomUUID().toString() : key).json(Map.of("entries", entries));
-    return transport.json(request.exactlyOnce()).list("ids").stream()
-        .map(Long.class::cast).toList();
+    return calls.json(WriteOptions.guarded(request, guard).exactlyOnce()).numbers("ids");
   }
 
   /**
@@ -105,7 +105,7 @@ public final class Journal {
    * oldest entry. The node that handles the call reads its local replica of the journal.
    */
   public Page read(long after, int limit) {
-    var page = transport.json(
+    var page = calls.json(
         Request.get("journals", name).option("after", after).option("limit", limit));
     return new Page(page.objects("items", Entry::of), page.number("after"), page.has("next"),
         page.flag("gap"));
@@ -141,7 +141,7 @@ public final class Journal {
     Objects.requireNonNull(processor);
     var cursor = new CursorTurn.Cursor(name, consumer);
     return Worker.start(client, processing(consumer, batchSize), 1,
-        worker -> transport.options().named()
+        worker -> client.options().named()
             ? new CursorSupply(worker, cursor, batchSize)
             : new StreamSupply(worker, transport.nodes().get(0), worker.request()),
         (line, stop) -> {
@@ -164,32 +164,32 @@ public final class Journal {
   public List<Entry> peek(String consumer, int limit) {
     var request = atFirstNode("GET", "pending", consumer).option("limit", limit);
     return InstanceCursor.find(client, name, consumer).map(cursor -> cursor.peek(limit))
-        .orElseGet(() -> transport.json(request)).objects("items", Entry::of);
+        .orElseGet(() -> calls.json(request)).objects("items", Entry::of);
   }
 
   /** Returns the number of entries that the consumer has not processed. */
   public long count(String consumer) {
     var request = atFirstNode("GET", "cursors", consumer);
     return InstanceCursor.find(client, name, consumer).map(InstanceCursor::count)
-        .orElseGet(() -> transport.json(request).number("count"));
+        .orElseGet(() -> calls.json(request).number("count"));
   }
 
   /** Makes the consumer skip all existing entries. Other consumers are not affected. */
   public void reset(String consumer) {
     var request = atFirstNode("POST", "cursors", consumer);
     InstanceCursor.find(client, name, consumer)
-        .ifPresentOrElse(InstanceCursor::reset, () -> transport.call(request));
+        .ifPresentOrElse(InstanceCursor::reset, () -> calls.call(request));
   }
 
   /** Returns the cursors on the client's first node. Those of named instances are not included. */
   public List<ConsumerInfo> consumers() {
-    return transport.items(Request.get("consumers", name).at(transport.nodes().get(0)),
+    return calls.items(Request.get("consumers", name).at(transport.nodes().get(0)),
         j -> new ConsumerInfo(j.text("name"), j.number("cursor"), j.number("count"))).toList();
   }
 
   /** Deletes a cursor on the client's first node. Its consumer must not be running. */
   public void removeConsumer(String consumer) {
-    transport.call(atFirstNode("DELETE", "consumers", consumer));
+    calls.call(atFirstNode("DELETE", "consumers", consumer));
   }
 
   /** Sets how long the cluster keeps this journal's entries (at least 1 s). */
@@ -204,7 +204,7 @@ public final class Journal {
 
   Request processing(String consumer, int batchSize) {
     if (batchSize < 1) {
-      throw Failure.error("bad_argument", "the batch size must be at least 1, but is " + batchSize);
+      throw Errors.of("bad_argument", "the batch size must be at least 1, but is " + batchSize);
     }
     return new Request("POST", "work/journals", name).option("consumer", consumer)
         .option("limit", batchSize).identified();
@@ -227,7 +227,7 @@ public final class Journal {
   }
 
   private void patch(Map<String, ?> change) {
-    transport.call(new Request("PATCH", "journals", name).json(change).exactlyOnce());
+    calls.call(new Request("PATCH", "journals", name).json(change).exactlyOnce());
   }
 
   private Watch<Event> following(String from) {

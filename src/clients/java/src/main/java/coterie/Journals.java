@@ -1,15 +1,15 @@
 package coterie;
 
-import coterie.internal.Exchange;
-import coterie.internal.Failure;
-import coterie.internal.Feed;
 import coterie.internal.Json;
-import coterie.internal.Request;
+import coterie.internal.Problem;
+import coterie.internal.Promise;
 import coterie.internal.Threads;
-import coterie.internal.Transport;
+import coterie.internal.transport.EventStream;
+import coterie.internal.transport.Feed;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
 /**
@@ -59,7 +59,7 @@ public final class Journals {
       return cursor.get().process(most, wait, processor);
     }
     var progress = client.useNodeCursor(new CursorTurn.Cursor(journal, consumer));
-    var turn = new Turn(client.transport(), request);
+    var turn = new Turn(client, request);
     try {
       var line = turn.take(wait);
       if (line == null) {
@@ -97,41 +97,43 @@ public final class Journals {
   /** A stream of work for one batch. Closing it leaves the position where it is. */
   private static final class Turn implements Feed.Reader {
     private final Transport transport;
+    private final Calls calls;
     private final Request request;
     private final Feed feed;
     /** A batch, a gap, or null. */
-    private final CompletableFuture<Json> first;
+    private final Promise<Json> first;
     /** What has come between the end of the wait and the end of the stream. */
-    private final CompletableFuture<Json> last;
+    private final Promise<Json> last;
     private volatile String ready;
     private volatile boolean down;
 
-    Turn(Transport transport, Request request) {
-      this.transport = transport;
+    Turn(Client client, Request request) {
       this.request = request;
+      transport = client.transport();
+      calls = client.calls();
       feed = new Feed(transport, transport.nodes().get(0), this);
-      first = transport.promise(Failure::closed);
-      last = transport.promise(Failure::closed);
+      first = transport.loop().promise();
+      last = transport.loop().promise();
     }
 
     Json take(Duration wait) {
-      Transport.await(feed.start());
+      calls.await(feed.start());
       transport.loop().post(() -> {
         var timer = transport.loop().timer(() -> first.complete(null));
         timer.setIn(Threads.nanos(wait));
-        first.thenRun(timer::cancel);
+        first.then((line, error) -> timer.cancel());
       });
-      var line = Transport.await(first);
+      var line = calls.await(first);
       // Else the node would begin another batch, and might tell its gap to nobody.
       if (line == null || line.has("ticket")) {
         tell(Result.done(), ready);
       }
-      return line == null ? Transport.await(last) : line;
+      return line == null ? Calls.join(last) : line;
     }
 
     void tell(Result result, String ticket) {
       var node = transport.nodes().get(0);
-      transport.call(result.request(ticket).at(node).repeatedWhile(() -> !down));
+      Calls.join(calls.send(result.request(ticket).at(node).repeatedWhile(() -> !down)));
     }
 
     void close() {
@@ -148,7 +150,7 @@ public final class Journals {
     }
 
     @Override
-    public void onLine(Exchange from, Json line, int length) {
+    public void onLine(EventStream from, Json line, int length) {
       var type = line.text("type");
       if (type.equals("ready")) {
         ready = line.text("ticket");
@@ -162,14 +164,14 @@ public final class Journals {
       if (ready != null) {
         down = true;
         feed.close();
-        first.completeExceptionally(Failure.error("unavailable", "the node closed the stream"));
+        first.fail(new Problem("unavailable", "the node closed the stream"));
         last.complete(null);
       }
     }
 
     @Override
-    public void onFailed(CoterieException why) {
-      first.completeExceptionally(why);
+    public void onFailed(Problem why) {
+      first.fail(why);
     }
   }
 }

@@ -10,7 +10,7 @@ import java.util.function.Function;
  * @param <K> the type of the keys
  * @param <V> the type of the cached values
  */
-public final class KeyedCache<K, V> {
+public final class KeyedCache<K, V> implements AutoCloseable {
   private final Cache<V> cache;
   private final Function<? super K, String> encoder;
   private final Function<? super K, ? extends V> loader;
@@ -35,6 +35,12 @@ public final class KeyedCache<K, V> {
   /** Clears this cache locally and invalidates all its entries cluster-wide. */
   public void removeAll() {
     cache.removeAll();
+  }
+
+  /** Closes the cache. See {@link Cache#close()}. */
+  @Override
+  public void close() {
+    cache.close();
   }
 
   private String encode(K key) {

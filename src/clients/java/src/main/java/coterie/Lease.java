@@ -1,8 +1,8 @@
 package coterie;
 
 import coterie.internal.Loop;
-import coterie.internal.Session;
-import coterie.internal.Transport;
+import coterie.internal.session.Session;
+import coterie.internal.transport.Transport;
 
 /** Counts the validity of a hold or of a piece of work down. Once lost, it is lost for good. */
 final class Lease {

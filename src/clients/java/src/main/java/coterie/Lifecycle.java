@@ -1,10 +1,11 @@
 package coterie;
 
-import coterie.internal.Failure;
 import coterie.internal.Loop;
-import coterie.internal.Session;
-import coterie.internal.Sessions;
+import coterie.internal.Problem;
+import coterie.internal.Promise;
 import coterie.internal.Threads;
+import coterie.internal.session.Session;
+import coterie.internal.session.Sessions;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -23,7 +24,7 @@ final class Lifecycle implements Sessions.Observer {
   private final Caches caches;
   private final Consumer<Instance.State> listener;
   private final Loop.Timer timer;
-  private final Map<CompletableFuture<Void>, Long> waiters = new HashMap<>();
+  private final Map<Promise<Void>, Long> waiters = new HashMap<>();
   private final CompletableFuture<Void> known = new CompletableFuture<>();
   private volatile Duration drainTime;
   private volatile Instance.State state = Instance.State.ACTIVE;
@@ -37,7 +38,12 @@ final class Lifecycle implements Sessions.Observer {
     this.listener = listener;
     timer = client.transport().loop().timer(this::drain);
     drainTime = client.drain();
-    var options = client.transport().options();
+    client.transport().loop().onRecovery(() -> {
+      if (state == Instance.State.PASSIVATING) {
+        timer.setIn(0);
+      }
+    });
+    var options = client.options();
     // Other instances always start active.
     if (!options.enabled() || !options.named() && !options.followNode()) {
       known.complete(null);
@@ -60,13 +66,13 @@ final class Lifecycle implements Sessions.Observer {
   }
 
   /** Completes the future once a state with this log index has been processed. */
-  void awaitIndex(long wanted, CompletableFuture<Void> future) {
+  void awaitIndex(long wanted, Promise<Void> future) {
     waiters.put(future, wanted);
     wakeWaiters();
   }
 
   /** Completes the future once no passivation is in progress. */
-  void awaitDrain(CompletableFuture<Void> future) {
+  void awaitDrain(Promise<Void> future) {
     waiters.put(future, null);
     wakeWaiters();
   }
@@ -105,7 +111,7 @@ final class Lifecycle implements Sessions.Observer {
       timer.setIn(CHECK_INTERVAL);
       return;
     }
-    locks.forEach(lock -> lock.revoke(Failure.error("passive", "the instance became passive")));
+    locks.forEach(lock -> lock.revoke(new Problem("passive", "the instance became passive")));
     if (revoked) {
       enter(Instance.State.PASSIVE);
       wakeWaiters();
@@ -132,6 +138,6 @@ final class Lifecycle implements Sessions.Observer {
         future.complete(null);
       }
     });
-    waiters.keySet().removeIf(CompletableFuture::isDone);
+    waiters.keySet().removeIf(Promise::isDone);
   }
 }

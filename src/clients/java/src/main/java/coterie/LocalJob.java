@@ -2,9 +2,9 @@ package coterie;
 
 import coterie.internal.Json;
 import coterie.internal.Loop;
-import coterie.internal.Request;
 import coterie.internal.Threads;
-import coterie.internal.Transport;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayDeque;
@@ -33,6 +33,7 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
   private Instant lastDue = Instant.MIN;
   private long fetchedAt;
   private boolean fetching;
+  private boolean hasTimes;
   private boolean hasLastTime;
   private boolean running;
   private boolean stopped;
@@ -63,6 +64,14 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
     this.job = job;
     transport = worker.client().transport();
     timer = transport.loop().timer(this::tick);
+  }
+
+  @Override
+  public void recover() {
+    running = worker.freeSlots() == 0;
+    if (hasTimes) {
+      instance.whenStateIsKnown(this::tick);
+    }
   }
 
   @Override
@@ -136,17 +145,20 @@ final class LocalJob implements Worker.Supply, WorkItem.Origin {
     transport.fetch(new Request("POST", "schedule").json(query).repeatable(), (body, error) -> {
       if (error == null) {
         onTimes(body.texts("times"));
-      } else if (!worker.isReady()) {
+      } else if (!worker.isReady() || !hasTimes && error.document().text("repeat").equals("no")) {
         worker.onFailed(error);
       } else if (!stopped) {
-        transport.threads().warn("cannot compute the next times of local job " + job.id(), error);
-        transport.loop().timer(() -> fetching = false).setIn(5 * TICK.toNanos());
+        transport.loop().reporter()
+            .reportRecurring("cannot compute the next times of a local job", error);
+        transport.loop().timer(hasTimes ? () -> fetching = false : this::start)
+            .setIn(hasTimes ? 5 * TICK.toNanos() : TICK.toNanos());
       }
     });
   }
 
   private void onTimes(List<String> page) {
     fetching = false;
+    hasTimes = true;
     fetchedAt = System.nanoTime();
     hasLastTime = page.size() < PAGE;
     times.clear();

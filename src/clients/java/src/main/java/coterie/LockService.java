@@ -2,7 +2,7 @@ package coterie;
 
 import coterie.internal.Log;
 import coterie.internal.Loop;
-import coterie.internal.Transport;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;

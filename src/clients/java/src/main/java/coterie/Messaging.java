@@ -1,7 +1,7 @@
 package coterie;
 
 import coterie.internal.Json;
-import coterie.internal.Request;
+import coterie.internal.transport.Request;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.function.Consumer;
@@ -30,7 +30,7 @@ public final class Messaging {
 
   /** Sends a binary message to the channel's current subscribers. */
   public void publish(String channel, byte[] bytes) {
-    client.transport().call(new Request("POST", "messages", channel).body(bytes).identified());
+    client.calls().call(new Request("POST", "messages", channel).body(bytes).identified());
   }
 
   /**

@@ -1,12 +1,17 @@
 package coterie;
 
-import coterie.internal.Failure;
+import coterie.internal.Json;
 import coterie.internal.Loop;
-import coterie.internal.Request;
-import coterie.internal.Response;
+import coterie.internal.Problem;
+import coterie.internal.Promise;
 import coterie.internal.Threads;
-import coterie.internal.Transport;
-import coterie.internal.Write;
+import coterie.internal.compat.NotBefore;
+import coterie.internal.session.Sessions;
+import coterie.internal.session.Write;
+import coterie.internal.transport.Failure;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Response;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -14,12 +19,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
-import java.util.concurrent.CompletableFuture;
 
 /**
  * Adds entries to queues. A lone add is sent at once, and the adds that arrive while it is in
  * flight form the next batch. A batch is atomic, so if it is refused, each caller retries its own
- * entry to get its own outcome. Calls block, which keeps the entries of each thread in order.
+ * entry to get its own outcome.
  */
 final class Producer {
   /** How long a slow request may hold up the adds that follow it. */
@@ -31,6 +35,7 @@ final class Producer {
   private static final Set<String> ENTRY_ERRORS = Set.of("bad_argument", "bad_name", "limit");
 
   private final Transport transport;
+  private final Sessions sessions;
   private final long maxWait;
   private final long shortestRetry;
   /** The lanes that have a request in flight. They belong to the loop. */
@@ -39,72 +44,44 @@ final class Producer {
   /** The cluster forgets automatic keys early only if no entry of the batch has its own key. */
   private record Target(String queue, boolean hasOwnKeys) { }
 
-  /** A request that has been sent with this number of entries. */
-  private record Batch(int size, CompletableFuture<Response> response,
-      CompletableFuture<List<Long>> ids) { }
-
-  Producer(Transport transport) {
+  Producer(Transport transport, Sessions sessions) {
     this.transport = transport;
+    this.sessions = sessions;
+    // A recovery has aborted all adds, and may have lost a lane's next flush.
+    transport.loop().onRecovery(lanes::clear);
     long quarter = Threads.nanos(transport.timeout()) / 4;
     maxWait = Math.min(MAX_WAIT.toNanos(), quarter);
     shortestRetry = Math.min(Write.SHORTEST_ATTEMPT, quarter);
   }
 
-  /** Adds the entries in a request of their own, and returns their ids. */
-  List<Long> addAll(String queue, List<QueueItem> items) {
-    return call(queue, items.stream().map(QueueItem::members).toList(), transport.deadline());
+  /** Adds the entries in a request of their own. */
+  Promise<Response> addAll(String queue, List<QueueItem> items) {
+    var entries = items.stream().map(QueueItem::members).toList();
+    return send(queue, entries, transport.deadline(), false);
   }
 
-  /** Adds the entry, possibly together with those of other threads, and returns its id. */
-  long add(String queue, QueueItem item) {
+  /** Adds the entry, possibly together with those of other calls, and returns its future id. */
+  Promise<Long> add(String queue, QueueItem item) {
+    var entry = item.members();
     if (item.length() > MAX_BATCHED_LENGTH) {
-      return addAll(queue, List.of(item)).get(0);
+      var response = send(queue, List.of(entry), transport.deadline(), false);
+      var add = new Add(queue, entry);
+      add.follow(response, 0, false);
+      return add.id;
     }
-    var add = new Add(item.members());
-    var target = new Target(queue, add.entry.containsKey("key"));
+    // This rejects an entry that the loop could not encode.
+    Request.utf8(Json.write(List.of(queue, entry)));
+    var add = new Add(queue, entry);
+    var target = new Target(queue, entry.containsKey("key"));
     transport.loop().post(() -> lanes.computeIfAbsent(target, Lane::new).offer(add));
-    try {
-      return Transport.await(add.sent.thenCompose(Batch::ids)).get(add.position);
-    } catch (RuntimeException e) {
-      var batch = Transport.await(add.sent);
-      // A successful response is never retried, even if it is malformed.
-      if (batch.size() == 1 || !batch.response().isCompletedExceptionally()) {
-        throw e;
-      }
-      return retryAlone(queue, add, e);
-    }
+    return add.id;
   }
 
-  private long retryAlone(String queue, Add add, RuntimeException batchError) {
-    if (batchError instanceof IndeterminateException) {
-      // The batch has already been resent for as long as that could not add a duplicate.
-      throw new IndeterminateException(batchError.getMessage(), batchError.getCause());
-    }
-    if (add.deadline - System.nanoTime() < shortestRetry) {
-      throw batchError instanceof CoterieException e && !ENTRY_ERRORS.contains(e.code())
-          ? new CoterieException(e.code(), e.getMessage(), e.getCause())
-          : Failure.timedOut("adding an entry to the queue '" + queue + "'").error();
-    }
-    return call(queue, List.of(add.entry), add.deadline).get(0);
-  }
-
-  /** Returns the future response. The future also fails if an entry cannot be encoded. */
-  private CompletableFuture<Response> send(String queue, List<Map<String, Object>> entries,
-      long deadline, boolean isShared) {
-    try {
-      return NotBefore.send(transport, entries, sent -> request(queue, sent).divisible(isShared)
-          .within(Duration.ofNanos(deadline - System.nanoTime())));
-    } catch (RuntimeException e) {
-      return CompletableFuture.failedFuture(e);
-    }
-  }
-
-  private List<Long> call(String queue, List<Map<String, Object>> entries, long deadline) {
-    return idsIn(Transport.await(send(queue, entries, deadline, false)));
-  }
-
-  private static List<Long> idsIn(Response response) {
-    return response.json().numbers("ids");
+  private Promise<Response> send(String queue, List<Map<String, Object>> entries, long deadline,
+      boolean isShared) {
+    return NotBefore.send(transport.loop(), transport.fallbacks(), entries,
+        sent -> sessions.send(request(queue, sent).divisible(isShared)
+            .within(Duration.ofNanos(deadline - System.nanoTime()))));
   }
 
   private static Request request(String queue, List<Map<String, Object>> entries) {
@@ -131,15 +108,48 @@ final class Producer {
     return entries.stream().anyMatch(entry -> entry.containsKey(field));
   }
 
-  /** One call of add(). The loop sets its position in the batch before it completes `sent`. */
+  /** One call of add(). */
   private final class Add {
+    private final String queue;
     private final Map<String, Object> entry;
     private final long deadline = transport.deadline();
-    private final CompletableFuture<Batch> sent = transport.promise(Failure::closed);
-    private int position;
+    private final Promise<Long> id = transport.loop().promise();
 
-    Add(Map<String, Object> entry) {
+    Add(String queue, Map<String, Object> entry) {
+      this.queue = queue;
       this.entry = entry;
+    }
+
+    /** Takes the outcome from the request that has the entry at this position. */
+    void follow(Promise<Response> request, int position, boolean isShared) {
+      id.follow(request, (response, error) -> {
+        if (error == null) {
+          id.complete((Long) response.json().list("ids").get(position));
+        } else if (!isShared || error.is("indeterminate")) {
+          // A batch has already been resent for as long as that could not add a duplicate.
+          id.fail(error);
+        } else if (!id.isDone()) {
+          retryAlone(error);
+        }
+      });
+      if (isShared) {
+        // The batch continues for its other callers.
+        id.onAbort(why -> Problem.indeterminate(this, why));
+      }
+    }
+
+    private void retryAlone(Problem batchError) {
+      if (deadline - System.nanoTime() >= shortestRetry) {
+        follow(send(queue, List.of(entry), deadline, false), 0, false);
+      } else {
+        id.fail(ENTRY_ERRORS.contains(batchError.code()) ? Failure.timedOut(toString()).error()
+            : batchError);
+      }
+    }
+
+    @Override
+    public String toString() {
+      return "adding an entry to the queue '" + queue + "'";
     }
   }
 
@@ -148,7 +158,7 @@ final class Producer {
     private final Target target;
     private final List<Add> waiting = new ArrayList<>();
     private final Loop.Timer overdue = transport.loop().timer(this::flush);
-    private Batch latest;
+    private Promise<Response> latest;
 
     Lane(Target target) {
       this.target = target;
@@ -157,7 +167,7 @@ final class Producer {
     void offer(Add add) {
       waiting.add(add);
       // Without a session, the node may be too old for a batch with several trace contexts.
-      if (latest == null || waiting.size() == MAX_BATCH_ENTRIES || !transport.sessions().isOpen()) {
+      if (latest == null || waiting.size() == MAX_BATCH_ENTRIES || !sessions.isOpen()) {
         flush();
       } else if (waiting.size() == 1) {
         overdue.setIn(maxWait);
@@ -166,25 +176,24 @@ final class Producer {
 
     private void flush() {
       overdue.cancel();
-      var entries = waiting.stream().map(add -> add.entry).toList();
-      long earliestDeadline = waiting.get(0).deadline;
-      var response = send(target.queue(), entries, earliestDeadline, entries.size() > 1);
-      var batch = new Batch(entries.size(), response, response.thenApply(Producer::idsIn));
-      for (int i = 0; i < waiting.size(); i++) {
-        waiting.get(i).position = i;
-        waiting.get(i).sent.complete(batch);
-      }
+      var batch = waiting.stream().filter(add -> !add.id.isDone()).toList();
       waiting.clear();
-      latest = batch;
-      response.whenComplete((value, error) -> transport.loop().post(() -> onFinished(batch)));
-    }
-
-    private void onFinished(Batch batch) {
-      if (batch == latest && waiting.isEmpty()) {
-        lanes.remove(target);
-      } else if (batch == latest) {
-        flush();
+      if (batch.isEmpty()) {
+        lanes.remove(target, this);
+        return;
       }
+      long earliestDeadline = batch.get(0).deadline;
+      var response = send(target.queue(), batch.stream().map(add -> add.entry).toList(),
+          earliestDeadline, batch.size() > 1);
+      for (int i = 0; i < batch.size(); i++) {
+        batch.get(i).follow(response, i, batch.size() > 1);
+      }
+      latest = response;
+      response.then((value, error) -> transport.loop().post(() -> {
+        if (response == latest) {
+          flush();
+        }
+      }));
     }
   }
 }

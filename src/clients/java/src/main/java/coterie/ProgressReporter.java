@@ -1,7 +1,8 @@
 package coterie;
 
-import coterie.internal.Request;
-import coterie.internal.Transport;
+import coterie.internal.Problem;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Transport;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -15,14 +16,14 @@ final class ProgressReporter implements AutoCloseable {
   private final Transport transport;
   private final String queue;
   private final WorkQueue.Entry entry;
-  private final Consumer<CoterieException> onError;
+  private final Consumer<Problem> onError;
   private String unsent;
   /** Whether a request is in flight or a call of send() is scheduled. */
   private boolean busy;
   private boolean closed;
 
   ProgressReporter(Transport transport, String queue, WorkQueue.Entry entry,
-      Consumer<CoterieException> onError) {
+      Consumer<Problem> onError) {
     this.transport = transport;
     this.queue = queue;
     this.entry = entry;
@@ -53,17 +54,16 @@ final class ProgressReporter implements AutoCloseable {
     var request = new Request("PUT", "progress", queue).requiring("progress reports")
         .option("id", entry.id()).option("fence", Long.toUnsignedString(entry.fence()))
         .body(Request.utf8(text)).repeatable().once();
-    transport.send(request)
-        .whenComplete((response, error) -> transport.loop().post(() -> onSent(text, error)));
+    transport.send(request).then((response, error) -> onSent(text, error));
   }
 
-  private synchronized void onSent(String text, Throwable error) {
-    if (error instanceof CoterieException why) {
+  private synchronized void onSent(String text, Problem why) {
+    if (why != null) {
       closed |= PERMANENT_ERRORS.contains(why.code());
       if (unsent == null) {
         unsent = text;
       }
-      if (!(why instanceof LockLostException)) {
+      if (!why.is("lock_lost")) {
         onError.accept(why);
       }
     }

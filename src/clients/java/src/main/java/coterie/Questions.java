@@ -1,7 +1,7 @@
 package coterie;
 
 import coterie.internal.Json;
-import coterie.internal.Request;
+import coterie.internal.transport.Request;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
@@ -97,9 +97,9 @@ public final class Questions {
    */
   public List<InstanceAnswer> askInstances(String channel, byte[] question, Duration patience) {
     var request = request(channel, question, patience).option("instances", true);
-    var response = client.transport().callUnless("bad_argument", request);
+    var response = client.calls().callUnless("bad_argument", request);
     if (response == null) {
-      response = client.transport().call(request(channel, question, patience));
+      response = client.calls().call(request(channel, question, patience));
     }
     return response.json()
         .objects("items", j -> new InstanceAnswer(j.optionalText("instance"), Answer.of(j)))
@@ -116,7 +116,7 @@ public final class Questions {
    */
   public Subscription answer(String channel, Answerer answerer) {
     Objects.requireNonNull(answerer);
-    var options = client.transport().options();
+    var options = client.options();
     var request = new Request("POST", "work/questions", channel)
         .identifiedAs(options.application() + "/" + options.instance());
     return Worker.start(client, request, 1,
@@ -129,7 +129,7 @@ public final class Questions {
   }
 
   private List<Answer> asking(String node, String channel, byte[] question, Duration patience) {
-    return client.transport().json(request(channel, question, patience).option("node", node))
+    return client.calls().json(request(channel, question, patience).option("node", node))
         .objects("items", Answer::of);
   }
 

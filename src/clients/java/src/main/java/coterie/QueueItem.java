@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.compat.NotBefore;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;

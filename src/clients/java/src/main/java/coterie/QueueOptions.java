@@ -1,6 +1,5 @@
 package coterie;
 
-import coterie.internal.Failure;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -73,7 +72,7 @@ public final class QueueOptions {
     if (members.get("pause_ms") instanceof Duration first
         && members.get("longest_pause_ms") instanceof Duration longest
         && longest.compareTo(first) < 0) {
-      throw Failure.error("bad_argument", "the longest backoff (" + longest
+      throw Errors.of("bad_argument", "the longest backoff (" + longest
           + ") is shorter than the first (" + first + "): raise it to at least the first");
     }
     return members;

@@ -1,7 +1,8 @@
 package coterie;
 
 import coterie.internal.Json;
-import coterie.internal.Transport;
+import coterie.internal.Problem;
+import coterie.internal.transport.Transport;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 
@@ -37,9 +38,10 @@ final class QueueTask implements Worker.Task {
     }
   }
 
-  private void warnOnce(CoterieException why) {
+  private void warnOnce(Problem why) {
     if (!hasWarned.getAndSet(true)) {
-      transport.threads().warn("cannot report progress for the queue '" + queue + "'", why);
+      transport.loop().reporter()
+          .report("cannot report progress for the queue '" + queue + "'", why);
     }
   }
 }

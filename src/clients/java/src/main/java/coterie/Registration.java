@@ -1,10 +1,10 @@
 package coterie;
 
-import coterie.internal.Failure;
 import coterie.internal.Json;
 import coterie.internal.Loop;
-import coterie.internal.Request;
-import coterie.internal.Session;
+import coterie.internal.session.Session;
+import coterie.internal.transport.Failure;
+import coterie.internal.transport.Request;
 import java.time.Duration;
 
 /** A queue worker's or job runner's registration with the client's session. */
@@ -46,6 +46,14 @@ final class Registration extends SessionSupply {
   }
 
   @Override
+  public void recover() {
+    if (dispatcher == null || !dispatcher.session().isValid()) {
+      forgetConnecting();
+      onDetached(Duration.ZERO);
+    }
+  }
+
+  @Override
   void attach(Session session) {
     if (!worker.isReady()) {
       timeout.setAt(deadline());
@@ -76,7 +84,7 @@ final class Registration extends SessionSupply {
     if (failure.is("passive")) {
       lastRefusal = failure;
       // A standby application starts normally, and registers when a node becomes active.
-      if (transport.sessions().isPaused()) {
+      if (worker.client().sessions().isPaused()) {
         onRegistered();
       }
       onDetached(Duration.ofSeconds(1));

@@ -1,6 +1,5 @@
 package coterie;
 
-import coterie.internal.Failure;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.function.Supplier;
@@ -13,7 +12,7 @@ final class Registry<K> {
   Subscription add(K key, Supplier<Subscription> start) {
     synchronized (this) {
       if (all.containsKey(key) && (all.get(key) == null || !all.get(key).ended().isSet())) {
-        throw Failure.error("exists", key + " is already registered: unregister it first");
+        throw Errors.of("exists", key + " is already registered: unregister it first");
       }
       all.put(key, null);
     }

@@ -1,6 +1,6 @@
 package coterie;
 
-import coterie.internal.Request;
+import coterie.internal.transport.Request;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Arrays;

@@ -1,8 +1,8 @@
 package coterie;
 
-import coterie.internal.Request;
-import coterie.internal.Session;
-import coterie.internal.Transport;
+import coterie.internal.session.Session;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Transport;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -74,8 +74,8 @@ final class ResultSender {
       if (failure == null || failure.committed()) {
         batch.forEach(pending -> session.started().remove(pending.fields().get("ticket")));
       } else {
-        transport.threads().warn("cannot report the outcome of a work item with " + request
-            + "; it may be redelivered", failure.error());
+        transport.loop().reporter().report("cannot report the outcome of a work item with "
+            + request + ", so it may be redelivered", failure.error());
         session.abandon(request, failure);
       }
       batch.forEach(pending -> pending.then().run());

@@ -1,8 +1,7 @@
 package coterie;
 
 import coterie.internal.Json;
-import coterie.internal.Request;
-import coterie.internal.Transport;
+import coterie.internal.transport.Request;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -22,7 +21,7 @@ public final class Scheduler {
   private static final int MOST_RUNS = 1000;
 
   private final Client client;
-  private final Transport transport;
+  private final Calls calls;
   private final Instance instance;
   private final Registry<String> localJobs = new Registry<>();
   private final Registry<String> runners = new Registry<>();
@@ -73,7 +72,7 @@ public final class Scheduler {
   Scheduler(Client client, Instance instance) {
     this.instance = instance;
     this.client = client;
-    transport = client.transport();
+    calls = client.calls();
   }
 
   /**
@@ -126,7 +125,7 @@ public final class Scheduler {
    * Every instance of an application can therefore call this at startup.
    */
   public boolean scheduleJob(String id, JobConfig config) {
-    var answer = transport.callUnless("exists", putting(id, config).header("If-None-Match", "*"));
+    var answer = calls.callUnless("exists", putting(id, config).header("If-None-Match", "*"));
     return answer != null && answer.json().flag("changed");
   }
 
@@ -142,23 +141,23 @@ public final class Scheduler {
    * executed twice. Returns false if an identical job already existed.
    */
   public boolean putJob(String id, JobConfig config) {
-    return transport.json(putting(id, config)).flag("changed");
+    return calls.json(putting(id, config)).flag("changed");
   }
 
   /** Removes the job and its run history. Does nothing if the job does not exist. */
   public void unscheduleJob(String id) {
-    transport.callUnless("not_found", new Request("DELETE", "jobs", id).exactlyOnce());
+    calls.callUnless("not_found", new Request("DELETE", "jobs", id).exactlyOnce());
   }
 
   /** Returns the job with its parameters, or empty if it does not exist. */
   public Optional<Job> getJobDetails(String id) {
-    return Optional.ofNullable(transport.callUnless("not_found", Request.get("jobs", id)))
+    return Optional.ofNullable(calls.callUnless("not_found", Request.get("jobs", id)))
         .map(answer -> Job.of(answer.json()));
   }
 
   /** Returns all jobs, without their parameters. */
   public Stream<Job> jobs() {
-    return transport.items(Request.get("jobs"), Job::of);
+    return calls.items(Request.get("jobs"), Job::of);
   }
 
   /**
@@ -166,7 +165,7 @@ public final class Scheduler {
    * omit the jobs' parameters.
    */
   public Stream<Job> getJobsByJobRunnerKey(String key) {
-    return transport.items(Request.get("jobs").option("runner", key), Job::of);
+    return calls.items(Request.get("jobs").option("runner", key), Job::of);
   }
 
   /**
@@ -175,7 +174,7 @@ public final class Scheduler {
    * @throws CoterieException with the code {@code not_found} if the job does not exist
    */
   public void pause(String id) {
-    transport.call(new Request("PATCH", "jobs", id).json(Map.of("paused", true)).exactlyOnce());
+    calls.call(new Request("PATCH", "jobs", id).json(Map.of("paused", true)).exactlyOnce());
   }
 
   /**
@@ -184,7 +183,7 @@ public final class Scheduler {
    * @throws CoterieException with the code {@code not_found} if the job does not exist
    */
   public void resume(String id) {
-    transport.call(new Request("PATCH", "jobs", id).json(Map.of("paused", false)).exactlyOnce());
+    calls.call(new Request("PATCH", "jobs", id).json(Map.of("paused", false)).exactlyOnce());
   }
 
   /**
@@ -193,17 +192,17 @@ public final class Scheduler {
    * @throws CoterieException with the code {@code not_found} if the job does not exist
    */
   public void runNow(String id) {
-    transport.call(new Request("POST", "runs", id).exactlyOnce());
+    calls.call(new Request("POST", "runs", id).exactlyOnce());
   }
 
   /** Asks the job's current runs to stop, and returns how many runs were affected. */
   public int cancelRuns(String id) {
-    return (int) transport.json(new Request("DELETE", "runs", id).exactlyOnce()).number("count");
+    return (int) calls.json(new Request("DELETE", "runs", id).exactlyOnce()).number("count");
   }
 
   /** Returns up to {@code limit} of the job's runs, newest first. */
   public List<PastRun> history(String id, int limit) {
-    return transport.json(Request.get("runs", id).option("limit", limit))
+    return calls.json(Request.get("runs", id).option("limit", limit))
         .objects("items", PastRun::of);
   }
 
@@ -218,7 +217,7 @@ public final class Scheduler {
   }
 
   private Optional<byte[]> readOutput(Request request) {
-    return Optional.ofNullable(transport.callUnless("not_found", request))
+    return Optional.ofNullable(calls.callUnless("not_found", request))
         .map(answer -> answer.json().bytes("output"));
   }
 

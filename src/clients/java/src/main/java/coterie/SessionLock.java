@@ -1,15 +1,17 @@
 package coterie;
 
-import coterie.internal.Failure;
 import coterie.internal.Loop;
-import coterie.internal.Request;
-import coterie.internal.Response;
-import coterie.internal.Session;
+import coterie.internal.Problem;
+import coterie.internal.Promise;
 import coterie.internal.Threads;
-import coterie.internal.Transport;
-import coterie.internal.Write;
+import coterie.internal.session.Session;
+import coterie.internal.session.Write;
+import coterie.internal.transport.Failure;
+import coterie.internal.transport.Lane;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Response;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
@@ -32,9 +34,9 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
   private final Loop.Timer retry;
   private final Loop.Timer timeout;
   private final Loop.Timer delayedRelease;
-  private final CompletableFuture<Hold> granted;
+  private final Promise<Hold> granted;
   /** Completes with false if the release showed that the lock was no longer held. */
-  private final CompletableFuture<Boolean> released;
+  private final Promise<Boolean> released;
   private final AtomicBoolean closed = new AtomicBoolean();
   private Session session;
   /** The request that the cluster may know, or null. */
@@ -45,7 +47,7 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
   private boolean onlyTries;
   private boolean releasing;
   private volatile Lease lease;
-  private volatile CoterieException lossCause;
+  private volatile Problem lossCause;
 
   SessionLock(Client client, String name, LockOptions options, Duration patience) {
     this.client = client;
@@ -60,19 +62,22 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
     retry = transport.loop().timer(this::open);
     timeout = transport.loop().timer(this::onWaitedEnough);
     delayedRelease = transport.loop().timer(this::release);
-    granted = transport.promise(Failure::closed);
-    released = transport.promise(Failure::closed);
+    granted = transport.loop().<Hold>promise().onAbort(why -> {
+      release();
+      return why;
+    });
+    released = transport.loop().promise();
   }
 
   /** Returns the future hold, which is null if sessions are unavailable. */
-  CompletableFuture<Hold> start() {
+  Promise<Hold> start() {
     client.add(this);
     transport.loop().post(this::restart);
     return granted;
   }
 
   void cancel() {
-    transport.loop().post(() -> fail(Failure.closed()));
+    transport.loop().post(() -> fail(Problem.closed()));
   }
 
   /** Returns the rest of the caller's wait, or null if it is unlimited. */
@@ -98,7 +103,7 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
 
   // The lock delay ends early if the holder closes its hold.
   @Override
-  public void revoke(CoterieException why) {
+  public void revoke(Problem why) {
     if (isHeld()) {
       lose(why);
       delayedRelease.setIn(Threads.nanos(delay));
@@ -113,9 +118,9 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
   // Closing the session frees the lock.
   @Override
   public void end() {
-    granted.completeExceptionally(Failure.closed());
+    granted.fail(Problem.closed());
     if (isHeld()) {
-      lose(Failure.closed());
+      lose(Problem.closed());
     }
   }
 
@@ -132,17 +137,17 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
     }
     var fence = state.locks().get(write.sequence());
     if (fence == null) {
-      onEnded(Failure.error("lock_lost", "an operator broke it"));
+      onEnded(new Problem("lock_lost", "an operator broke it"));
     } else if (fence != 0 && lease == null && !state.active()) {
       // The passivation may be complete, and then nothing would revoke this lock.
-      fail(Failure.error("passive", "the instance became passive while acquiring lock " + name));
+      fail(new Problem("passive", "the instance became passive while acquiring lock " + name));
     } else if (fence != 0 && lease == null) {
       grant(fence);
     }
   }
 
   @Override
-  public void onEnded(CoterieException why) {
+  public void onEnded(Problem why) {
     // A request that is in flight reports the end of its session through its own outcome.
     if (index != null) {
       forgetRequest();
@@ -164,7 +169,7 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
   }
 
   private void open() {
-    transport.sessions().open(deadline, (opened, failure) -> {
+    client.sessions().open(deadline, (opened, failure) -> {
       if (failure != null) {
         fail(failure.error());
       } else if (opened == null) {
@@ -208,15 +213,14 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
   private void onRefused(Failure failure) {
     if (failure.is("indeterminate")) {
       // The release voids the request, so the caller's outcome is definite.
-      fail(failure.error().getCause() instanceof CoterieException cause
-          && !(cause instanceof IndeterminateException)
+      fail(failure.error().getCause() instanceof Problem cause && !cause.is("indeterminate")
           ? cause : Failure.timedOut("acquiring lock " + name).error());
       return;
     }
     forgetRequest();
     long now = System.nanoTime();
-    boolean nodesArePassive = failure.is("passive") && !transport.options().followNode()
-        && (!failure.committed() || transport.sessions().isPaused());
+    boolean nodesArePassive = failure.is("passive") && !client.options().followNode()
+        && (!failure.committed() || client.sessions().isPaused());
     if (failure.is("held") && onlyTries && waitsUntil - now > 0) {
       onlyTries = false;
       open();
@@ -237,17 +241,17 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
 
   // The caller learns of the timeout after the cancellation, so that it is no longer a waiter then.
   private void onWaitedEnough() {
-    var held = Failure.error("held", "lock " + name + " is held by another owner");
+    var held = new Problem("held", "lock " + name + " is held by another owner");
     releaseWithin(TIME_TO_RECALL);
-    released.thenRun(() -> granted.completeExceptionally(held));
+    released.then((wasHeld, error) -> granted.fail(held));
   }
 
-  private void fail(CoterieException why) {
-    granted.completeExceptionally(why);
+  private void fail(Problem why) {
+    granted.fail(why);
     release();
   }
 
-  private void lose(CoterieException why) {
+  private void lose(Problem why) {
     if (lossCause == null) {
       lossCause = why;
     }
@@ -268,11 +272,11 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
       return;
     }
     boolean wasValid = lease.giveBack();
-    transport.loop().post(this::release);
-    if (!released.exceptionally(clientClosed -> true).join() || !wasValid) {
+    transport.loop().postUrgent(this::release);
+    if (!released.joinOr(true) || !wasValid) {
       var reason = lossCause != null ? lossCause.getMessage()
           : wasValid ? "an operator broke it" : "the client's session expired";
-      throw new LockLostException("lock " + name + " was lost: " + reason, lossCause);
+      throw new LockLostException("lock " + name + " was lost: " + reason, Errors.of(lossCause));
     }
   }
 
@@ -288,7 +292,7 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
     releasing = true;
     retry.cancel();
     delayedRelease.cancel();
-    released.thenRun(() -> client.remove(this));
+    released.then((wasHeld, error) -> client.remove(this));
     var pending = write;
     boolean wasAccepted = index != null;
     forgetRequest();
@@ -301,7 +305,8 @@ final class SessionLock implements Session.Participant, Client.Part, HeldLock {
     }
     var timer = transport.loop().timer(() -> released.complete(true));
     timer.setIn(limit);
-    var free = new Request("DELETE", "session/locks", name).option("request", pending.sequence());
+    var free = new Request("DELETE", "session/locks", name).option("request", pending.sequence())
+        .in(Lane.RELEASE);
     session.write(free, null, (response, failure) -> {
       timer.cancel();
       if (failure != null && !failure.committed() && wasAccepted) {

@@ -1,12 +1,12 @@
 package coterie;
 
-import coterie.internal.Address;
-import coterie.internal.Failure;
 import coterie.internal.Loop;
-import coterie.internal.Request;
-import coterie.internal.Session;
 import coterie.internal.Threads;
-import coterie.internal.Transport;
+import coterie.internal.session.Session;
+import coterie.internal.transport.Address;
+import coterie.internal.transport.Failure;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -48,7 +48,7 @@ abstract class SessionSupply implements Worker.Supply {
   public final void start() {
     if (!stopping && !connecting) {
       connecting = true;
-      transport.sessions().open(deadline(), this::onSession);
+      worker.client().sessions().open(deadline(), this::onSession);
     }
   }
 
@@ -69,6 +69,11 @@ abstract class SessionSupply implements Worker.Supply {
   @Override
   public final void close() {
     streams.forEach(StreamSupply::close);
+  }
+
+  /** Lets the next start() ask for a session, even if the previous one has not received any. */
+  final void forgetConnecting() {
+    connecting = false;
   }
 
   final boolean areStreamsStopped() {

@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.Context;
 import coterie.internal.Threads;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -49,7 +50,7 @@ public final class Signal {
   public void onSet(Runnable action) {
     synchronized (actions) {
       if (latch.getCount() > 0) {
-        actions.add(action);
+        actions.add(Context.current().bind(action));
         return;
       }
     }

@@ -1,7 +1,7 @@
 package coterie;
 
 import coterie.internal.Json;
-import coterie.internal.Request;
+import coterie.internal.transport.Request;
 import java.util.function.Consumer;
 
 /** Makes events of the lines of a stream, and knows where to go on. It is called on the loop. */

@@ -1,5 +1,6 @@
 package coterie;
 
+import coterie.internal.Context;
 import coterie.internal.Log;
 import coterie.internal.Threads;
 import java.util.ArrayDeque;
@@ -16,6 +17,7 @@ final class StateListener implements Subscription, Client.Part {
   private final Client client;
   private final Consumer<? super Instance.State> listener;
   private final Signal ended;
+  private final Context context = Context.current();
   private final Deque<Instance.State> waiting = new ArrayDeque<>();
   private Thread caller;
   private boolean running;
@@ -33,7 +35,7 @@ final class StateListener implements Subscription, Client.Part {
     waiting.add(state);
     if (!running) {
       running = true;
-      client.transport().threads().execute(this::deliver);
+      client.transport().threads().execute(context.bind(this::deliver));
     }
   }
 

@@ -1,12 +1,12 @@
 package coterie;
 
-import coterie.internal.Address;
-import coterie.internal.Exchange;
-import coterie.internal.Failure;
-import coterie.internal.Feed;
 import coterie.internal.Json;
-import coterie.internal.Request;
-import coterie.internal.Transport;
+import coterie.internal.Problem;
+import coterie.internal.transport.Address;
+import coterie.internal.transport.EventStream;
+import coterie.internal.transport.Feed;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Transport;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
@@ -24,13 +24,13 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
 
   /** One stream. Closing it gives its work to others, so it stays open while a handler runs. */
   private final class Shift implements WorkItem.Origin {
-    private final Exchange exchange;
+    private final EventStream exchange;
     private final Map<String, WorkItem> items = new HashMap<>();
     private String ticket;
     private boolean down;
     private boolean closesWhenIdle;
 
-    Shift(Exchange exchange) {
+    Shift(EventStream exchange) {
       this.exchange = exchange;
     }
 
@@ -67,7 +67,15 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
 
   @Override
   public void start() {
-    feed.start().thenRun(worker::onReady);
+    if (worker.isReady()) {
+      startInBackground();
+    } else {
+      feed.start().then((none, error) -> {
+        if (error == null) {
+          worker.onReady();
+        }
+      });
+    }
   }
 
   /** Starts a stream that the worker does not depend on, and waits for a node that accepts it. */
@@ -109,7 +117,7 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
   }
 
   @Override
-  public void onLine(Exchange from, Json line, int length) {
+  public void onLine(EventStream from, Json line, int length) {
     if (current == null) {
       from.keep();
       current = new Shift(from);
@@ -133,7 +141,7 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
       shift.items.values().forEach(item -> item.lease().renew(until));
       // Lines that are this late would only bring work that is over before it begins.
       if (type.equals("work") && until - System.nanoTime() <= 0) {
-        abandon(shift, Failure.error("timeout", "a work item's lease expired before it arrived"));
+        abandon(shift, new Problem("timeout", "a work item's lease expired before it arrived"));
       }
     }
     worker.advance();
@@ -151,7 +159,7 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
   }
 
   @Override
-  public void onFailed(CoterieException why) {
+  public void onFailed(Problem why) {
     worker.onFailed(why);
   }
 
@@ -163,11 +171,11 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
   // Work whose result does not arrive would stay out for as long as its stream is open.
   private void tell(Shift shift, Request result, Runnable then) {
     transport.send(result.at(shift.exchange.node()).repeatedWhile(() -> !shift.down))
-        .whenComplete((answer, error) -> transport.loop().post(() -> {
-          if (error instanceof CoterieException why && !(why instanceof LockLostException)) {
-            transport.threads().warn("cannot report the outcome of a work item for " + request
-                + "; it may be redelivered", why);
-            abandon(shift, why);
+        .then((answer, error) -> transport.loop().post(() -> {
+          if (error != null && !error.is("lock_lost")) {
+            transport.loop().reporter().report("cannot report the outcome of a work item for "
+                + request + ", so it may be redelivered", error);
+            abandon(shift, error);
           } else if (error != null && stopping) {
             // A load balancer chose another node, so the stream's own node will never end it.
             shift.closesWhenIdle = true;
@@ -177,7 +185,7 @@ final class StreamSupply implements Worker.Supply, Feed.Reader {
         }));
   }
 
-  private void abandon(Shift shift, CoterieException why) {
+  private void abandon(Shift shift, Problem why) {
     if (shift == current) {
       shift.exchange.ignore();
       feed.reopen(why);

@@ -12,7 +12,7 @@ public interface Subscription extends AutoCloseable {
 
   /**
    * Returns the error that stopped the subscription permanently, such as a revoked token, or empty
-   * if there was none. The error is also logged.
+   * if there was none. The error also goes to {@link Coterie.Builder#onError}.
    */
   Optional<CoterieException> failure();
 

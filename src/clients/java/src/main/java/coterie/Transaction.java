@@ -1,20 +1,24 @@
 package coterie;
 
-import coterie.internal.Request;
-import coterie.internal.Transport;
+import coterie.internal.Promise;
+import coterie.internal.compat.NotBefore;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Response;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
 
 /**
  * A set of changes to keys, queues and journals that {@link #commit()} applies atomically. This
  * builder is not thread-safe.
  */
 public final class Transaction {
-  private final Transport transport;
+  private final Client client;
   private final List<Map<String, ?>> conditions = new ArrayList<>();
   private final List<Map<String, ?>> changes = new ArrayList<>();
   private final List<Map<String, Object>> entries = new ArrayList<>();
@@ -34,8 +38,8 @@ public final class Transaction {
    */
   public record Outcome(long revision, long result, List<Long> enqueued, List<Long> appended) { }
 
-  Transaction(Transport transport) {
-    this.transport = transport;
+  Transaction(Client client) {
+    this.client = client;
   }
 
   /**
@@ -169,13 +173,35 @@ public final class Transaction {
 
   /** Commits like {@link #commit()}, and also returns the ids of the new entries. */
   public Outcome commitWithIds() {
-    var done = Transport.await(NotBefore.send(transport, entries, this::request)).json();
+    return outcomeOf(client.calls().await(sending()));
+  }
+
+  /** Starts {@link #commitWithIds()}. Later changes of this builder do not affect the call. */
+  public CompletableFuture<Outcome> commitAsync() {
+    return client.calls().async(request(entries).size(), sending(), Transaction::outcomeOf);
+  }
+
+  // The loop may have to encode the request again, so it gets a copy of the operations.
+  private Supplier<Promise<Response>> sending() {
+    var copy = new Transaction(client).guard(guard);
+    copy.conditions.addAll(conditions);
+    copy.changes.addAll(changes);
+    copy.entries.addAll(entries);
+    copy.appends.addAll(appends);
+    copy.delivery.putAll(delivery);
+    var transport = client.transport();
+    return () -> NotBefore.send(transport.loop(), transport.fallbacks(), copy.entries,
+        enqueued -> client.calls().send(copy.request(enqueued)));
+  }
+
+  private static Outcome outcomeOf(Response response) {
+    var done = response.json();
     return new Outcome(done.number("revision"), done.number("result"), done.numbers("enqueued"),
         done.numbers("appended"));
   }
 
   private Request request(List<Map<String, Object>> enqueued) {
-    var request = new Request("POST", "transactions").guard(guard).exactlyOnce();
+    var request = WriteOptions.guarded(new Request("POST", "transactions"), guard).exactlyOnce();
     var body = new HashMap<String, Object>(Map.of("if", conditions, "then", changes));
     if (!entries.isEmpty() || !appends.isEmpty() || !delivery.isEmpty()) {
       request.requiring("transactions with queues or journals");

@@ -2,7 +2,7 @@ package coterie;
 
 import coterie.ValueEvent.Kind;
 import coterie.internal.Json;
-import coterie.internal.Request;
+import coterie.internal.transport.Request;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;

@@ -1,24 +1,31 @@
 package coterie;
 
-import coterie.internal.Request;
-import coterie.internal.Transport;
+import coterie.internal.Promise;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Response;
 import java.time.Duration;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /** The cluster's replicated key-value store. Reads are linearizable. This class is thread-safe. */
 public final class Values {
   private final Client client;
-  private final Transport transport;
+  private final Calls calls;
   /** The query parameter that allows stale reads, or null. */
   private final Map.Entry<String, ?> staleness;
 
   Values(Client client, Map.Entry<String, ?> staleness) {
     this.client = client;
     this.staleness = staleness;
-    transport = client.transport();
+    calls = client.calls();
   }
 
   /**
@@ -36,9 +43,28 @@ public final class Values {
 
   /** Returns the key's value and revision, or empty if the key does not exist. */
   public Optional<Value> get(String key) {
-    var request = reading(Request.get("values", key));
-    return Optional.ofNullable(transport.callUnless("not_found", request))
-        .map(answer -> new Value(key, answer.revision(), answer.body()));
+    return Optional.ofNullable(calls.callUnless("not_found", getting(key)))
+        .map(response -> valueOf(key, response));
+  }
+
+  /** Starts {@link #get}. */
+  public CompletableFuture<Optional<Value>> getAsync(String key) {
+    return calls.asyncUnless("not_found", getting(key),
+        response -> Optional.ofNullable(response).map(found -> valueOf(key, found)));
+  }
+
+  /**
+   * Returns the values of those keys that exist, in the order of the keys. The reads share requests
+   * but are separate calls, so the result is not a consistent snapshot.
+   */
+  public Map<String, Value> getMany(Collection<String> keys) {
+    return calls.await(gettingMany(keys));
+  }
+
+  /** Starts {@link #getMany}. */
+  public CompletableFuture<Map<String, Value>> getManyAsync(Collection<String> keys) {
+    return calls.async(keys.stream().mapToLong(Values::bytesFor).sum(), gettingMany(keys),
+        Function.identity());
   }
 
   /** Sets the key to a string, encoded as UTF-8, and returns its new revision. */
@@ -70,10 +96,52 @@ public final class Values {
    * @throws LockLostException if the write has a {@link Guard} whose lock is no longer held
    */
   public long put(String key, byte[] bytes, WriteOptions options) {
-    return transport.json(options.onPut(new Request("PUT", "values", key).body(bytes)))
-        .number("revision");
+    return revisionOf(calls.call(putting(key, bytes, options)));
   }
 
+  /** Starts {@link #put(String, String)}. */
+  public CompletableFuture<Long> putAsync(String key, String text) {
+    return putAsync(key, text, new WriteOptions());
+  }
+
+  /** Starts {@link #put(String, byte[])}. */
+  public CompletableFuture<Long> putAsync(String key, byte[] bytes) {
+    return putAsync(key, bytes, new WriteOptions());
+  }
+
+  /** Starts {@link #put(String, String, WriteOptions)}. */
+  public CompletableFuture<Long> putAsync(String key, String text, WriteOptions options) {
+    return putAsync(key, Request.utf8(text), options);
+  }
+
+  /** Starts {@link #put(String, byte[], WriteOptions)}. */
+  public CompletableFuture<Long> putAsync(String key, byte[] bytes, WriteOptions options) {
+    return calls.async(putting(key, bytes, options), Values::revisionOf);
+  }
+
+  /** Sets the keys without an expiry. See {@link #putMany(Map, Duration)}. */
+  public Map<String, Long> putMany(Map<String, byte[]> values) {
+    return putMany(values, null);
+  }
+
+  /**
+   * Sets the keys and returns their new revisions. The writes share requests but are separate
+   * calls, so any of them may have been applied if this method throws. For an atomic change, use a
+   * {@link #transaction()}.
+   *
+   * @param ttl the time after which each key expires, or null
+   */
+  public Map<String, Long> putMany(Map<String, byte[]> values, Duration ttl) {
+    return calls.await(puttingMany(values, ttl));
+  }
+
+  /** Starts {@link #putMany(Map, Duration)}. Do not modify the arrays until it has completed. */
+  public CompletableFuture<Map<String, Long>> putManyAsync(Map<String, byte[]> values,
+      Duration ttl) {
+    long bytes = values.entrySet().stream()
+        .mapToLong(entry -> bytesFor(entry.getKey()) + entry.getValue().length).sum();
+    return calls.async(bytes, puttingMany(values, ttl), Function.identity());
+  }
   /**
    * Sets the key only if it has the given revision. Pass 0 to set the key only if it does not
    * exist. Returns false on a revision mismatch.
@@ -85,6 +153,12 @@ public final class Values {
     } catch (OtherRevisionException e) {
       return false;
     }
+  }
+
+  /** Starts {@link #compareAndPut}. */
+  public CompletableFuture<Boolean> compareAndPutAsync(String key, long revision, String text) {
+    var request = putting(key, Request.utf8(text), new WriteOptions().ifRevision(revision));
+    return calls.asyncUnless("other_revision", request, Objects::nonNull);
   }
 
   /** Removes the key and returns whether it existed. */
@@ -100,27 +174,37 @@ public final class Values {
    */
   public boolean remove(String key, WriteOptions options) {
     var request = options.on(new Request("DELETE", "values", key));
-    return transport.callUnless("not_found", request) != null;
+    return calls.callUnless("not_found", request) != null;
   }
 
+  /** Starts {@link #remove(String)}. */
+  public CompletableFuture<Boolean> removeAsync(String key) {
+    return removeAsync(key, new WriteOptions());
+  }
+
+  /** Starts {@link #remove(String, WriteOptions)}. */
+  public CompletableFuture<Boolean> removeAsync(String key, WriteOptions options) {
+    var request = options.on(new Request("DELETE", "values", key));
+    return calls.asyncUnless("not_found", request, Objects::nonNull);
+  }
   /**
    * Returns the values whose keys start with the prefix, in key order. The stream fetches pages
    * lazily, so it is not a consistent snapshot.
    */
   public Stream<Value> list(String prefix) {
-    return transport.items(reading(below(prefix)),
+    return calls.items(reading(below(prefix)),
         j -> new Value(j.text("key"), j.number("revision"), j.bytes("value")));
   }
 
   /** Returns the keys that start with the prefix, in order, without fetching their values. */
   public Stream<String> keys(String prefix) {
-    return transport.items(reading(below(prefix)).option("keys_only", true).option("limit", 1000),
+    return calls.items(reading(below(prefix)).option("keys_only", true).option("limit", 1000),
         j -> j.text("key"));
   }
 
   /** Returns an empty transaction. Nothing is sent until {@link Transaction#commit()}. */
   public Transaction transaction() {
-    return new Transaction(transport);
+    return new Transaction(client);
   }
 
   /**
@@ -146,6 +230,48 @@ public final class Values {
    */
   public Watch<ValueEvent> watchKey(String key) {
     return new Watch<>(client, () -> new ValueSource(() -> Request.get("values", key), null));
+  }
+
+  private Request getting(String key) {
+    return reading(Request.get("values", key));
+  }
+
+  private Supplier<Promise<Map<String, Value>>> gettingMany(Collection<String> keys) {
+    var distinct = new LinkedHashSet<>(keys);
+    // The loop builds the requests, where an invalid argument could not be thrown.
+    distinct.forEach(Request::utf8);
+    return () -> calls.start(new Bulk<>(distinct.iterator(), this::getting,
+        request -> calls.sendUnless("not_found", request), Values::valueOf)::start);
+  }
+
+  private Supplier<Promise<Map<String, Long>>> puttingMany(Map<String, byte[]> values,
+      Duration ttl) {
+    var copy = new LinkedHashMap<>(values);
+    var options = new WriteOptions().ttl(ttl == null ? null : Duration.ofMillis(ttl.toMillis()));
+    copy.forEach((key, bytes) -> {
+      Request.utf8(key);
+      Objects.requireNonNull(bytes, key);
+    });
+    return () -> calls.start(new Bulk<>(copy.keySet().iterator(),
+        key -> putting(key, copy.get(key), options), calls::send,
+        (key, response) -> revisionOf(response))::start);
+  }
+
+  private static Request putting(String key, byte[] bytes, WriteOptions options) {
+    return options.onPut(new Request("PUT", "values", key).body(bytes));
+  }
+
+  private static Value valueOf(String key, Response response) {
+    return new Value(key, response.revision(), response.body());
+  }
+
+  private static long revisionOf(Response response) {
+    return response.json().number("revision");
+  }
+
+  /** Estimates the memory that a bulk call needs for this key. */
+  private static long bytesFor(String key) {
+    return key.length() + 100;
   }
 
   private Request reading(Request request) {

@@ -1,7 +1,6 @@
 package coterie;
 
 import coterie.internal.Log;
-import coterie.internal.Transport;
 import java.util.Objects;
 import java.util.concurrent.Flow;
 import java.util.function.Consumer;
@@ -29,13 +28,13 @@ public final class Watch<T> implements Flow.Publisher<T> {
    */
   @Override
   public void subscribe(Flow.Subscriber<? super T> subscriber) {
-    new Delivery<>(client, sources.get(), Objects.requireNonNull(subscriber)).start();
+    new Delivery<>(client, sources.get(), Objects.requireNonNull(subscriber)).subscribe();
   }
 
   /**
    * Calls the listener for each event, on a callback thread. This method blocks until the watch is
-   * connected and returns its subscription. If the listener throws, the exception is logged and
-   * delivery continues.
+   * connected, unless {@link Coterie.Builder#startInBackground} is set, and returns its
+   * subscription. If the listener throws, the exception is logged and delivery continues.
    */
   public Subscription listen(Consumer<? super T> listener) {
     Objects.requireNonNull(listener);
@@ -55,14 +54,12 @@ public final class Watch<T> implements Flow.Publisher<T> {
       }
 
       @Override
-      public void onError(Throwable why) {
-        Log.warn("a subscription failed permanently; its listener receives no more events", why);
-      }
+      public void onError(Throwable reportedAlready) { }
 
       @Override
       public void onComplete() { }
     });
-    Transport.await(delivery.start());
+    delivery.listen();
     return delivery;
   }
 }

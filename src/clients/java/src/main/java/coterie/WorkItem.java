@@ -14,7 +14,8 @@ final class WorkItem {
   private boolean started;
   private volatile boolean stoppedByCluster;
   private volatile boolean closesClient;
-
+  private volatile boolean dispatched;
+  private volatile boolean returned;
   /** The source of an item. It is called on the loop. */
   interface Origin {
     default void onStart(WorkItem item) { }
@@ -91,8 +92,18 @@ final class WorkItem {
     return closesClient;
   }
 
+  void onDispatched() {
+    dispatched = true;
+  }
+
+  /** Returns whether the item's handler is running or waits for a thread. */
+  boolean isInHandler() {
+    return dispatched && !returned;
+  }
+
   synchronized void runsOn(Thread now) {
     thread = now;
+    returned = now == null;
   }
 
   synchronized boolean isCaller() {

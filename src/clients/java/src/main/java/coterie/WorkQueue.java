@@ -1,10 +1,11 @@
 package coterie;
 
-import coterie.internal.Failure;
 import coterie.internal.Json;
-import coterie.internal.Request;
-import coterie.internal.Response;
-import coterie.internal.Transport;
+import coterie.internal.Problem;
+import coterie.internal.compat.OlderNodes;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Response;
+import coterie.internal.transport.Transport;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.HexFormat;
@@ -12,6 +13,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
@@ -21,6 +24,7 @@ import java.util.stream.Stream;
 public final class WorkQueue {
   private final Client client;
   private final Transport transport;
+  private final Calls calls;
   private final String name;
 
   /**
@@ -103,6 +107,7 @@ public final class WorkQueue {
     this.client = client;
     this.name = name;
     transport = client.transport();
+    calls = client.calls();
   }
 
   /**
@@ -121,9 +126,18 @@ public final class WorkQueue {
    * @throws CoterieException with the code {@code limit} if the queue is full
    */
   public long add(QueueItem item) {
-    return client.producer().add(name, item);
+    return calls.await(() -> client.producer().add(name, item));
   }
 
+  /** Starts {@link #add(String)}. */
+  public CompletableFuture<Long> addAsync(String message) {
+    return addAsync(new QueueItem(message));
+  }
+
+  /** Starts {@link #add(QueueItem)}. Concurrently added entries can overtake each other. */
+  public CompletableFuture<Long> addAsync(QueueItem item) {
+    return calls.async(item.length(), () -> client.producer().add(name, item), Function.identity());
+  }
   /**
    * Adds the entries atomically and returns their ids once they are durable.
    *
@@ -131,9 +145,14 @@ public final class WorkQueue {
    *     size limits
    */
   public List<Long> addAll(List<QueueItem> items) {
-    return client.producer().addAll(name, items);
+    return calls.await(() -> client.producer().addAll(name, items)).json().numbers("ids");
   }
 
+  /** Starts {@link #addAll}. */
+  public CompletableFuture<List<Long>> addAllAsync(List<QueueItem> items) {
+    return calls.async(items.stream().mapToLong(QueueItem::length).sum(),
+        () -> client.producer().addAll(name, items), response -> response.json().numbers("ids"));
+  }
   /**
    * Starts a worker that calls the handler for each entry, on up to {@code concurrency} threads at
    * once. This method returns once the worker is registered. Close the returned subscription to
@@ -142,7 +161,7 @@ public final class WorkQueue {
   public Subscription work(int concurrency, Handler<Work> handler) {
     Objects.requireNonNull(handler);
     if (concurrency < 1) {
-      throw Failure.error("bad_argument", "concurrency must be at least 1, but is " + concurrency);
+      throw Errors.of("bad_argument", "concurrency must be at least 1, but is " + concurrency);
     }
     var request = new Request("POST", "work/queues", name).option("at_a_time", concurrency)
         .followingState();
@@ -156,11 +175,15 @@ public final class WorkQueue {
     return find(Request.get("queues", name)).map(Info::of);
   }
 
+  /** Starts {@link #info}. */
+  public CompletableFuture<Optional<Info>> infoAsync() {
+    return findAsync(Request.get("queues", name), Info::of);
+  }
   /** Returns the queue's statistics, controls and workers, or empty if the queue does not exist. */
   public Optional<QueueDetails> details() {
     var found = find(Request.get("queues", name));
     if (found.isPresent() && !found.get().has("controls")) {
-      throw Failure.unsupported("queue details", null);
+      throw Errors.of(OlderNodes.unsupported("queue details", OlderNodes.SESSIONS_VERSION, null));
     }
     return found.map(QueueDetails::of);
   }
@@ -172,7 +195,7 @@ public final class WorkQueue {
    *     than the first
    */
   public void configure(QueueOptions options) {
-    transport.call(new Request("PUT", "queues", name).json(options.members()).exactlyOnce());
+    calls.call(new Request("PUT", "queues", name).json(options.members()).exactlyOnce());
   }
 
   /** Stops deliveries cluster-wide. Running handlers continue, and entries can still be added. */
@@ -202,7 +225,7 @@ public final class WorkQueue {
   public Stream<EntryStatus> entries(EntryFilter filter) {
     var request = Request.get("entries", name).requiring("listing queue entries")
         .option("newest_first", filter.isNewestFirst());
-    return transport.items(filter.addTo(request, "all"), EntryStatus::new);
+    return calls.items(filter.addTo(request, "all"), EntryStatus::new);
   }
 
   /**
@@ -210,10 +233,13 @@ public final class WorkQueue {
    * expired entry is kept only for the queue's result TTL.
    */
   public Optional<EntryStatus> entry(long id) {
-    return find(Request.get("entry", name).requiring("looking up queue entries").option("id", id))
-        .map(EntryStatus::new);
+    return find(lookup(id)).map(EntryStatus::new);
   }
 
+  /** Starts {@link #entry}. */
+  public CompletableFuture<Optional<EntryStatus>> entryAsync(long id) {
+    return findAsync(lookup(id), EntryStatus::new);
+  }
   /**
    * Blocks until an entry is completed, dead, cancelled or expired, and returns its status. If the
    * cluster is unreachable, the call fails up to five seconds after the timeout.
@@ -223,9 +249,22 @@ public final class WorkQueue {
    *     result TTL
    */
   public EntryStatus wait(long id, Duration timeout) throws InterruptedException {
-    return new EntryWait(transport, name, id, timeout).run();
+    var status = new EntryWait(transport, name, id, timeout).start();
+    try {
+      return status.get();
+    } catch (Problem e) {
+      throw Errors.of(e);
+    } catch (InterruptedException e) {
+      calls.abort(status, new Problem("interrupted", "the wait was interrupted"));
+      throw e;
+    }
   }
 
+  /** Starts {@link #wait(long, Duration)}. Each pending wait has a connection of its own. */
+  public CompletableFuture<EntryStatus> waitAsync(long id, Duration timeout) {
+    return calls.async(0, () -> new EntryWait(transport, name, id, timeout).start(),
+        Function.identity());
+  }
   /** Makes a delayed or dead-lettered entry ready. Returns false if there is no such entry. */
   public boolean retryNow(long id) {
     return changeAll(action("retry").option("id", id)) > 0;
@@ -285,14 +324,14 @@ public final class WorkQueue {
   public boolean releaseKey(String key) {
     var request = new Request("DELETE", "queue-keys", name).requiring("releasing idempotency keys")
         .option("key", Objects.requireNonNull(key, "key")).exactlyOnce();
-    return transport.json(request).number("count") > 0;
+    return calls.json(request).number("count") > 0;
   }
 
   /**
    * Returns the queue's dead letters: entries that a worker rejected or that failed too many times.
    */
   public Stream<Entry> deadLetters() {
-    return transport.items(Request.get("aside", name), Entry::of);
+    return calls.items(Request.get("aside", name), Entry::of);
   }
 
   /** Alias of {@link #deadLetters}. */
@@ -323,15 +362,24 @@ public final class WorkQueue {
    */
   public boolean drop() {
     var request = new Request("DELETE", "queues", name).exactlyOnce();
-    return transport.callUnless("not_found", request) != null;
+    return calls.callUnless("not_found", request) != null;
   }
 
   private Optional<Json> find(Request request) {
-    return Optional.ofNullable(transport.callUnless("not_found", request)).map(Response::json);
+    return Optional.ofNullable(calls.callUnless("not_found", request)).map(Response::json);
+  }
+
+  private <T> CompletableFuture<Optional<T>> findAsync(Request request, Function<Json, T> convert) {
+    return calls.asyncUnless("not_found", request,
+        response -> Optional.ofNullable(response).map(Response::json).map(convert));
+  }
+
+  private Request lookup(long id) {
+    return Request.get("entry", name).requiring("looking up queue entries").option("id", id);
   }
 
   private void control(Map<String, ?> changes) {
-    transport.call(new Request("PATCH", "queues", name).requiring("queue controls").json(changes)
+    calls.call(new Request("PATCH", "queues", name).requiring("queue controls").json(changes)
         .exactlyOnce());
   }
 
@@ -341,10 +389,10 @@ public final class WorkQueue {
   }
 
   private long changeAll(Request request) {
-    return transport.pages(request).mapToLong(page -> page.number("count")).sum();
+    return calls.pages(request).mapToLong(page -> page.number("count")).sum();
   }
 
   private boolean order(String method, long id) {
-    return transport.json(new Request(method, "aside", name).option("id", id)).number("count") > 0;
+    return calls.json(new Request(method, "aside", name).option("id", id)).number("count") > 0;
   }
 }

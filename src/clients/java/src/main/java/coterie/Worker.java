@@ -1,13 +1,15 @@
 package coterie;
 
-import coterie.internal.Exchange;
-import coterie.internal.Failure;
+import coterie.internal.Context;
 import coterie.internal.Json;
 import coterie.internal.Log;
 import coterie.internal.Loop;
-import coterie.internal.Request;
+import coterie.internal.Problem;
+import coterie.internal.Promise;
 import coterie.internal.Threads;
-import coterie.internal.Transport;
+import coterie.internal.transport.EventStream;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Transport;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -15,7 +17,6 @@ import java.util.HashSet;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -31,9 +32,10 @@ final class Worker implements Subscription, Client.Part {
   private final Request request;
   private final int atATime;
   private final Task task;
+  private final Context context = Context.current();
   private final Signal ended;
   private final CountDownLatch over = new CountDownLatch(1);
-  private final CompletableFuture<Void> ready;
+  private final Promise<Void> ready;
   private final Loop.Timer drain;
   private final Set<WorkItem> unreported = new HashSet<>();
   private final Deque<WorkItem> waiting = new ArrayDeque<>();
@@ -67,8 +69,10 @@ final class Worker implements Subscription, Client.Part {
     default boolean followsInstance() {
       return false;
     }
-  }
 
+    /** Restarts whatever an Error on the loop may have stopped. */
+    default void recover() { }
+  }
   private Worker(Client client, Request request, int atATime, Task task) {
     this.client = client;
     this.request = request;
@@ -76,7 +80,10 @@ final class Worker implements Subscription, Client.Part {
     this.task = task;
     transport = client.transport();
     ended = new Signal(transport.threads());
-    ready = transport.promise(Failure::closed);
+    ready = transport.loop().<Void>promise().onAbort(why -> {
+      transport.loop().post(this::stopTaking);
+      return why;
+    });
     drain = transport.loop().timer(this::onDrained);
   }
 
@@ -86,8 +93,11 @@ final class Worker implements Subscription, Client.Part {
     var worker = new Worker(client, request, atATime, task);
     worker.supply = supplies.apply(worker);
     client.add(worker);
+    if (client.startsInBackground()) {
+      worker.onReady();
+    }
     worker.transport.loop().post(worker.supply::start);
-    Transport.await(worker.ready);
+    client.calls().await(worker.ready);
     return worker;
   }
 
@@ -128,12 +138,24 @@ final class Worker implements Subscription, Client.Part {
     advance();
   }
 
-  void onFailed(CoterieException why) {
-    failure = why;
-    if (!ready.completeExceptionally(why)) {
-      transport.threads().warn("the worker for " + request + " failed permanently", why);
+  void onFailed(Problem why) {
+    fail(why, Errors.of(why));
+  }
+
+  private void fail(Problem why, CoterieException exception) {
+    failure = exception;
+    if (!ready.fail(why)) {
+      transport.loop().reporter().report("the worker for " + request + " failed permanently", why);
     }
     stopTaking();
+  }
+
+  /** Frees the slots of the items whose start or end an Error on the loop has lost. */
+  void recover() {
+    running.removeIf(item -> !item.isInHandler());
+    unreported.removeIf(item -> !running.contains(item) && !waiting.contains(item));
+    supply.recover();
+    advance();
   }
 
   boolean followsInstance() {
@@ -212,7 +234,8 @@ final class Worker implements Subscription, Client.Part {
       } else {
         running.add(item);
         item.start();
-        transport.threads().execute(() -> run(item));
+        transport.threads().execute(context.bind(() -> run(item)));
+        item.onDispatched();
       }
     }
     if (closing && (unreported.isEmpty() ? supply.isStopped()
@@ -224,7 +247,7 @@ final class Worker implements Subscription, Client.Part {
   private void stopTaking() {
     if (!closing) {
       closing = true;
-      ready.completeExceptionally(Failure.closed());
+      ready.fail(Problem.closed());
       drain.setIn(Threads.nanos(client.drain()));
       supply.stop();
       advance();
@@ -234,9 +257,9 @@ final class Worker implements Subscription, Client.Part {
   private void onDrained() {
     // Closing the stream or session would give running work to another worker.
     if (impatient && !running.stream().allMatch(WorkItem::waitsForClose)) {
-      transport.threads().warn("close() is still waiting for a handler for " + request
-          + " that is ignoring its stop signal", null);
-      drain.setIn(Exchange.SILENCE);
+      transport.threads().execute(() -> Log.warn("close() is still waiting for a handler for "
+          + request + " that is ignoring its stop signal", null));
+      drain.setIn(EventStream.SILENCE);
       return;
     }
     if (impatient || unreported.isEmpty()) {
@@ -257,12 +280,12 @@ final class Worker implements Subscription, Client.Part {
       result = Objects.requireNonNull(
           begins ? task.run(item.line(), lease.lost()) : Result.requeue(),
           "the handler returned null instead of a Result");
-    } catch (Exception e) {
+    } catch (Exception | Error e) {
       result = Result.retry(e.toString());
       if (item.isGap()) {
         var why = e instanceof CoterieException known ? known
             : new CoterieException("retention_gap", "onGap() failed to handle a journal gap", e);
-        transport.loop().post(() -> onFailed(why));
+        transport.loop().post(() -> fail(new Problem(why.code(), why.getMessage(), why), why));
       } else if (lease.isValid()) {
         Log.warn("a handler for " + request + " threw an exception", e);
       }
@@ -276,7 +299,7 @@ final class Worker implements Subscription, Client.Part {
         running.remove(item);
         if (impatient) {
           // The result needs time to reach the node.
-          drain.setIn(Exchange.PATIENCE);
+          drain.setIn(EventStream.PATIENCE);
         }
         report(item, said);
         advance();

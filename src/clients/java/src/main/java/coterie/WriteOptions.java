@@ -1,6 +1,6 @@
 package coterie;
 
-import coterie.internal.Request;
+import coterie.internal.transport.Request;
 import java.time.Duration;
 
 /** The conditions and TTL of a write to one key. This builder is not thread-safe. */
@@ -57,6 +57,12 @@ public final class WriteOptions {
     } else if (expected != null) {
       request.header("If-Match", "\"" + expected + "\"");
     }
-    return request.option("ttl_ms", life).guard(guard).exactlyOnce();
+    return guarded(request.option("ttl_ms", life), guard).exactlyOnce();
+  }
+
+  /** Adds the guard, which may be null, to the request. */
+  static Request guarded(Request request, Guard guard) {
+    return guard == null ? request : request.option("lock", guard.lock())
+        .option("fence", Long.toUnsignedString(guard.fence()));
   }
 }

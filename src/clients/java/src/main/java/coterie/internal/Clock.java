@@ -8,7 +8,7 @@ import java.util.concurrent.TimeUnit;
  * System.nanoTime() omits that time, so a suspend shows as a jump of the wall clock. On Linux, the
  * uptime distinguishes it from an adjustment. Elsewhere, every forward jump counts as a suspend.
  */
-final class Clock {
+public final class Clock {
   private static final long JUMP = TimeUnit.MILLISECONDS.toNanos(20);
   private static final Optional<Long> FIRST_UPTIME_OFFSET = uptimeOffset();
 
@@ -18,7 +18,7 @@ final class Clock {
   private Clock() { }
 
   /** Returns the time in nanoseconds. */
-  static long now() {
+  public static long now() {
     if (Math.abs(wallOffset() - lastWallOffset) > JUMP) {
       measureSuspend();
     }

@@ -40,6 +40,11 @@ public final class Json {
     return members.get(name) != null;
   }
 
+  /** Returns whether the member exists, even if it is null. */
+  public boolean contains(String name) {
+    return members.containsKey(name);
+  }
+
   /** The member as text, whatever its type. */
   public String text(String name) {
     return has(name) ? members.get(name).toString() : "";

@@ -2,29 +2,63 @@ package coterie.internal;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
 import java.nio.channels.SelectionKey;
 import java.nio.channels.Selector;
 import java.nio.channels.SocketChannel;
+import java.time.Duration;
+import java.util.List;
 import java.util.Queue;
+import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
 
-/** The one thread that serves all sockets and timers. Only post and close are for other threads. */
+/**
+ * The one thread that serves all sockets and timers. Other threads may post tasks, create timers
+ * and promises, and close it.
+ *
+ * <p>An Error, such as a full heap, can stop a task halfway. The loop then recovers: it aborts all
+ * promises, breaks all connections, and lets each long-running activity start over.
+ */
 public final class Loop {
-  /** How many generations of tasks run before the sockets and timers get their next turn. */
-  private static final int TASK_ROUNDS = 4;
+  /** How many ordinary tasks run before the sockets, timers and urgent tasks get their turn. */
+  private static final int TASKS_PER_TURN = 1024;
+  /** A recovery waits this long for free memory, so that it is not itself stopped halfway. */
+  private static final long MEMORY_WAIT = TimeUnit.SECONDS.toNanos(1);
+  private static final int MEMORY_TO_RECOVER = 2 << 20;
 
   private final Selector selector;
-  private final Thread thread = new Thread(null, this::run, "coterie-io", 0, false);
-  private final Threads threads;
+  private final Thread thread = new Thread(null, this::serve, "coterie-io", 0, false);
+  private final Threads threads = new Threads(this::onThreadShortage);
+  private final Timer threadRetry = new Timer(threads::startBacklog);
+  private final Reporter reporter;
   private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>();
+  private final Queue<Runnable> urgentTasks = new ConcurrentLinkedQueue<>();
   private final TreeSet<Timer> timers = new TreeSet<>();
+  private final Set<Promise<?>> promises = ConcurrentHashMap.newKeySet();
+  private final Set<Runnable> recoveries = ConcurrentHashMap.newKeySet();
   private final ByteBuffer buffer = ByteBuffer.allocate(64 << 10);
   private long lastTimer;
+  /** The error from which the loop has yet to recover, or null. */
+  private Throwable damage;
   private volatile boolean sleeping;
   private volatile boolean ended;
+
+  /** A connection that the loop serves. */
+  public interface Connection {
+    /** Writes and reads what is possible without waiting. */
+    void pump();
+
+    /** Reports to the connection's user that nothing more is read or written. */
+    void fail(IOException why);
+
+    void close();
+  }
 
   /** Runs its task once for each time that it is set. */
   public final class Timer implements Comparable<Timer> {
@@ -62,8 +96,9 @@ public final class Loop {
     }
   }
 
-  Loop(Threads threads) {
-    this.threads = threads;
+  /** `onError` receives the background errors, on a callback thread. */
+  public Loop(Consumer<Problem> onError) {
+    reporter = new Reporter(threads, onError);
     try {
       selector = Selector.open();
     } catch (IOException e) {
@@ -73,64 +108,138 @@ public final class Loop {
     thread.start();
   }
 
+  public Threads threads() {
+    return threads;
+  }
+
+  public Reporter reporter() {
+    return reporter;
+  }
+
   /** Tasks run in this order. After close they are dropped. */
   public void post(Runnable task) {
-    if (!ended) {
-      tasks.add(task);
-      if (sleeping) {
-        selector.wakeup();
-      }
-    }
+    add(tasks, task);
+  }
+
+  /** Posts a task that runs in this turn or the next, however many ordinary tasks are waiting. */
+  public void postUrgent(Runnable task) {
+    add(urgentTasks, task);
   }
 
   public Timer timer(Runnable task) {
     return new Timer(task);
   }
 
+  /** Returns a new promise, which has already failed if the loop has ended. */
+  public <T> Promise<T> promise() {
+    var promise = new Promise<T>(this);
+    promises.add(promise);
+    if (ended) {
+      promise.fail(Problem.closed());
+    }
+    return promise;
+  }
+
+  /** Runs the action after each Error on the loop, to restart whatever that may have stopped. */
+  public void onRecovery(Runnable action) {
+    recoveries.add(action);
+  }
+
+  public void cancelRecovery(Runnable action) {
+    recoveries.remove(action);
+  }
+
   /** For one read. What it holds is used up before the next. */
-  ByteBuffer buffer() {
+  public ByteBuffer buffer() {
     return buffer.clear();
   }
 
-  SelectionKey register(SocketChannel channel, Link link) throws IOException {
-    return channel.register(selector, 0, link);
+  public SelectionKey register(SocketChannel channel, Connection connection) throws IOException {
+    return channel.register(selector, 0, connection);
   }
 
-  /** Runs what was posted, breaks all links, and waits for the thread. */
-  void close() {
+  /** Runs what was posted, ends all connections and promises, and waits for all threads. */
+  public void close(Duration patience) {
     post(() -> ended = true);
     Threads.join(thread, System.nanoTime() + TimeUnit.MINUTES.toNanos(1));
+    threads.close(patience);
   }
 
-  // Sockets come before timers: after a pause of this process a stream is not silent.
-  private void run() {
-    try (selector) {
-      while (!ended) {
-        select();
-        for (var key : selector.selectedKeys()) {
-          guarded(((Link) key.attachment())::pump);
-        }
-        selector.selectedKeys().clear();
-        runTasks();
-        long now = System.nanoTime();
-        while (!timers.isEmpty() && timers.first().due - now <= 0) {
-          guarded(timers.pollFirst().task);
-        }
-      }
-      for (var key : selector.keys().toArray(new SelectionKey[0])) {
-        var link = (Link) key.attachment();
-        guarded(() -> link.fail(new IOException("the client was closed")));
-        link.close();
-      }
-    } catch (IOException e) {
-      Log.warn("the client's I/O thread stopped because it cannot poll its sockets", e);
+  boolean isCurrent() {
+    return Thread.currentThread() == thread;
+  }
+
+  boolean hasEnded() {
+    return ended;
+  }
+
+  /** Runs the task now if the loop is the caller, and otherwise posts it. */
+  void run(Runnable task) {
+    if (isCurrent()) {
+      guarded(task);
+    } else {
+      post(task);
     }
   }
 
-  private void runTasks() {
-    for (int round = 0; round < TASK_ROUNDS; round++) {
-      for (int left = tasks.size(); left > 0; left--) {
-        guarded(tasks.remove());
+  void forget(Promise<?> promise) {
+    promises.remove(promise);
+  }
+
+  private void add(Queue<Runnable> queue, Runnable task) {
+    if (!ended) {
+      queue.add(task);
+      if (sleeping) {
+        selector.wakeup();
+      }
+    }
+  }
+
+  private void onThreadShortage() {
+    postUrgent(() -> threadRetry.setIn(Threads.RETRY_INTERVAL));
+  }
+
+  private void serve() {
+    while (!ended) {
+      try {
+        if (damage != null) {
+          recover();
+        }
+        turn();
+      } catch (Throwable e) {
+        damage = e;
+      }
+    }
+    guarded(() -> abortAll(Problem.closed()));
+    guarded(() -> connections().forEach(Connection::close));
+    try {
+      selector.close();
+    } catch (IOException e) {
+      Log.warn("the client cannot close its selector", e);
+    }
+  }
+
+  // Sockets come before timers: after a pause of this process a stream is not silent.
+  private void turn() throws IOException {
+    select();
+    for (var key : selector.selectedKeys()) {
+      guarded(((Connection) key.attachment())::pump);
+    }
+    selector.selectedKeys().clear();
+    runTasks(tasks);
+    long now = System.nanoTime();
+    while (damage == null && !timers.isEmpty() && timers.first().due - now <= 0) {
+      guarded(timers.pollFirst().task);
+    }
+    runTasks(urgentTasks);
+  }
+
+  // The first task always runs, so that close() succeeds even if every recovery fails.
+  private void runTasks(Queue<Runnable> queue) {
+    for (int left = TASKS_PER_TURN; left > 0 && !queue.isEmpty(); left--) {
+      guarded(queue.remove());
+      if (damage != null) {
+        return;
       }
     }
   }
@@ -140,7 +249,7 @@ public final class Loop {
     Thread.interrupted();
     // The flag is set first, so either post() sees it or the check below sees the task.
     sleeping = true;
-    if (!tasks.isEmpty()) {
+    if (!tasks.isEmpty() || !urgentTasks.isEmpty() || damage != null) {
       selector.selectNow();
     } else if (timers.isEmpty()) {
       selector.select();
@@ -153,8 +262,51 @@ public final class Loop {
   private void guarded(Runnable task) {
     try {
       task.run();
-    } catch (RuntimeException | OutOfMemoryError e) {
-      threads.warn("unexpected error on the client's I/O thread", e);
+    } catch (RuntimeException e) {
+      threads.execute(() -> Log.warn("unexpected error on the client's I/O thread", e));
+    } catch (Throwable e) {
+      damage = e;
     }
+  }
+
+  private void recover() {
+    long deadline = System.nanoTime() + MEMORY_WAIT;
+    do {
+      LockSupport.parkNanos(Threads.RETRY_INTERVAL);
+    } while (!hasFreeMemory() && deadline - System.nanoTime() > 0);
+    var why = new Problem("unavailable", "the client's I/O thread encountered " + damage, damage);
+    damage = null;
+    abortAll(why);
+    for (var action : List.copyOf(recoveries)) {
+      guarded(action);
+    }
+    threads.startBacklog();
+    reporter.reportRecurring("the client has reset its connections and its session", why);
+  }
+
+  private static boolean hasFreeMemory() {
+    try {
+      Reference.reachabilityFence(new byte[MEMORY_TO_RECOVER]);
+      return true;
+    } catch (OutOfMemoryError e) {
+      return false;
+    }
+  }
+
+  private void abortAll(Problem why) {
+    for (var promise : List.copyOf(promises)) {
+      guarded(() -> promise.abort(why));
+      if (!promise.isDone()) {
+        // The operation could not even be stopped, so nothing is known about its effect.
+        promise.fail(Problem.indeterminate("the call", why));
+      }
+    }
+    for (var connection : connections()) {
+      guarded(() -> connection.fail(new IOException(why.getMessage())));
+    }
+  }
+
+  private List<Connection> connections() {
+    return selector.keys().stream().map(key -> (Connection) key.attachment()).toList();
   }
 }

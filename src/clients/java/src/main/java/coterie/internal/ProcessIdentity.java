@@ -11,26 +11,27 @@ import java.util.Map;
 import java.util.Optional;
 
 /** Identifies this process to the cluster. */
-final class ProcessIdentity {
+public final class ProcessIdentity {
   private static final SecureRandom RANDOM = new SecureRandom();
 
   private ProcessIdentity() { }
 
-  static String randomHex(int digits) {
+  public static String randomHex(int digits) {
     var bytes = new byte[digits / 2];
     RANDOM.nextBytes(bytes);
     return HexFormat.of().formatHex(bytes);
   }
 
   /** Returns a new instance name, without a DNS lookup. */
-  static String uniqueName() {
-    var host = read("/proc/sys/kernel/hostname")
-        .orElse(System.getenv().getOrDefault("HOSTNAME", "host"));
+  public static String uniqueName() {
+    var environment = System.getenv();
+    var host = read("/proc/sys/kernel/hostname").orElse(
+        environment.getOrDefault("HOSTNAME", environment.getOrDefault("COMPUTERNAME", "host")));
     return host + "-" + ProcessHandle.current().pid() + "-" + randomHex(8);
   }
 
   /** Returns the field with which a node detects this process's exit, if it is available. */
-  static Map<String, String> field() {
+  public static Map<String, String> field() {
     try {
       var namespace = Files.readSymbolicLink(Path.of("/proc/self/ns/pid"));
       var boot = read("/proc/sys/kernel/random/boot_id").orElseThrow(IOException::new);
@@ -39,7 +40,8 @@ final class ProcessIdentity {
       var started = stat.substring(stat.lastIndexOf(')') + 2).split(" ")[19];
       return Map.of("process",
           boot + " " + namespace + " " + ProcessHandle.current().pid() + " " + started);
-    } catch (IOException e) {
+    } catch (IOException | RuntimeException e) {
+      // Other systems have no /proc, a different one, or no symbolic links.
       return Map.of();
     }
   }
@@ -48,7 +50,7 @@ final class ProcessIdentity {
   static Optional<String> read(String path) {
     try (var in = new FileInputStream(path)) {
       return Optional.of(new String(in.readNBytes(4096), StandardCharsets.ISO_8859_1).strip());
-    } catch (IOException e) {
+    } catch (IOException | SecurityException e) {
       return Optional.empty();
     }
   }

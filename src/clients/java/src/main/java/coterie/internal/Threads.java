@@ -1,6 +1,8 @@
 package coterie.internal;
 
 import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
@@ -15,16 +17,26 @@ import java.util.function.BooleanSupplier;
  * needed, and whoever gives them work limits how much at a time.
  */
 public final class Threads implements Executor {
+  static final long RETRY_INTERVAL = TimeUnit.MILLISECONDS.toNanos(50);
   private static final Duration LONGEST = Duration.ofDays(3650);
 
   private final Set<Thread> made = ConcurrentHashMap.newKeySet();
   private final ClassLoader context = Thread.currentThread().getContextClassLoader();
+  /** The tasks for which the JVM could not start a thread yet. */
+  private final Deque<Runnable> backlog = new ArrayDeque<>();
+  private final Runnable onBacklog;
+  private long failedAt;
   private final ThreadPoolExecutor pool = new ThreadPoolExecutor(
       0, Integer.MAX_VALUE, 10, TimeUnit.SECONDS, new SynchronousQueue<>(), this::make);
 
   /** A wait of at most so many nanoseconds. */
   public interface Wait {
     void run(long nanos) throws InterruptedException;
+  }
+
+  /** `onBacklog` has to arrange a later call of startBacklog(). */
+  Threads(Runnable onBacklog) {
+    this.onBacklog = onBacklog;
   }
 
   /** In nanoseconds, small enough to be added to the clock. */
@@ -54,7 +66,8 @@ public final class Threads implements Executor {
   }
 
   private Thread make(Runnable task) {
-    made.removeIf(old -> old.getState() == Thread.State.TERMINATED);
+    // Only startBacklog() makes threads, so one that is not alive has exited or failed to start.
+    made.removeIf(old -> !old.isAlive());
     var thread = new Thread(null, task, "coterie-callback", 0, false);
     thread.setDaemon(true);
     thread.setContextClassLoader(context);
@@ -62,29 +75,43 @@ public final class Threads implements Executor {
     return thread;
   }
 
-  /** After close the task is dropped. */
+  /** Runs the task as soon as a thread is available. After close the task is dropped. */
   @Override
-  public void execute(Runnable task) {
-    try {
-      pool.execute(() -> {
-        try {
-          task.run();
-        } catch (RuntimeException e) {
-          Log.warn("a callback threw an exception", e);
-        }
-      });
-    } catch (RejectedExecutionException e) {
-      return;
+  public synchronized void execute(Runnable task) {
+    backlog.add(task);
+    // Trying to start a thread for each task would only prolong a shortage.
+    if (backlog.size() == 1 || System.nanoTime() - failedAt > RETRY_INTERVAL) {
+      startBacklog();
     }
   }
 
-  /** A logger is the host's code, and may block. */
-  public void warn(String what, Throwable why) {
-    execute(() -> Log.warn(what, why));
+  /** Starts as many of the waiting tasks as it can. */
+  synchronized void startBacklog() {
+    try {
+      while (!backlog.isEmpty()) {
+        var task = backlog.peek();
+        pool.execute(() -> runAndLog(task));
+        backlog.remove();
+      }
+    } catch (RejectedExecutionException e) {
+      backlog.clear();
+    } catch (OutOfMemoryError e) {
+      failedAt = System.nanoTime();
+      onBacklog.run();
+    }
+  }
+
+  static void runAndLog(Runnable task) {
+    try {
+      task.run();
+    } catch (Throwable e) {
+      Log.warn("a callback threw an exception", e);
+    }
   }
 
   /** Gives the threads so long to end, interrupts them, and gives them as long again. */
   void close(Duration patience) {
+    startBacklog();
     pool.shutdown();
     made.remove(Thread.currentThread());
     if (!joinAll(patience)) {

@@ -1,0 +1,34 @@
+package coterie;
+
+import coterie.internal.Problem;
+
+/** Creates the exceptions that the application sees. */
+final class Errors {
+  private Errors() { }
+
+  static CoterieException of(String code, String message) {
+    return new CoterieException(code, message, null);
+  }
+
+  /** Converts the error and its causes, with the stack of the current thread. Null stays null. */
+  static CoterieException of(Problem problem) {
+    if (problem == null) {
+      return null;
+    }
+    var cause = problem.getCause() instanceof Problem inner ? of(inner) : problem.getCause();
+    var message = problem.getMessage();
+    return switch (problem.code()) {
+      case "indeterminate" -> new IndeterminateException(message, cause);
+      case "lock_lost" -> new LockLostException(message, cause);
+      case "other_revision" -> new OtherRevisionException(message, problem.document().text("key"),
+          problem.document().number("revision"));
+      default -> new CoterieException(problem.code(), message, cause);
+    };
+  }
+
+  /** Throws any exception unchanged, even a checked one that Kotlin or Lombok has let through. */
+  @SuppressWarnings("unchecked")
+  static <E extends Throwable> E rethrow(Throwable error) throws E {
+    throw (E) error;
+  }
+}

@@ -1,0 +1,132 @@
+package coterie.internal.session;
+
+import coterie.internal.Clock;
+import coterie.internal.Json;
+import coterie.internal.Problem;
+import coterie.internal.transport.Failure;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+
+/** The leases under which one cache may be used. It runs on the loop, except for isValid(). */
+public final class CacheLease {
+  static final int MAX_GRANTS = 64;
+
+  private final String name;
+  private final Duration maxStaleness;
+  private final Listener listener;
+  private final Map<String, Grant> grants = new LinkedHashMap<>();
+  private volatile long validUntil = Clock.now();
+  /** The time at which the caller that waits for the first response gives up, or null. */
+  private Long firstDeadline;
+  private int refusals;
+  private boolean closed;
+
+  /** The cache's side of the protocol. */
+  public interface Listener {
+    /** Evicts the key, or everything if it is null. */
+    void evict(String key);
+
+    /** Reports that a node has responded, and whether it supports leases. */
+    void onContact(boolean isSupported);
+
+    /** Reports that no node has responded before the first deadline, or that one has refused. */
+    void onFailed(Problem why);
+  }
+
+  private record Grant(long position, long until) { }
+
+  /** With a `firstDeadline` of null, the lease never fails. */
+  public CacheLease(String name, Duration maxStaleness, Long firstDeadline, Listener listener) {
+    this.name = name;
+    this.maxStaleness = maxStaleness;
+    this.firstDeadline = firstDeadline;
+    this.listener = listener;
+  }
+
+  public boolean isValid() {
+    return validUntil - Clock.now() > 0;
+  }
+
+  String name() {
+    return name;
+  }
+
+  Duration maxStaleness() {
+    return maxStaleness;
+  }
+
+  boolean isClosed() {
+    return closed;
+  }
+
+  void close() {
+    closed = true;
+    validUntil = Clock.now();
+  }
+
+  /** Forgets all leases, so that the next one clears the cache. */
+  void reset() {
+    validUntil = Clock.now();
+    grants.clear();
+  }
+
+  void onContact(boolean isSupported) {
+    firstDeadline = null;
+    listener.onContact(isSupported);
+  }
+
+  /** Returns whether the failure has made the cache give up before its first contact. */
+  boolean givesUpAfter(Failure failure, int nodes) {
+    var kind = failure.kind();
+    boolean isRefused = kind == Failure.Kind.ELSEWHERE || kind == Failure.Kind.FULL;
+    boolean givesUp = firstDeadline != null && (kind == Failure.Kind.FINAL
+        || System.nanoTime() - firstDeadline > 0 || isRefused && ++refusals >= nodes);
+    if (givesUp) {
+      listener.onFailed(failure.error());
+    }
+    return givesUp;
+  }
+
+  /** Applies a response with a lease, to a request that was sent at this time of the Clock. */
+  void apply(Json body, long sentAt) {
+    dropExpired();
+    var previous = grants.remove(body.text("lease"));
+    if (previous == null || body.flag("reset")) {
+      listener.evict(null);
+    }
+    for (var change : body.objects("invalidated", Function.identity())) {
+      listener.evict(change.has("key") || change.has("key_hex")
+          ? new String(change.bytes("key"), StandardCharsets.UTF_8) : null);
+    }
+    long until = sentAt + TimeUnit.MILLISECONDS.toNanos(body.number("valid_ms"));
+    if (previous != null && previous.until() - until > 0) {
+      until = previous.until();
+    }
+    if (grants.size() == MAX_GRANTS) {
+      grants.remove(grants.keySet().iterator().next());
+    }
+    grants.put(body.text("lease"), new Grant(body.number("position"), until));
+    if (until - validUntil > 0) {
+      validUntil = until;
+    }
+  }
+
+  /** Returns the modifiable fields of a poll, with at most this many of the newest leases. */
+  Map<String, Object> fields(int maxGrants) {
+    dropExpired();
+    var leases = grants.entrySet().stream().skip(Math.max(0, grants.size() - maxGrants))
+        .map(one -> Map.of("lease", one.getKey(), "position", one.getValue().position())).toList();
+    return new HashMap<>(
+        Map.of("leases", leases, "max_staleness_ms", maxStaleness, "release", closed));
+  }
+
+  private void dropExpired() {
+    long now = Clock.now();
+    grants.values().removeIf(grant -> grant.until() - now <= 0);
+  }
+}

@@ -1,0 +1,216 @@
+package coterie.internal.session;
+
+import coterie.internal.Clock;
+import coterie.internal.Json;
+import coterie.internal.Loop;
+import coterie.internal.Problem;
+import coterie.internal.compat.Feature;
+import coterie.internal.transport.Address;
+import coterie.internal.transport.Failure;
+import coterie.internal.transport.Lane;
+import coterie.internal.transport.Request;
+import coterie.internal.transport.Response;
+import coterie.internal.transport.Retrier;
+import coterie.internal.transport.Transport;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+
+/** Keeps one poll open for a group of caches with distinct names. It runs on the loop. */
+final class CachePoll extends Retrier {
+  static final int MAX_CACHES = 1024;
+  /** These two limits keep a request below 1 MiB. */
+  private static final int MAX_NAME_CHARACTERS = 64 << 10;
+  private static final int MAX_GRANTS = 6 << 10;
+  /** Changes of the group within this time replace the open poll only once. */
+  private static final long REPLACE_DELAY = TimeUnit.MILLISECONDS.toNanos(20);
+
+  private final CacheLeases owner;
+  private final Kind kind;
+  private final Map<String, CacheLease> members = new LinkedHashMap<>();
+  private final Loop.Timer replacement;
+  private int nameCharacters;
+  /** The caches in the open request, or null if there is none. */
+  private List<CacheLease> asked;
+  private long sentAt;
+  private boolean started;
+  /** Whether the open request is a replacement, or is about to get one. */
+  private boolean replaced;
+
+  enum Kind {
+    /** Obtains the first lease, which a node grants at once, and hands the cache on. */
+    ADMISSION,
+    /** Renews the leases of many caches. */
+    SHARED,
+    /** Serves one cache at a node that lacks the shared route. */
+    SINGLE
+  }
+
+  CachePoll(Transport transport, CacheLeases owner, Kind kind) {
+    super(transport);
+    this.owner = owner;
+    this.kind = kind;
+    replacement = transport.loop().timer(this::replace);
+  }
+
+  /** Returns the request that polls for these caches, or releases them if they are closed. */
+  static Request request(Kind kind, List<CacheLease> leases) {
+    int maxGrants = Math.min(CacheLease.MAX_GRANTS, MAX_GRANTS / leases.size());
+    if (kind == Kind.SINGLE) {
+      return new Request("POST", "leases/caches", leases.get(0).name())
+          .json(leases.get(0).fields(maxGrants));
+    }
+    return new Request("POST", "leases/caches").json(Map.of("caches", leases.stream().map(lease -> {
+      var fields = lease.fields(maxGrants);
+      fields.put("name", lease.name());
+      return fields;
+    }).toList()));
+  }
+
+  Kind kind() {
+    return kind;
+  }
+
+  Address node() {
+    return attempts().node();
+  }
+
+  boolean accepts(CacheLease lease) {
+    return kind != Kind.SINGLE && members.size() < MAX_CACHES && !members.containsKey(lease.name())
+        && nameCharacters + lease.name().length() <= MAX_NAME_CHARACTERS;
+  }
+
+  /** Adds a cache. `node` is where a new poll starts, or null for the preferred node. */
+  void add(CacheLease lease, Address node) {
+    members.put(lease.name(), lease);
+    nameCharacters += lease.name().length();
+    if (!started) {
+      started = true;
+      startIn(0);
+      attempts().moveTo(node);
+    } else {
+      replaceSoon();
+    }
+  }
+
+  void remove(CacheLease lease) {
+    members.remove(lease.name());
+    nameCharacters -= lease.name().length();
+    if (members.isEmpty()) {
+      stop();
+      owner.onEmpty(this);
+    }
+  }
+
+  void stop() {
+    replacement.cancel();
+    cancel();
+  }
+  /**
+   * Replaces the open request with one for the current members. That closes its connection, so it
+   * happens at most once per response, which also ensures that the leases are renewed.
+   */
+  void replaceSoon() {
+    if (kind == Kind.SHARED && asked != null && !replaced && !members.isEmpty()) {
+      replaced = true;
+      replacement.setIn(REPLACE_DELAY);
+    }
+  }
+
+  private void replace() {
+    cancel();
+    attempt();
+  }
+
+  @Override
+  protected void attempt() {
+    asked = List.copyOf(members.values());
+    sentAt = Clock.now();
+    var wait = asked.stream().map(CacheLease::maxStaleness).min(Duration::compareTo).orElseThrow();
+    send(request(kind, asked).in(Lane.DIRECT),
+        wait.toNanos() / 4 + transport.options().attemptTimeout());
+  }
+
+  @Override
+  public void onAnswer(Response response) {
+    var body = response.json();
+    var items = kind == Kind.SINGLE ? List.of(body) : body.objects("items", Function.identity());
+    if (items.size() != asked.size()) {
+      onError(new Failure(new Problem("bad_answer", "the response to a cache poll has "
+          + items.size() + " items instead of " + asked.size()), Failure.Kind.UNSURE, 0));
+      return;
+    }
+    var leases = finishRequest();
+    boolean grantsAny = items.stream().anyMatch(item -> item.has("lease"));
+    for (int i = 0; i < items.size(); i++) {
+      if (members.get(leases.get(i).name()) == leases.get(i)) {
+        onItem(leases.get(i), items.get(i), grantsAny);
+      }
+    }
+    if (members.isEmpty()) {
+      return;
+    }
+    if (grantsAny || Collections.disjoint(leases, new HashSet<>(members.values()))) {
+      attempts().reset();
+      attempt();
+    } else {
+      // Behind a load balancer, only a new connection can reach another node.
+      transport.dropConnections(node());
+      retry(new Failure(new Problem("unavailable", "the node cannot grant a cache lease"),
+          Failure.Kind.ELSEWHERE, 0), CacheLeases.BYPASSED);
+    }
+  }
+
+  @Override
+  protected void onError(Failure failure) {
+    finishRequest();
+    boolean lacksRoute = failure.is("not_found") && kind != Kind.SINGLE;
+    if (lacksRoute) {
+      transport.fallbacks().markMissing(Feature.SHARED_CACHE_POLL);
+    }
+    for (var lease : List.copyOf(members.values())) {
+      if (lacksRoute) {
+        owner.add(lease);
+      } else if (failure.kind() == Failure.Kind.FINAL) {
+        owner.onRefused(lease, failure);
+      } else {
+        lease.givesUpAfter(failure, transport.nodes().size());
+      }
+    }
+    if (!members.isEmpty()) {
+      retry(failure, CacheLeases.BYPASSED);
+    }
+  }
+
+  private List<CacheLease> finishRequest() {
+    var leases = asked;
+    asked = null;
+    replaced = false;
+    replacement.cancel();
+    return leases;
+  }
+
+  private void onItem(CacheLease lease, Json item, boolean grantsAny) {
+    if (item.has("error")) {
+      owner.onRefused(lease, Failure.ofProblem(item.object("error")));
+      return;
+    }
+    if (item.has("lease")) {
+      lease.apply(item, sentAt);
+    }
+    lease.onContact(true);
+    if (item.has("lease") && kind == Kind.ADMISSION) {
+      owner.onAdmitted(lease, node());
+    } else if (!item.has("lease") && grantsAny) {
+      // The node would respond to every poll at once because of this cache.
+      owner.suspend(lease, lease.maxStaleness().toNanos() / 4);
+    } else if (kind == Kind.SINGLE && !transport.fallbacks().isMissing(Feature.SHARED_CACHE_POLL)) {
+      owner.add(lease);
+    }
+  }
+}

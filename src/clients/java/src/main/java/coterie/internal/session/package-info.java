@@ -1,0 +1,2 @@
+/** The session protocol: sessions, numbered writes and cache leases. */
+package coterie.internal.session;

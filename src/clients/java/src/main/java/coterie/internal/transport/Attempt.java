@@ -1,0 +1,157 @@
+package coterie.internal.transport;
+
+import coterie.internal.Loop;
+import coterie.internal.Problem;
+import coterie.internal.compat.Feature;
+import coterie.internal.compat.OlderNodes;
+
+/**
+ * One attempt of a call at one node. It waits in a lane of the node's endpoint, and then travels
+ * alone or as an item of a batch. It runs on the loop.
+ */
+final class Attempt {
+  private final Transport transport;
+  private final Endpoint endpoint;
+  private final Request request;
+  private final Receiver receiver;
+  private final long silence;
+  private final long deadline;
+  private final long createdAt = System.nanoTime();
+  private final Loop.Timer timer;
+  private long connectTimeout = Long.MAX_VALUE;
+  private boolean sendsClientId;
+  private Flight flight;
+  private boolean wasSent;
+  private boolean over;
+
+  /**
+   * Starts the attempt. The receiver is called later, unless the attempt is cancelled.
+   *
+   * @param silence the nanoseconds without any progress after which the node counts as failed
+   * @param deadline the System.nanoTime() at which the attempt fails in any case
+   */
+  Attempt(Transport transport, Address node, Request request, long silence, long deadline,
+      Receiver receiver) {
+    this.transport = transport;
+    this.request = request;
+    this.receiver = receiver;
+    this.silence = Math.max(0, silence);
+    this.deadline = deadline;
+    endpoint = transport.endpoint(node);
+    sendsClientId = transport.identifies(request)
+        && !transport.fallbacks().isMissing(Feature.CLIENT_ID.at(node));
+    timer = transport.loop().timer(this::onTime);
+    timer.setAt(earlier(createdAt + this.silence, deadline));
+    endpoint.submit(this);
+  }
+
+  /** Limits the nanoseconds for connecting, including the TLS handshake. */
+  Attempt connectWithin(long nanos) {
+    connectTimeout = nanos;
+    return this;
+  }
+
+  Request request() {
+    return request;
+  }
+
+  long silence() {
+    return silence;
+  }
+
+  long connectTimeout() {
+    return Math.min(connectTimeout, silence);
+  }
+
+  /** Returns whether the node may have received the request. */
+  boolean wasSent() {
+    return flight == null ? wasSent : flight.wasSent();
+  }
+
+  /** Gives the attempt up without calling the receiver. */
+  void cancel() {
+    if (!over) {
+      over = true;
+      timer.cancel();
+      wasSent = wasSent();
+      if (flight == null) {
+        endpoint.remove(this);
+      } else {
+        flight.onItemFinished();
+        flight = null;
+      }
+    }
+  }
+
+  /** Leaves the lane for this flight, and returns the request to send. */
+  Request board(Flight next) {
+    flight = next;
+    request.shortenTimeout(deadline - System.nanoTime());
+    return sendsClientId ? transport.withClientId(request) : request;
+  }
+
+  /** Returns to the lane, because the node has not started the request. */
+  void requeue() {
+    if (!over) {
+      flight.onItemFinished();
+      flight = null;
+      endpoint.submit(this);
+    }
+  }
+
+  private void onRefused(Failure failure) {
+    if (sendsClientId && OlderNodes.lacksClientId(failure.error())) {
+      transport.fallbacks().markMissing(Feature.CLIENT_ID.at(endpoint.node()));
+      sendsClientId = false;
+      requeue();
+    } else {
+      fail(failure);
+    }
+  }
+
+  void onResponse(Response response) {
+    if (over) {
+      return;
+    }
+    var failure = Failure.of(endpoint.node(), request, response);
+    if (failure == null) {
+      cancel();
+      receiver.onAnswer(response);
+    } else {
+      onRefused(failure);
+    }
+  }
+
+  void fail(Failure failure) {
+    if (!over) {
+      cancel();
+      receiver.onFailure(failure);
+    }
+  }
+
+  // While the attempt waits in its lane, the requests ahead of it show whether the node is alive.
+  private void onTime() {
+    long now = System.nanoTime();
+    long activeAt = flight == null ? endpoint.activeAt() : flight.activeAt();
+    long silentAt = (activeAt - createdAt > 0 ? activeAt : createdAt) + silence;
+    long due = earlier(silentAt, deadline);
+    if (due - now > 0) {
+      timer.setAt(due);
+    } else if (flight == null) {
+      fail(new Failure(new Problem(due == silentAt ? "unreachable" : "timeout", request
+          + " timed out while it waited for earlier requests to " + endpoint.node()),
+          Failure.Kind.SAFE, 0));
+    } else {
+      var why = flight.timeoutError(Math.min(silence, deadline - createdAt));
+      // A deadline says nothing about the node.
+      if (silentAt - deadline < 0) {
+        endpoint.onNodeFailed(Failure.ofCut(endpoint.node(), why, false));
+      }
+      fail(Failure.ofCut(endpoint.node(), why, wasSent()));
+    }
+  }
+
+  private static long earlier(long one, long other) {
+    return one - other < 0 ? one : other;
+  }
+}

@@ -1,0 +1,71 @@
+package coterie.internal.transport;
+
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Set;
+
+/** What the transport has to know about each route. A trailing slash stands for a name. */
+final class Routes {
+  /** The routes that carry many small requests, and respond without waiting for an event. */
+  private static final Set<String> BATCHED = Set.of("values/", "transactions", "queues/", "entry/",
+      "progress/", "journals/", "messages/", "caches/", "results", "session/locks/",
+      "session/entries/", "session/runs", "session/cursors/");
+  /** The routes that an older node may lack without failing the call. */
+  private static final Set<String> OPTIONAL =
+      Set.of("batch", "sessions", "leases/caches", "leases/caches/");
+  /** A member that every successful response has. */
+  private static final Map<String, String> MEMBERS = new HashMap<>();
+
+  static {
+    returns("items", "GET values", "GET locks", "GET queues", "GET entries/", "GET aside/",
+        "GET journals/", "GET pending/", "GET consumers/", "GET jobs", "GET runs/", "GET members",
+        "GET instances", "GET events", "GET tokens", "POST questions/", "POST leases/caches");
+    returns("revision", "PUT values/", "DELETE values/", "POST transactions");
+    returns("ids", "POST queues/", "POST journals/");
+    returns("count", "POST entries/", "POST aside/", "DELETE aside/", "DELETE queue-keys/",
+        "GET cursors/", "DELETE runs/");
+    returns("name", "GET locks/", "GET queues/");
+    returns("node", "GET status");
+    returns("state", "GET entry/");
+    returns("id", "GET jobs/");
+    returns("changed", "PUT jobs/");
+    returns("times", "POST schedule");
+    returns("token", "POST tokens/");
+    returns("handle", "POST sessions");
+    returns("valid_ms", "POST session/renew");
+    returns("tickets", "POST session/poll");
+    returns("fence", "POST session/locks/");
+    returns("released", "DELETE session/locks/");
+    returns("position", "GET session/cursors/", "POST session/cursors/");
+    returns("lease", "POST leases/caches/");
+  }
+
+  private Routes() { }
+
+  static boolean isBatched(String route) {
+    return BATCHED.contains(route);
+  }
+
+  static boolean isOptional(String route) {
+    return OPTIONAL.contains(route);
+  }
+
+  /** Returns whether a successful response has what a node returns for this route. */
+  static boolean isFromNode(String method, String route, Response response) {
+    boolean reads = method.equals("GET");
+    if (reads && route.equals("values/")) {
+      return response.status() == 200 && response.revision() > 0;
+    }
+    var member = MEMBERS.get(method + " " + route);
+    if (response.body().length == 0) {
+      return member == null && !reads && response.status() != 200;
+    }
+    return response.json() != null && (member == null || response.json().contains(member));
+  }
+
+  private static void returns(String member, String... routes) {
+    for (var route : routes) {
+      MEMBERS.put(route, member);
+    }
+  }
+}

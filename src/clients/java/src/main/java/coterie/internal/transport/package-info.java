@@ -1,0 +1,2 @@
+/** HTTP, connections, batching, failover and retries. */
+package coterie.internal.transport;
