@@ -27,7 +27,7 @@ test_packages=(catch2 clang-format flake8 mypy python3 iproute2 iptables openssl
 wheel_packages=(python3-pip python3-setuptools python3-wheel)
 npm_packages=()
 command -v npm >/dev/null || npm_packages+=(nodejs npm)
-jar_packages=(libspring-context-java junit5)
+jar_packages=(libcaffeine-java libspring-context-java junit5)
 command -v javac >/dev/null || jar_packages+=(default-jdk-headless)
 # Without these some tests are skipped.
 more_test_packages=("${wheel_packages[@]}" "${npm_packages[@]}" "${jar_packages[@]}" buildah checkstyle chromium cmake fish

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests the Java client's Spring cache manager, its JUnit extension and the examples of its how-to page.
+"""Tests the Java client's Spring and Caffeine modules, its JUnit extension and the examples of its how-to page.
 
 usage: COTERIE=path/to/coterie java.py [--long]
 --long builds and checks all jars, runs the cases against them, and adds the slow cases.
@@ -22,12 +22,12 @@ sys.path.insert(0, str(ROOT / "tests/integration"))
 from nodes import COTERIE, check, finish, same  # noqa: E402
 
 SOURCE = ROOT / "src/clients/java"
-MODULES = {"client": SOURCE, "spring": SOURCE / "spring", "testing": SOURCE / "testing"}
+MODULES = {"client": SOURCE, "caffeine": SOURCE / "caffeine", "spring": SOURCE / "spring", "testing": SOURCE / "testing"}
 VERSION = re.findall(r"Bundle-Version: (\S+)", (SOURCE / "MANIFEST.MF").read_text())[0]
 CASES = ROOT / "tests/frameworks/java_cases"
 PAGE = ROOT / "docs/how-to/java-applications.md"
 LIBRARIES = [pathlib.Path(f"/usr/share/java/{name}.jar") for name in (
-    "spring3-core", "spring3-beans", "spring3-aop", "spring3-context", "spring3-expression", "commons-logging",
+    "caffeine", "spring3-core", "spring3-beans", "spring3-aop", "spring3-context", "spring3-expression", "commons-logging",
     "junit-jupiter-api", "junit-jupiter-engine", "junit-platform-launcher")]
 QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 LONG = "--long" in sys.argv[1:]
@@ -55,7 +55,8 @@ def build_jars(folder: pathlib.Path) -> list[pathlib.Path]:
     good, output = run(SOURCE / "build.sh", "--all", folder)
     require("build.sh builds all jars", good, output)
     same("it prints its files and no warnings", sorted(output.splitlines()), sorted(map(str, folder.iterdir())))
-    for name, example in (("client", "Coterie"), ("spring", "spring/CoterieCache"), ("testing", "testing/LocalCluster")):
+    for name, example in (("client", "Coterie"), ("caffeine", "caffeine/CoherentCache"),
+                          ("spring", "spring/CoterieCache"), ("testing", "testing/LocalCluster")):
         base = f"coterie-{name}-{VERSION}"
         same(f"{base}.pom is the module's POM", (folder / f"{base}.pom").read_text(), (MODULES[name] / "pom.xml").read_text())
         for suffix, extension in (("", "class"), ("-sources", "java"), ("-javadoc", "html")):
@@ -98,7 +99,8 @@ def main() -> None:
         same(f"the POM of {name} has the jar's coordinates", (pom.findtext("{*}artifactId"), pom.findtext("{*}version")), (f"coterie-{name}", VERSION))
     check("flake8 accepts this runner", *run("flake8", "--isolated", "--max-line-length=160", __file__))
     check("Checkstyle accepts the modules and cases", *run(
-        "checkstyle", "-c", SOURCE / "checkstyle.xml", SOURCE / "spring/src", SOURCE / "testing/src", CASES, JAVA_ARGS=" ".join(QUICK)))
+        "checkstyle", "-c", SOURCE / "checkstyle.xml", *(SOURCE / name / "src" for name in MODULES if name != "client"), CASES,
+        JAVA_ARGS=" ".join(QUICK)))
     with tempfile.TemporaryDirectory(prefix="coterie-java-") as name:
         folder = pathlib.Path(name)
         run_cases(folder, compile_cases(folder))

@@ -27,7 +27,8 @@ CLI = f"coterie-{VERSION}-linux-{os.uname().machine}"
 WHEEL = f"coterie-{VERSION}-py3-none-any.whl"
 NPM = f"coterie-{VERSION}.tgz"
 JARS = {f"coterie-{name}-{VERSION}": main_class for name, main_class in (
-    ("client", "coterie/Coterie"), ("spring", "coterie/spring/CoterieCacheManager"), ("testing", "coterie/testing/LocalCluster"))}
+    ("client", "coterie/Coterie"), ("caffeine", "coterie/caffeine/CoherentCache"),
+    ("spring", "coterie/spring/CoterieCacheManager"), ("testing", "coterie/testing/LocalCluster"))}
 PNPM = "pnpm@10.34.10"
 ENVIRONMENT = {"PATH": "/home/user/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/home/user", "LC_ALL": "C.UTF-8"}
 

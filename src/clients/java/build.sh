@@ -7,9 +7,10 @@ usage() {
 usage: build.sh [--all] DIRECTORY
 Build coterie-client-VERSION.jar in DIRECTORY.
 
-  --all  Also build coterie-spring and coterie-testing, and each jar's sources, Javadoc and POM.
-         This needs Debian's libspring-context-java and junit5. Elsewhere, set FRAMEWORK_CLASSPATH
-         to spring-context, junit-jupiter-api and their dependencies.
+  --all  Also build coterie-caffeine, coterie-spring and coterie-testing, and each jar's sources,
+         Javadoc and POM. This needs Debian's libcaffeine-java, libspring-context-java and junit5.
+         Elsewhere, set FRAMEWORK_CLASSPATH to caffeine, spring-context, junit-jupiter-api and
+         their dependencies.
 TEXT
 }
 
@@ -25,10 +26,10 @@ esac
 
 frameworks=${FRAMEWORK_CLASSPATH-}
 if $all && [ -z "$frameworks" ]; then
-  for library in spring3-core spring3-context junit-jupiter-api; do
+  for library in caffeine spring3-core spring3-context junit-jupiter-api; do
     if [ ! -f "/usr/share/java/$library.jar" ]; then
-      echo "build.sh: $library.jar is missing: install libspring-context-java and junit5," \
-        "or set FRAMEWORK_CLASSPATH" >&2
+      echo "build.sh: $library.jar is missing: install libcaffeine-java," \
+        "libspring-context-java and junit5, or set FRAMEWORK_CLASSPATH" >&2
       exit 1
     fi
     frameworks=${frameworks:+$frameworks:}/usr/share/java/$library.jar
@@ -77,7 +78,7 @@ compile client "$work/client" "$sources"/*.java "$sources"/internal/*.java \
 archive "$out/coterie-client-$version.jar" --manifest "$here/MANIFEST.MF" -C "$work/client" .
 if $all; then
   attachments client "$here" coterie
-  for name in spring testing; do
+  for name in caffeine spring testing; do
     compile $name "$work/client:$frameworks" "$here/$name/src/main/java/coterie/$name"/*.java
     archive "$out/coterie-$name-$version.jar" -C "$work/$name" .
     attachments $name "$here/$name" coterie.$name

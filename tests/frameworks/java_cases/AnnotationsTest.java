@@ -90,7 +90,7 @@ class AnnotationsTest {
   private static GenericXmlApplicationContext newContext(LocalCluster local) {
     var context = new GenericXmlApplicationContext();
     context.getEnvironment().getPropertySources().addFirst(new MapPropertySource("test",
-        Map.of("coterie.api", String.join(",", local.addresses()))));
+        Map.of("coterie.api", String.join(",", local.addresses()), "coterie.timeout-ms", 60_000)));
     context.setValidating(false);
     context.load(new ByteArrayResource(BEANS.getBytes()));
     context.refresh();

@@ -29,23 +29,30 @@ public final class CoterieCache extends AbstractValueAdaptingCache {
   private final Map<String, Load> loads = new ConcurrentHashMap<>();
   private final String name;
   private final Values values;
+  private final Entries entries;
   private final CacheKeys keys;
   private final ValueCodec codec;
   private final Duration ttl;
+  private final int maxValueSize;
   private final Executor executor;
-
+  private final Outages outages;
   /** A load in progress. The thread is null if the load is asynchronous. */
   private record Load(Thread thread, CompletableFuture<Void> finished) { }
 
-  CoterieCache(String name, Values values, CacheKeys keys, ValueCodec codec, Duration ttl,
-      Executor executor) {
+  /** What all caches of a manager have in common. */
+  record Shared(ValueCodec codec, int maxValueSize, Executor executor, Outages outages) { }
+
+  CoterieCache(String name, Entries entries, CacheKeys keys, Duration ttl, Shared shared) {
     super(true);
     this.name = name;
-    this.values = values;
+    this.entries = entries;
     this.keys = keys;
-    this.codec = codec;
     this.ttl = ttl;
-    this.executor = executor;
+    values = entries.values();
+    codec = shared.codec();
+    maxValueSize = shared.maxValueSize();
+    executor = shared.executor();
+    outages = shared.outages();
   }
 
   @Override
@@ -113,16 +120,19 @@ public final class CoterieCache extends AbstractValueAdaptingCache {
 
   /**
    * Stores the value. If it exceeds a limit or cannot be serialized, this method evicts the
-   * outdated value before it throws.
+   * outdated value before it throws. It only evicts if the value exceeds the manager's
+   * {@code maxValueSize}.
    */
   @Override
   public void put(Object key, Object value) {
     var storeKey = keys.of(key);
     try {
-      values.put(storeKey, codec.encode(storeKey, value), expiry());
+      var bytes = codec.encode(storeKey, value);
+      outages.unlessDown(() -> bytes.length > maxValueSize ? remove(storeKey)
+          : entries.change(storeKey, () -> values.put(storeKey, bytes, expiry())));
     } catch (CoterieException | SerializationFailedException e) {
       if (e instanceof SerializationFailedException || isLimit(e)) {
-        values.remove(storeKey);
+        remove(storeKey);
       }
       throw e;
     }
@@ -141,7 +151,7 @@ public final class CoterieCache extends AbstractValueAdaptingCache {
 
   /** Removes the entry, and returns whether it existed. */
   public boolean evictIfPresent(Object key) {
-    return values.remove(keys.of(key));
+    return remove(keys.of(key));
   }
 
   @Override
@@ -151,6 +161,14 @@ public final class CoterieCache extends AbstractValueAdaptingCache {
 
   /** Removes all entries, atomically for up to 10,000, and returns whether there were any. */
   public boolean invalidate() {
+    return entries.change(null, this::removeAll);
+  }
+
+  private boolean remove(String storeKey) {
+    return entries.change(storeKey, () -> values.remove(storeKey));
+  }
+
+  private boolean removeAll() {
     try {
       return values.transaction().removePrefix(keys.prefix()).commit().result() > 0;
     } catch (CoterieException e) {
@@ -172,28 +190,34 @@ public final class CoterieCache extends AbstractValueAdaptingCache {
 
   /** Returns the value, Spring's NullValue for a cached null, or null if the key is absent. */
   private Object read(String storeKey) {
-    return values.get(storeKey).map(value -> toStoreValue(codec.decode(storeKey, value.bytes())))
-        .orElse(null);
+    return decode(storeKey, outages.unlessDown(() -> entries.read(storeKey)));
+  }
+
+  private Object decode(String storeKey, byte[] bytes) {
+    return bytes == null ? null : toStoreValue(codec.decode(storeKey, bytes));
   }
 
   /** Stores the value and returns null, or returns the existing value in the form of read(). */
   private Object insert(String storeKey, Object value) {
     var bytes = codec.encode(storeKey, value);
+    if (bytes.length > maxValueSize) {
+      return decode(storeKey, entries.readFromCluster(storeKey));
+    }
     Object existing = null;
     // The existing value can be removed between the failed write and the read.
     while (existing == null) {
       try {
-        values.put(storeKey, bytes, expiry().ifRevision(0));
+        entries.change(storeKey, () -> values.put(storeKey, bytes, expiry().ifRevision(0)));
         return null;
       } catch (OtherRevisionException e) {
-        existing = read(storeKey);
+        existing = decode(storeKey, entries.readFromCluster(storeKey));
       }
     }
     return existing;
   }
 
   private <T> T storeLoaded(String storeKey, T value) {
-    var existing = insert(storeKey, value);
+    var existing = outages.unlessDown(() -> insert(storeKey, value));
     return existing == null ? value : unwrap(existing);
   }
 

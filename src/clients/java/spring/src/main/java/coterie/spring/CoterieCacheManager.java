@@ -1,7 +1,7 @@
 package coterie.spring;
 
+import coterie.CacheSettings;
 import coterie.Coterie;
-import coterie.Values;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
@@ -29,26 +29,30 @@ public final class CoterieCacheManager implements CacheManager {
   private static final int MAX_THREADS = 256;
 
   private final Map<String, CoterieCache> caches = new ConcurrentHashMap<>();
-  private final Executor executor = newExecutor();
-  private final Values values;
+  private final Coterie cluster;
   private final String prefix;
   private final Duration defaultTtl;
-  private final ValueCodec codec;
+  private final int nearEntries;
+  private final Duration nearAge;
+  private final CoterieCache.Shared shared;
 
   private CoterieCacheManager(Builder builder) {
-    values = builder.values;
+    cluster = builder.cluster;
     prefix = builder.prefix;
     defaultTtl = builder.defaultTtl;
-    codec = builder.codec;
+    nearEntries = builder.nearEntries;
+    nearAge = builder.nearAge;
+    shared = new CoterieCache.Shared(builder.codec, builder.maxValueSize, newExecutor(),
+        new Outages(builder.bypassInOutages));
     builder.ttls.forEach((name, ttl) -> caches.put(name, newCache(name, ttl)));
   }
 
   /** Returns a builder for a cache manager that uses this client. */
   public static Builder builder(Coterie cluster) {
-    return new Builder(cluster.values());
+    return new Builder(Objects.requireNonNull(cluster, "cluster"));
   }
 
-  /** Returns the named cache, and creates it on first use without contacting the cluster. */
+  /** Returns the named cache, and creates it on first use without waiting for the cluster. */
   @Override
   public CoterieCache getCache(String name) {
     return caches.computeIfAbsent(name, absent -> newCache(name, defaultTtl));
@@ -61,7 +65,11 @@ public final class CoterieCacheManager implements CacheManager {
   }
 
   private CoterieCache newCache(String name, Duration ttl) {
-    return new CoterieCache(name, values, new CacheKeys(prefix, name), codec, ttl, executor);
+    var keys = new CacheKeys(prefix, name);
+    var near = nearAge == null ? null : new CacheSettings().maxEntries(nearEntries)
+        .expireAfterWrite(ttl.isZero() || nearAge.compareTo(ttl) < 0 ? nearAge : ttl)
+        .startInBackground();
+    return new CoterieCache(name, new Entries(cluster, keys.prefix(), near), keys, ttl, shared);
   }
 
   // Spring runs cached methods on these threads. With a queue, methods that wait for other cached
@@ -78,15 +86,19 @@ public final class CoterieCacheManager implements CacheManager {
     private static final Duration MIN_TTL = Duration.ofMillis(1);
     private static final Duration MAX_TTL = Duration.ofDays(3650);
 
-    private final Values values;
+    private final Coterie cluster;
     private final Map<String, Duration> ttls = new HashMap<>();
     private String prefix = "spring-cache/";
     private Duration defaultTtl = Duration.ofHours(1);
+    private int nearEntries;
+    private Duration nearAge;
+    private int maxValueSize = Integer.MAX_VALUE;
+    private boolean bypassInOutages;
     private ValueCodec codec = new ValueCodec(new DefaultSerializer(),
         new DefaultDeserializer(ClassUtils.getDefaultClassLoader()));
 
-    private Builder(Values values) {
-      this.values = values;
+    private Builder(Coterie cluster) {
+      this.cluster = cluster;
     }
 
     /**
@@ -125,7 +137,47 @@ public final class CoterieCacheManager implements CacheManager {
       return this;
     }
 
-    /** Creates the cache manager without contacting the cluster. */
+    /**
+     * Keeps up to {@code maxEntries} entries of each cache in this process (default: none). A write
+     * through a manager with a near cache invalidates all near caches before it returns. Any other
+     * write, and the expiry of an entry, can stay unnoticed for {@code maxAge}.
+     *
+     * @throws IllegalArgumentException unless both arguments are positive
+     */
+    public Builder nearCache(int maxEntries, Duration maxAge) {
+      if (maxEntries < 1 || maxAge.isNegative() || maxAge.isZero()) {
+        throw new IllegalArgumentException("a near cache needs a positive maxEntries and maxAge,"
+            + " but they are " + maxEntries + " and " + maxAge);
+      }
+      nearEntries = maxEntries;
+      nearAge = maxAge;
+      return this;
+    }
+
+    /**
+     * Leaves values uncached whose serialized form exceeds this many bytes. By default, only the
+     * store's limit of 1 MiB applies, and exceeding it is an error.
+     */
+    public Builder maxValueSize(int bytes) {
+      if (bytes < 1) {
+        throw new IllegalArgumentException("maxValueSize must be positive, but is " + bytes);
+      }
+      maxValueSize = bytes;
+      return this;
+    }
+
+    /**
+     * Sets whether cached methods run without their cache while the cluster is unavailable
+     * (default: false). After one call has timed out, reads miss and {@code put} does nothing,
+     * without waiting, until the cluster responds again. A skipped {@code put} leaves the previous
+     * value in the cluster. Evictions and {@code putIfAbsent} still throw.
+     */
+    public Builder bypassInOutages(boolean enabled) {
+      bypassInOutages = enabled;
+      return this;
+    }
+
+    /** Creates the cache manager without waiting for the cluster. */
     public CoterieCacheManager build() {
       return new CoterieCacheManager(this);
     }

@@ -1,0 +1,106 @@
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotSame;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import coterie.Coterie;
+import coterie.CoterieException;
+import coterie.spring.CoterieCache;
+import coterie.spring.CoterieCacheManager;
+import coterie.testing.CoterieTest;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.UUID;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The Spring cache manager's near cache, size limit and behaviour in an outage. */
+@CoterieTest
+class NearCacheTest {
+  private static Coterie first;
+  private static Coterie second;
+
+  private final String prefix = UUID.randomUUID() + "/";
+
+  @BeforeAll
+  static void connect(Coterie one, Coterie other) {
+    first = one;
+    second = other;
+  }
+
+  private CoterieCacheManager.Builder builder(Coterie cluster) {
+    return CoterieCacheManager.builder(cluster).prefix(prefix);
+  }
+
+  private CoterieCache near(Coterie cluster, Duration maxAge) {
+    return builder(cluster).nearCache(100, maxAge).build().getCache("a b");
+  }
+
+  /** Waits until the cache serves "old" although a writer without a near cache has replaced it. */
+  private void makeStale(CoterieCache cache) throws InterruptedException {
+    var plain = builder(second).build().getCache("a b");
+    Support.eventually(() -> {
+      cache.put("k", "old");
+      cache.get("k");
+      plain.put("k", "new");
+      return "old".equals(cache.get("k", String.class));
+    });
+  }
+
+  @Test
+  void writesInvalidateOtherInstancesBeforeTheyReturn() throws InterruptedException {
+    var reader = near(first, Duration.ofHours(1));
+    var writer = near(second, Duration.ofHours(1));
+    makeStale(reader);
+    assertEquals("new", reader.putIfAbsent("k", "other").get());
+    writer.put("k", "put");
+    assertEquals("put", reader.get("k", String.class));
+    writer.evict("k");
+    assertNull(reader.get("k"));
+    makeStale(reader);
+    writer.clear();
+    assertNull(reader.get("k"));
+  }
+
+  @Test
+  void maximumAgeBoundsOtherWriters() throws InterruptedException {
+    var reader = near(first, Duration.ofSeconds(1));
+    makeStale(reader);
+    Support.eventually(() -> "new".equals(reader.get("k", String.class)));
+  }
+
+  @Test
+  void callersDoNotShareObjects() {
+    var cache = near(first, Duration.ofHours(1));
+    cache.put("k", new ArrayList<>(List.of(1)));
+    assertNotSame(cache.get("k").get(), cache.get("k").get());
+  }
+
+  @Test
+  void largeValuesAreNotStored() {
+    var cache = builder(first).maxValueSize(100).build().getCache("a");
+    var large = "x".repeat(100);
+    cache.put("k", "small");
+    assertEquals("small", cache.putIfAbsent("k", large).get());
+    cache.put("k", large);
+    assertEquals(large, cache.get("k", () -> large));
+    assertNull(cache.get("k"));
+  }
+
+  @Test
+  void methodsRunWithoutTheCacheInAnOutage(@TempDir Path empty) {
+    try (var down = Coterie.builder().addresses(empty.toString()).timeout(Duration.ofMillis(50))
+        .sessions(false).connect()) {
+      var cache = builder(down).nearCache(1, Duration.ofHours(1)).bypassInOutages(true).build()
+          .getCache("a");
+      assertNull(cache.get("k"));
+      cache.put("k", "v");
+      assertEquals("loaded", cache.get("k", () -> "loaded"));
+      assertThrows(CoterieException.class, () -> cache.evict("k"));
+      assertThrows(CoterieException.class, () -> builder(down).build().getCache("a").get("k"));
+    }
+  }
+}
