@@ -168,24 +168,31 @@ final class Calls {
     var future = new CompletableFuture<T>();
     var context = Context.current();
     asyncBytes.addAndGet(bytes + BYTES_PER_CALL);
-    promise.onSettled((value, error) -> completions.execute(context.bind(() -> {
-      asyncBytes.addAndGet(-bytes - BYTES_PER_CALL);
-      try {
+    promise.onSettled((value, error) -> failOnThrow(future, () -> {
+      Runnable complete = () -> {
+        asyncBytes.addAndGet(-bytes - BYTES_PER_CALL);
         if (error == null) {
           future.complete(convert.apply(value));
         } else {
           future.completeExceptionally(Errors.of(error));
         }
-      } catch (RuntimeException | Error e) {
-        future.completeExceptionally(e);
-      }
-    })));
+      };
+      completions.execute(context.bind(() -> failOnThrow(future, complete)));
+    }));
     future.whenComplete((value, error) -> {
       if (!promise.isDone()) {
         abort(promise, new Problem("interrupted", "the call was cancelled"));
       }
     });
     return future;
+  }
+
+  private static void failOnThrow(CompletableFuture<?> future, Runnable step) {
+    try {
+      step.run();
+    } catch (RuntimeException | Error e) {
+      future.completeExceptionally(e);
+    }
   }
 
   private static Problem interrupted() {

@@ -203,7 +203,7 @@ public final class Loop {
     while (!ended) {
       try {
         if (damage != null) {
-          recover();
+          guarded(this::recover);
         }
         turn();
       } catch (Throwable e) {

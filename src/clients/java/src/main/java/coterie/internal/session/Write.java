@@ -49,7 +49,8 @@ public final class Write extends Retrier {
 
   /** Returns the latest attempt's failure if the write is pending and no node responded. */
   public Optional<Failure> connectionFailure() {
-    return Optional.ofNullable(last).filter(failure -> !finished && failure.is("unreachable"));
+    return Optional.ofNullable(last)
+        .filter(failure -> !finished && (failure.is("unreachable") || failure.is("bad_answer")));
   }
 
   /** Gives up now, unless the write has finished. */
