@@ -63,6 +63,7 @@ nav:
       - Configuration: reference/configuration.md
       - HTTP API: reference/http-api.md
       - Client libraries: reference/clients.md
+      - Managed nodes: reference/managed-node.md
       - Session protocol: reference/session-protocol.md
       - C++ API: reference/cpp.md
       - C API: reference/c.md

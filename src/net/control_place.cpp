@@ -108,7 +108,7 @@ bool socket_answers(const fs::path& p) {
   if (text.size() > max_socket_path()) {  // of a node with a long name: a link to where it listens
     std::error_code ec;
     const auto to = fs::read_symlink(p, ec);
-    return ec || socket_answers(to);
+    return ec ? ec != std::errc::no_such_file_or_directory : socket_answers(to);
   }
   const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return true;

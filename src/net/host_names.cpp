@@ -55,6 +55,10 @@ std::vector<std::string> ambiguous_addresses(const std::string& host, const std:
   return ambiguous;
 }
 
+std::vector<std::string> addresses_of(const std::string& host) {
+  return resolve_now(host).map(texts_of).value_or(std::vector<std::string>());
+}
+
 std::vector<address> expand_seed(const address& seed, const std::vector<std::string>& resolved,
                                  const std::string& bound) {
   auto hosts = ambiguous_addresses(seed.host, resolved, bound);

@@ -22,6 +22,9 @@ result<std::string> host_to_bind(const std::string& host);
 std::vector<std::string> ambiguous_addresses(const std::string& host, const std::vector<std::string>& resolved,
                                              const std::string& bound);
 
+/// Returns the numeric addresses of a host, or none if it does not resolve. Blocks as long as the resolver does.
+std::vector<std::string> addresses_of(const std::string& host);
+
 /// Returns the ambiguous_addresses() of a seed at which a node bound to `bound` looks for other nodes, at most 64. A
 /// node that is bound to one IPv6 address prefers IPv6, because peers that are configured alike do not listen on IPv4.
 std::vector<address> expand_seed(const address& seed, const std::vector<std::string>& resolved,

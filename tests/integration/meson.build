@@ -36,6 +36,7 @@ scripts = [
   'key_commands.py',
   'keys.py',
   'kv.py',
+  'managed_node.py',
   'non_voters.py',
   'observers.py',
   'operating.py',

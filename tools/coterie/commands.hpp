@@ -69,7 +69,19 @@ struct run_options : settings::values {
 };
 /// Adds the settings from the environment and the file to those of the command line.
 run_options configured(const run_options&);
-int run(const common&, const run_options&);
+/// The applications that a managed node serves. They decide when it stops, and signals do not.
+class node_owner {
+ public:
+  virtual void on_started() = 0;
+  virtual void on_signal() = 0;
+  virtual void on_failed(std::string_view why) = 0;
+  /// Returns true if the node should stop now.
+  virtual bool has_gone() = 0;
+
+ protected:
+  ~node_owner() = default;
+};
+int run(const common&, const run_options&, node_owner* = nullptr);
 /// The settings in force, and where each comes from.
 int show_config(const common&, const run_options&);
 /// A file for --config that describes every setting.
@@ -81,6 +93,10 @@ struct dev_options {
   bool once = false;
 };
 int dev(const common&, const dev_options&);
+
+// ---- managed/
+int attach(const common&);
+int run_managed(const common&);
 
 // ---- init/init.cpp
 struct init_options {

@@ -115,8 +115,9 @@ std::string changed(const run_options& a, const run_options& b) {
 
 class foreground {
  public:
-  foreground(const run_options& said, const run_options& o, const watcher& w, node_log& log)
-      : said_(said),
+  foreground(const run_options& said, const run_options& o, const watcher& w, node_log& log, node_owner* owner)
+      : owner_(owner),
+        said_(said),
         opt_(o),
         watcher_(w),
         log_(log),
@@ -141,16 +142,20 @@ class foreground {
     // It listens and can be asked. Waiting for the others may take as long as they need.
     notify("READY=1\nSTATUS=waiting for a majority");
     const int patience = ::getpid() == 1 ? 500 : 10'000;  // process 1 gets the children of others
+    if (owner_ != nullptr) owner_->on_started();
     bool settled = false;
     for (;;) {
       std::array<pollfd, 2> p{pollfd{signals_.fd(), POLLIN, 0}, pollfd{over_, POLLIN, 0}};
-      ::poll(p.data(), p.size(), settled ? patience : 100);
+      ::poll(p.data(), p.size(), settled && owner_ == nullptr ? patience : 100);
       watcher_.revive();
       reap_orphans();
       if (const int s = signals_.next(); s == SIGHUP)
         read_again();
+      else if (s != 0 && owner_ != nullptr)
+        owner_->on_signal();
       else if (s != 0)
-        return stop();
+        return stop("received a signal; a second one exits immediately");
+      if (owner_ != nullptr && owner_->has_gone()) return stop("no application is attached");
       std::uint64_t n = 0;
       [[maybe_unused]] const auto r = ::read(over_, &n, sizeof n);
       const auto s = state_.load();
@@ -258,9 +263,9 @@ class foreground {
   }
 
   /// A second signal does not wait.
-  int stop() {
+  int stop(std::string_view why) {
     notify("STOPPING=1");
-    log_.say(log_level::info, "stopping: received a signal; a second one exits immediately");
+    log_.say(log_level::info, fmt::format("stopping: {}", why));
     std::atomic<bool> done = false;
     std::thread t([&] {
       std::error_code ec;
@@ -274,13 +279,14 @@ class foreground {
       ::poll(p.data(), p.size(), 100);
       std::uint64_t n = 0;
       [[maybe_unused]] const auto r = ::read(over_, &n, sizeof n);
-      if (const int s = signals_.next(); s != 0) ::_exit(128 + s);
+      if (const int s = signals_.next(); s != 0 && owner_ == nullptr) ::_exit(128 + s);
     }
     t.join();
     log_.say(log_level::info, "stopped");
     return ok;
   }
 
+  node_owner* const owner_;
   const run_options& said_;
   const run_options opt_;
   const watcher& watcher_;
@@ -297,7 +303,7 @@ class foreground {
 
 }  // namespace
 
-int run(const common& c, const run_options& said) {
+int run(const common& c, const run_options& said, node_owner* owner) {
   ::signal(SIGPIPE, SIG_IGN);
   raise_descriptor_limit();
   const watcher w;
@@ -307,10 +313,11 @@ int run(const common& c, const run_options& said) {
     const auto o = configured(said);
     log.emplace(o.log_format == "json", in_force(o).name);
     log->least(o.log_level);
-    return foreground(said, o, w, *log).run();
+    return foreground(said, o, w, *log, owner).run();
   } catch (const std::exception& e) {
     if (!log) throw;
     const auto why = error_of(e);
+    if (owner != nullptr) owner->on_failed(why.what());
     log->say_last(why, c.as_json);
     return why.exit_status();
   }

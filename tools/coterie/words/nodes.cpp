@@ -33,6 +33,10 @@ class node_words : word_group {
     debug_command_->add_option("FILE", text_, "The archive to create [default: coterie-NODE-TIME.tar.gz]");
     add_settings(debug_command_, run_);
     debug_command_->get_option("--seeds")->allow_extra_args(false);  // what follows is FILE
+    auto* a = add(&app, "attach", "Keep a managed node running for a process; the client libraries use this command",
+                  [this] { return text_.empty() ? attach(c) : run_managed(c); });
+    a->add_option("--managed-node", text_, "Be the node of this directory; only the command itself passes this option")
+        ->type_name("DIR");
     auto* d = add(&app, "dev", "Start a local demo cluster that exercises a job, a lock, a journal and a cache",
                   [this] { return dev(c, dev_); });
     d->add_option("--nodes", dev_.nodes, "Start this many nodes")->check(CLI::Range(1, 9))->capture_default_str();

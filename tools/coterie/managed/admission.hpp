@@ -1,0 +1,30 @@
+// Decides whether an application may use the node that runs in its data directory, and what it must be told.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "connection/client.hpp"
+#include "managed/request.hpp"
+#include "shell/output.hpp"
+
+namespace coterie::command {
+
+class admission {
+ public:
+  explicit admission(const node_request& r) : request_(r) {}
+
+  /// Returns the `ready` line, or nothing if the node cannot serve yet. Throws if the application must not use it.
+  std::optional<json> check();
+  /// Describes how the running node's version and settings differ from the request, or returns an empty string.
+  std::string differences(const std::string& node_version) const;
+
+ private:
+  bool has_foreign_seeds(const wire::member_info& self) const;
+
+  const node_request& request_;
+  std::optional<deadline> seeds_answered_;
+};
+
+}  // namespace coterie::command

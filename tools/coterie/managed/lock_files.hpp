@@ -1,0 +1,72 @@
+// The files in DATA/run by which a managed node and its applications coordinate. The kernel releases a lock when its
+// process dies, so no state can outlive a crash.
+#pragma once
+
+#include <cerrno>
+#include <filesystem>
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "shell/errors.hpp"
+
+namespace coterie::command {
+
+/// Each attached process holds it shared. The node holds it exclusively while it stops. Its flag cancels the linger
+/// time.
+inline constexpr const char* users_lock_name = "users.lock";
+/// The process that launches the node takes it, and passes it on to the node. Its flag means that the node has started.
+inline constexpr const char* node_lock_name = "node.lock";
+/// The node's process finds that lock at this descriptor.
+inline constexpr int node_lock_descriptor = 3;
+
+/// A file lock, which also stores one flag as the size of its file.
+class lock_file {
+ public:
+  explicit lock_file(int fd) : fd_(fd) { ::fcntl(fd_, F_SETFD, FD_CLOEXEC); }
+  explicit lock_file(const std::filesystem::path& path)
+      : fd_(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600)) {
+    if (fd_ < 0)
+      throw command_error(failed, fmt::format("cannot open {} ({}): check that the data directory belongs to this user",
+                                              path.string(), reason(errno)));
+  }
+  /// This releases the lock, unless a child process has inherited it.
+  ~lock_file() { ::close(fd_); }
+  lock_file(const lock_file&) = delete;
+  lock_file& operator=(const lock_file&) = delete;
+
+  /// `mode` is LOCK_SH or LOCK_EX.
+  bool try_lock(int mode) const {
+    if (::flock(fd_, mode | LOCK_NB) == 0) return true;
+    if (errno == EWOULDBLOCK || errno == EINTR) return false;
+    throw command_error(failed,
+                        fmt::format("cannot lock a file in the data directory ({}): use a local disk", reason(errno)));
+  }
+  void unlock() const { ::flock(fd_, LOCK_UN); }
+  bool is_free() const {
+    if (!try_lock(LOCK_EX)) return false;
+    unlock();
+    return true;
+  }
+
+  bool flag() const { return status().st_size > 0; }
+  void set_flag(bool on) const { [[maybe_unused]] const int failed_to = ::ftruncate(fd_, on ? 1 : 0); }
+  /// Returns true if somebody has deleted the file, so that other processes can no longer see the lock.
+  bool is_deleted() const { return status().st_nlink == 0; }
+  int fd() const { return fd_; }
+
+ private:
+  struct stat status() const {
+    struct stat s {};
+    ::fstat(fd_, &s);
+    return s;
+  }
+
+  const int fd_;
+};
+
+}  // namespace coterie::command
