@@ -30,15 +30,16 @@ struct relay_tree::candidate {
   std::uint32_t away;  // levels
   bool elsewhere;      // in another zone
   std::uint32_t far;
+  std::uint32_t far_from_leader;  // The requests of a child take this detour.
   std::uint64_t weight;
   relay_parent what;
   bool operator<(const candidate& o) const {
-    return std::tie(below, away, elsewhere, far, weight, what.id) <
-           std::tie(o.below, o.away, o.elsewhere, o.far, o.weight, o.what.id);
+    return std::tie(below, away, elsewhere, far, far_from_leader, weight, what.id) <
+           std::tie(o.below, o.away, o.elsewhere, o.far, o.far_from_leader, o.weight, o.what.id);
   }
 };
 
-relay_tree::relay_tree(const relay_members& members, std::size_t fan_out) {
+relay_tree::relay_tree(const relay_members& members, std::size_t fan_out) : leader_(members.leader) {
   for (const auto& m : members.roots) places_[m.id] = {0, m.zone, m.place};
   std::vector<std::pair<std::uint64_t, const relay_member*>> rank;
   for (const auto& m : members.others)
@@ -65,12 +66,13 @@ std::uint32_t relay_tree::depth(node_id id) const {
   return it == places_.end() ? relay_nowhere : it->second.depth;
 }
 
-relay_tree::candidate relay_tree::weigh(std::string_view key, const place& own, node_id id, const place& at) {
+relay_tree::candidate relay_tree::weigh(std::string_view key, const place& own, node_id id, const place& at) const {
   const bool below = at.depth >= own.depth;
   return {below,
           below ? at.depth - own.depth : own.depth - at.depth,
           at.zone != own.zone,
           remoteness(own.at, at.at),
+          at.depth == 0 ? remoteness(at.at, leader_) : 0,
           ~rendezvous_weight(key, id),
           {id, at.depth, below ? std::min(at.depth + 1, relay_nowhere) : own.depth}};
 }

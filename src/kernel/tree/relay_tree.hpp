@@ -24,6 +24,7 @@ struct relay_member {
 struct relay_members {
   std::vector<relay_member> roots;   ///< living voters and standbys: depth 0
   std::vector<relay_member> others;  ///< the other living members
+  swim::coordinate leader{};         ///< It is unknown if there is no leader.
 };
 
 using wire::relay_nowhere;
@@ -45,8 +46,8 @@ class relay_tree {
   std::uint32_t depth(node_id) const;
   /// Everybody whom `self` may ask, best first: the level above, then those nearer to the voters, and at the end the
   /// own level and those below it, where places are free. Within a level: the own zone, then by the estimated round
-  /// trip, coarsely, then a hash that is another one for each node, so that the children of one that died spread over
-  /// many.
+  /// trip, coarsely, then for voters by their round trip to the leader, then a hash that is another one for each node,
+  /// so that the children of one that died spread over many.
   std::vector<relay_parent> parents(node_id self) const;
   /// The first of them, for less work; zero when there is nobody above.
   node_id first_parent(node_id) const;
@@ -59,7 +60,8 @@ class relay_tree {
   };
   struct candidate;
   /// `key`: the id of the node that asks, as text.
-  static candidate weigh(std::string_view key, const place& own, node_id, const place&);
+  candidate weigh(std::string_view key, const place& own, node_id, const place&) const;
+  swim::coordinate leader_;
   std::map<node_id, place> places_;
   std::map<std::uint32_t, std::vector<std::pair<node_id, place>>> levels_;
 };

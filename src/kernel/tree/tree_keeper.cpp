@@ -38,6 +38,7 @@ relay_members tree_keeper::living(const replica& r, std::vector<relay_parent>* s
       if (strangers) strangers->push_back({.id = id});
       continue;
     }
+    if (id == r.leader()) tree.leader = m.place;
     auto& part = conf.contains(id) ? tree.roots : tree.others;
     part.push_back({id, zone_of(m.info), m.place});
   }

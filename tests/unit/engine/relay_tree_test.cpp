@@ -224,3 +224,12 @@ TEST_CASE("a chain of one child each does not run out of depths") {
     REQUIRE(relay_parents(x.id, m, 1).front().depth <= relay_nowhere);
   }
 }
+
+TEST_CASE("of the voters that are about equally far, those near the leader come first") {
+  auto m = members_of(6, 6);
+  for (auto& x : m.roots) x.place = at(x.id.lo <= 2 ? 80 : 160);
+  for (auto& x : m.others) x.place = at(0);
+  const bool near_ones_lead = GENERATE(true, false);
+  m.leader = at(near_ones_lead ? 80 : 160);
+  for (const auto& x : m.others) CHECK((relay_parents(x.id, m, 8).front().id.lo <= 2) == near_ones_lead);
+}
